@@ -301,7 +301,7 @@ let package = Package(
                 "StellarTestKit", "stellar", "sctl", "stellar-lab", "stellar-log", protobuf,
                 subprocess,
             ] + nio,
-            exclude: ["webapp"]
+            exclude: ["probes", "webapp"]
         ),
     ]
 )

@@ -70,8 +70,8 @@ facts() {
 
 # Checks for binaries, not packages, because installing Debian's containerd would remove Docker's containerd and Docker.
 missing_packages() {
-    for pair in bwrap:bubblewrap caddy:caddy containerd:containerd iptables:iptables ping:iputils-ping rsync:rsync runc:runc tini:tini \
-        wg:wireguard-tools zstd:zstd; do
+    for pair in bwrap:bubblewrap caddy:caddy containerd:containerd iptables:iptables nft:nftables ping:iputils-ping rsync:rsync \
+        runc:runc tini:tini wg:wireguard-tools zstd:zstd; do
         has "${pair%:*}" || echo "${pair#*:}"
     done
     for pair in libcurl.so.4:libcurl4 libnghttp2.so.14:libnghttp2-14 libseccomp.so.2:libseccomp2 \
@@ -242,6 +242,8 @@ upgrade() {
     ! systemctl -q is-active stellar-upgrade || fail "an earlier upgrade is still running; try again in two minutes"
     grep -q '^ExecStart=.*stellar server --config /etc/stellar.json$' $unit ||
         fail "$unit has its own flags, which the upgrade would replace; move them to $config"
+    # The new version may need more packages.
+    install_packages
     rm -rf $work
     install -D -t $work node.sh stellar stellar.service
     check_that_it_runs $work/stellar
@@ -314,6 +316,7 @@ remove_network() {
             for action in -F -X; do printf '%s\n' "$rules" | sed -n "s/^-N \(STELLAR-$bridge.*\)/$action \1/p"; done
         } | xargs -r -L 1 iptables -w -t $table
     done
+    for family in ip bridge; do nft delete table $family "stellar-$bridge" 2> /dev/null || true; done
     for link in "$bridge" "vx-$bridge" "wg-$bridge"; do ip link delete "$link" 2> /dev/null || true; done
     ip route flush proto 83 2> /dev/null || true
 }

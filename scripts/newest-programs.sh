@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# newest-programs.sh DIRECTORY: unpacks Caddy, containerd, the CNI plugins and Compose from Debian testing into DIRECTORY.
+# newest-programs.sh DIRECTORY: unpacks Caddy, containerd, the CNI plugins, Docker and Compose from Debian testing into DIRECTORY.
 #
 # Nothing is installed, and the machine's apt configuration stays as it is. The packages come from the Debian mirror that apt
 # already uses, and are cached in .build/newest. To run tests with them:
@@ -16,7 +16,7 @@ mkdir -p "$1"
 target=$(realpath "$1")
 cd "$(dirname "$0")/.."
 cache=$PWD/.build/newest
-packages=(caddy containerd containernetworking-plugins docker-compose)
+packages=(caddy containerd containernetworking-plugins docker-compose docker.io)
 
 command -v apt-get > /dev/null || fail "cannot download the packages: this machine has no apt-get"
 mirror=$(debian_mirror) || fail "cannot download the packages: apt's sources have no Debian mirror"
@@ -61,3 +61,4 @@ check caddy 2.11 "$target/usr/bin/caddy" version
 check containerd 2.1 "$target/usr/bin/containerd" --version
 check containernetworking-plugins 1.9 env CNI_COMMAND=VERSION "$target/usr/lib/cni/bridge" < /dev/null
 check docker-compose 2.30 "$target/usr/bin/docker-compose" version
+check docker.io 28 "$target/usr/sbin/dockerd" --version

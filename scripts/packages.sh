@@ -13,8 +13,8 @@ build="binutils ca-certificates git libc6-dev libncurses6 libstdc++-12-dev libuu
     libcurl4-openssl-dev libnghttp2-dev libseccomp-dev libsqlite3-dev libssl-dev libyaml-dev pkg-config zlib1g-dev"
 # Programs that unit tests start without checking that they are installed.
 unit="bubblewrap curl iproute2 openssl procps python3 rsync tzdata zstd"
-run="bubblewrap ca-certificates containerd containernetworking-plugins iproute2 iptables libyaml-0-2 procps rsync runc tini tzdata zstd"
-demo="busybox-static caddy curl dnsutils docker-registry nftables redis-server redis-tools"
+run="bubblewrap ca-certificates containerd containernetworking-plugins iproute2 iptables libyaml-0-2 nftables procps rsync runc tini tzdata zstd"
+demo="busybox-static caddy curl dnsutils docker-registry redis-server redis-tools"
 package="binutils dpkg-dev python3"
 servers="$demo apt-utils dnsmasq-base iproute2 jq mmdebstrap nginx openssh-client openssl pebble procps python3 runc"
 test="$servers $package buildah chromium chromium-driver e2fsprogs fish golang-github-hashicorp-memberlist-dev golang-go golang-golang-x-net-dev gunicorn jq ldnsutils libnss3-tools lintian musl-tools

@@ -266,7 +266,7 @@ removes_a_node_with_its_volume() {
     sctl deploy
     has 'server1 uninstalled' sctl node remove server1 --uninstall
     eventually has first post 2 after-removal
-    on 1 '! { command -v stellar || pgrep -ax "stellar.*|caddy|containerd-shim.*" || ip link | grep stellar || iptables-save | grep STELLAR; }'
+    on 1 '! { command -v stellar || pgrep -ax "stellar.*|caddy|containerd-shim.*" || ip link | grep stellar || nft list ruleset | grep -i stellar; }'
     on 1 'ls /var/lib/stellar/removed-*/stellar.db'
 }
 

@@ -93,9 +93,21 @@ extension ContainerNetwork {
                     + "address; \(CNIPluginPaths.remedy(networks.bridge.plugin.name))"
             )
         }
+        try await markPort(in: result, with: address.address)
         try await route(id, through: subnet)
         try await keep(setMACAddress(for: address.address, in: path, result: text), of: id)
         return attachment(id, address)
+    }
+
+    /// Sets the interface group of the container's bridge port, by which ``NetworkPolicy`` ties it to its address.
+    private func markPort(in result: CNIResult, with address: IPv4Address) async throws {
+        let port = result.interfaces.first { $0.sandbox?.isEmpty != false && $0.name != configuration.bridge }
+        try await RouteSession.open { session in
+            guard let port, let link = try session.link(named: port.name) else {
+                throw NetworkError(.internalError, "the CNI bridge plugin did not report the port of \(address)")
+            }
+            try session.setGroup(of: link, to: address.rawValue)
+        }
     }
 
     /// Replaces the container's random MAC address with one derived from its IP address, so that ARP entries stay valid when
@@ -104,20 +116,15 @@ extension ContainerNetwork {
     /// - Returns: `result` with the new MAC address, because CNI's CHECK compares it with the interface.
     private func setMACAddress(for address: IPv4Address, in namespace: String, result: [UInt8]) async throws -> [UInt8]
     {
-        // The first byte marks a locally administered unicast address (IEEE 802).
-        let derived: [UInt8] = [0x0a, 0x73] + address.octets
+        let derived = address.containerMAC
         let random = try await RouteSession.open(namespace: namespace) { session -> [UInt8]? in
             guard let link = try session.link(named: Self.interface) else { return nil }
-            // Neighbours may already have learned the random address.
-            try session.enable(.arpNotify, on: link)
             try session.setHardwareAddress(of: link, to: derived)
             return link.hardwareAddress
         }
         guard let random else { return result }
-        func text(_ bytes: [UInt8]) -> String {
-            bytes.map { ($0 < 16 ? "0" : "") + String($0, radix: 16) }.joined(separator: ":")
-        }
-        return Array(String(decoding: result, as: UTF8.self).replacing(text(random), with: text(derived)).utf8)
+        let text = String(decoding: result, as: UTF8.self)
+        return Array(text.replacing(Link.text(ofMAC: random), with: Link.text(ofMAC: derived)).utf8)
     }
 
     /// Whether the attachment passes CNI's CHECK. CHECK is as slow as ADD, so it runs only before repeating an ADD.

@@ -24,13 +24,14 @@ extension ContainerNetwork {
             COMMIT
 
             """
-        try await restoreRules(rules, in: id)
+        let program = try await BlockingThreads.run { try HostPrograms.requireIptables() + "-restore" }
+        let arguments = ["--net=\(namespacePath(id))", program, "--wait=5"]
+        _ = try await HostPrograms.run("/usr/bin/nsenter", arguments, input: rules, command: "\(program) for \(id)")
     }
 
     /// Sends a container's packets for its own subnet through the gateway instead of directly over the bridge.
     ///
-    /// No interface has a service address, so nothing would answer ARP for one. Replies from a replica on the same bridge
-    /// must also pass through the host to get the service address back as their source, and `br_netfilter` may be missing.
+    /// The host translates service addresses and filters the traffic, so ``NetworkPolicy`` allows no other path.
     func route(_ id: String, through subnet: IPv4Subnet) async throws {
         // The two halves are more specific than the kernel's route to the subnet, which is still needed for the gateway.
         let halves = [subnet.network, subnet.broadcast].compactMap {

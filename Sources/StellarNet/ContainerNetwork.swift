@@ -21,6 +21,7 @@ package final class ContainerNetwork: Sendable {
     let logger: Logger
     private let networks = Mutex<CNINetworks?>(nil)
     private let place: Mutex<Place>
+    private let policy: PolicyFirewall
     /// Held while the host is prepared or repaired.
     private let turn = KeyedLock<Int>()
     private let lastProblem = Mutex<String?>(nil)
@@ -44,6 +45,7 @@ package final class ContainerNetwork: Sendable {
     package init(_ configuration: ContainerNetworkConfiguration, logger: Logger) {
         self.configuration = configuration
         self.logger = logger
+        policy = PolicyFirewall(bridge: configuration.bridge)
         place = Mutex(Place(subnet: configuration.subnet))
     }
 
@@ -163,6 +165,20 @@ package final class ContainerNetwork: Sendable {
         try await BlockingThreads.run { try flows.end() }
     }
 
+    /// Confines this node's containers to their networks. A container that is not listed can neither send nor receive.
+    ///
+    /// - Parameters:
+    ///   - containers: The containers of all nodes.
+    ///   - subnets: The subnets of all nodes.
+    /// - Throws: ``NetworkError``. The next call or repair tries again.
+    package func confine(_ containers: [IPv4Address: NetworkAccess], subnets: [IPv4Subnet]) async throws {
+        let subnet = try requireSubnet()
+        // A node may have claimed a range that this host uses for something else.
+        let local = place.withLock { $0.guards.foreign.map(\.subnet) } + [subnet]
+        let others = subnets.filter { other in !local.contains { $0.overlaps(other) } }
+        try await policy.apply(NetworkPolicy(subnet: subnet, otherSubnets: others, containers: containers))
+    }
+
     /// Adds any missing rules and returns whether it changed anything.
     private func ensureFirewall(_ subnet: IPv4Subnet) async throws -> Bool {
         let firewall = firewall(subnet)
@@ -265,14 +281,15 @@ package final class ContainerNetwork: Sendable {
 
     /// Restores the bridge, its address and the firewall rules if something removed them.
     ///
-    /// Each call starts a short-lived iptables process to read the rules.
+    /// Each call starts short-lived iptables and nft processes to read the rules.
     package func repair() async throws {
         guard let subnet else { return }
         try await noting {
             try await self.prepareHost()
             try await self.bridge(subnet).ensure()
+            let wasOpen = try await self.policy.repair()
             let changed = try await self.turn.withUncancelledLock(0) { try await self.ensureFirewall(subnet) }
-            if changed { self.logger.warning("restored missing firewall rules") }
+            if changed || wasOpen { self.logger.warning("restored missing firewall rules") }
             _ = try await self.foundNetworks()
         }
     }

@@ -26,6 +26,17 @@ enum HostPrograms {
         )
     }
 
+    /// Returns the path of `nft`.
+    ///
+    /// - Throws: ``NetworkError`` `failedPrecondition` with the package to install.
+    static func requireNft() throws(NetworkError) -> String {
+        if let path = directories.lazy.map({ "\($0)/nft" }).first(where: FileSystem.isExecutable) { return path }
+        throw NetworkError(
+            .failedPrecondition,
+            "nft not found; it is needed to separate the containers' networks: install the Debian package nftables"
+        )
+    }
+
     /// Enough for the `iptables-save` output of a host with ten thousand services.
     private static let outputLimitBytes = 16 << 20
     /// Enough for iptables to wait for its lock and to read ten thousand rules.

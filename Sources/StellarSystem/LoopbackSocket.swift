@@ -1,4 +1,3 @@
-import CStellarLinux
 package import Glibc
 
 /// Sockets on this host's loopback addresses, 127.0.0.N.
@@ -15,19 +14,18 @@ package enum LoopbackSocket {
         return descriptor >= 0 ? bound(descriptor, host: host, port: &port) : -errno
     }
 
-    /// Opens a UDP socket on 127.0.0.1 that takes over the port from an earlier socket of the same user. The earlier
-    /// socket receives no new datagrams but can still answer queued ones, so a server can be replaced without losing
-    /// requests.
+    /// Opens a UDP socket on 127.0.0.1 that takes over the port from an earlier server; see ``PortHandover``.
     ///
     /// - Returns: The descriptor, which the caller must close, or -errno.
     package static func takeOver(port: UInt16) -> Int32 {
         let descriptor = socket(AF_INET, Int32(SOCK_DGRAM.rawValue) | Int32(SOCK_CLOEXEC.rawValue), 0)
         guard descriptor >= 0 else { return -errno }
-        var (isOn, port) = (Int32(1), port)
-        setsockopt(descriptor, SOL_SOCKET, SO_REUSEPORT, &isOn, socklen_t(MemoryLayout<Int32>.size))
-        let result = bound(descriptor, host: 1, port: &port)
-        // If the kernel refuses, both sockets get datagrams.
-        if result >= 0 { _ = CStellar_prefer_second_socket(descriptor) }
+        var port = port
+        var result = descriptor
+        _ = PortHandover.takeOver(descriptor) {
+            result = bound(descriptor, host: 1, port: &port)
+            return result >= 0
+        }
         return result
     }
 

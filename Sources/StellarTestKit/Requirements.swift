@@ -57,10 +57,11 @@ extension Requirement {
     }
 
     /// The plugins of containernetworking-plugins.
-    package static let cni = Requirement("cni", remedy: "apt-get install containernetworking-plugins iptables") {
+    package static let cni = Requirement("cni", remedy: "apt-get install containernetworking-plugins iptables nftables")
+    {
         ["/usr/lib/cni", "/opt/cni/bin"].contains { folder in
             ["bridge", "loopback", "host-local"].allSatisfy { access("\(folder)/\($0)", X_OK) == 0 }
-        } && finds(["iptables"])
+        } && finds(["iptables", "nft"])
     }
 
     /// Loop devices with ext4.

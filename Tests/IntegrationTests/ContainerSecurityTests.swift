@@ -1,7 +1,7 @@
 import StellarTestKit
 import Testing
 
-/// Tests the `api`, `isolated` and `userns` options, and that containers cannot attack their neighbours.
+/// Tests the `api` and `userns` options, and hostile strings in app files.
 @Suite(.requires(.root, .netns, .containerd, .cni, .registry, .busybox), .timeLimit(.minutes(10)))
 struct ContainerSecurityTests {
     private func create(_ app: String, _ fields: String, at node: StellarCluster.Node, _ image: String) async throws {
@@ -18,39 +18,6 @@ struct ContainerSecurityTests {
     private func pid(_ id: String, on node: StellarCluster.Node) async throws -> Substring {
         let rows = try await node.ctr("tasks", "ls").split(separator: "\n").map { $0.split(separator: " ") }
         return try #require(rows.first { $0[0] == id })[1]
-    }
-
-    @Test func otherAppsReachOnlyDeclaredPortsOfIsolatedService() async throws {
-        try await StellarCluster.with(2, containerd: .shared) { cluster in
-            let (image, first) = (try await cluster.push("busybox", .busybox()), cluster.nodes[0])
-            try await cluster.form()
-            try await cluster.haveRoutes()
-            let endpoint = #", "endpoints": [{"service": "web", "protocol": "tcp", "port": 80}]"#
-            try await create("safe", #", "isolated": true, "replicas": 2"# + endpoint, at: first, image)
-            try await create("other", #", "replicas": 2"#, at: first, image)
-            // A restarted daemon keeps the firewall rules of its containers.
-            await first.stop()
-            try await first.start()
-            try await first.sctl("apps", "scale", "safe", "4")
-            try await cluster.connected("safe")
-            let (id, home) = try await cluster.runs("safe", 4)[0]
-            let target = try await home.address(of: id)
-            #expect(try await home.exec(id, "ip", "-6", "address", "show", "eth0").output.isEmpty)
-            for (id, node) in try await cluster.runs("other", 2) {
-                let ask =
-                    "printf 'GET /passwd HTTP/1.0\\r\\n\\r\\n' | timeout 3 nc \(target) $port | grep -q ^root: && echo $port"
-                #expect(try await node.exec(id, "sh", "-c", "for port in 80 8080; do \(ask); done").output == "80\n")
-                // The container cannot send raw packets or add addresses, so it cannot spoof a neighbour or the
-                // nameserver.
-                for attack in ["arping -c 1 -U -I eth0 \(target)", "ip address add \(target)/32 dev eth0"] {
-                    // The shell checks the message, because ctr can lose the output of a command that exits at once.
-                    let script = #"text=$(\#(attack) 2>&1) && exit 9; echo "$text"; echo "$text" | grep -q permi"#
-                    let result = try await node.exec(id, "sh", "-c", script)
-                    #expect(result.status == 0, "\(attack): \(result)")
-                }
-                #expect(try await node.exec(id, "sh", "-c", "find / -xdev -type s; ls /run/stellar").output.isEmpty)
-            }
-        }
     }
 
     @Test(arguments: [[], ["--insecure"]])
@@ -95,7 +62,7 @@ struct ContainerSecurityTests {
             for (round, mode) in ["host", "auto", "host"].enumerated() {
                 try await create(
                     "web",
-                    volume + #", "api": "view", "isolated": true, "userns": "\#(mode)""#,
+                    volume + #", "api": "view", "networks": ["own"], "userns": "\#(mode)""#,
                     at: node,
                     image
                 )

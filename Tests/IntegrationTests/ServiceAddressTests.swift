@@ -129,7 +129,7 @@ struct ServiceAddressTests {
             let (image, node) = (try await cluster.push("busybox", .busybox()), cluster.nodes[0])
             try await node.start()
             let servers = "httpd -p 80 -h /etc; httpd -f -p 8080 -h /etc"
-            let app = shellApp("safe", image, servers, #", "isolated": true, "ports": ["81:80"]"#)
+            let app = shellApp("safe", image, servers, #", "networks": ["own"], "ports": ["81:80"]"#)
             try await node.sctl("apps", "create", "-f", node.file("safe.json", app))
             try await node.create("other", image, replicas: 1)
             let address = try #require(try await node.lookUp("safe.main.stellar").first)
@@ -139,9 +139,12 @@ struct ServiceAddressTests {
             // With and without br_netfilter.
             for setting in ["1", "0"] {
                 _ = try await node.inside("sysctl", "--ignore", "net.bridge.bridge-nf-call-iptables=\(setting)")
-                try await eventually("the open port works") { try await reaches(80, from: "other.main.0") ? true : nil }
+                try await eventually("the published port works") {
+                    let request = curl("\(node.address):81/passwd", seconds: 3)
+                    return try await inNetwork(of: "other.main.0", on: node, request).status == 0 ? true : nil
+                }
                 try await eventually("it reaches itself") { try await reaches(8080, from: "safe.main.0") ? true : nil }
-                #expect(try await !reaches(8080, from: "other.main.0"))
+                #expect(try await !reaches(80, from: "other.main.0"))
                 // The address is not one of the host's, so it does not lead to the host's published ports.
                 #expect(try await !reaches(81, from: "other.main.0"))
             }

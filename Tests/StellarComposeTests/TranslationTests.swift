@@ -96,10 +96,31 @@ struct TranslationTests {
         ),
     ])
     func aServiceKeepsItsMeaning(keys: String, fields: String) throws {
-        let expected = try AppFile.parse(
+        var expected = try AppFile.parse(
             #"{"name": "my-shop", "services": [{"name": "web", "image": "x", "stop_grace_period": "10s", \#(fields)}]}"#
         )
+        if expected.services[0].networkMode == .cluster {
+            expected.services[0].networks = [ServiceNetwork(name: "my_shop_default", isExternal: true)]
+        }
         #expect(try translate("services: {web: {image: x, \(keys)}}").app() == expected)
+    }
+
+    @Test func networksHaveTheirDockerNames() throws {
+        let app = try translate(
+            """
+            name: shop
+            services:
+              a: {image: x}
+              b: {image: x, networks: [back], ports: ["5432:5432"]}
+              c: {image: x, networks: [back, edge, named], ports: ["81:80"]}
+              d: {image: x, network_mode: bridge}
+            networks: {back: {internal: true}, edge: {external: true}, named: {name: other}}
+            """
+        ).app()
+        let names = app.services.map { $0.networks.map { $0.clusterName(in: "shop") } }
+        #expect(names == [["shop_default"], ["shop_back"], ["shop_back", "edge", "other"], ["bridge"]])
+        #expect(app.services[2].networks.map(\.isInternal) == [true, false, false])
+        #expect(app.services.map(\.ports.count) == [0, 0, 1, 0])
     }
 
     @Test func namesAndOrderSurvive() throws {
@@ -116,7 +137,8 @@ struct TranslationTests {
               report: {image: app, triggers: {schedule: [{cron: "0 3 * * *", timezone: Europe/Berlin}]}}
             """
         ).app()
-        #expect(app.service(named: "db-main")?.aliases == ["DB.main", "pg", "database"])
+        #expect(app.service(named: "db-main")?.aliases == ["DB.main", "database"])
+        #expect(app.service(named: "db-main")?.networks.map(\.aliases) == [["pg"]])
         #expect(app.service(named: "run-migrations")?.job?.runsOnDeploy == true)
         #expect(app.service(named: "web")?.dependsOn == ["run-migrations": .completed, "db-main": .started])
         #expect(app.service(named: "report")?.job?.timeZone == "Europe/Berlin")
@@ -187,11 +209,11 @@ struct TranslationTests {
             "compose.yaml:16:5: services.db.imgae: is not a supported key; did you mean \"image\"?",
         ]
         #expect(result.messages(.error).elementsEqual(errors) { $0.hasPrefix($1) }, "\(result.messages(.error))")
-        let warnings = ["did you mean \"x-ports\"", "internal: is not enforced"]
+        let warnings = ["did you mean \"x-ports\""]
         #expect(result.messages(.warning).elementsEqual(warnings) { $0.contains($1) }, "\(result.messages(.warning))")
         #expect(
             result.translation.diagnostics.filter { $0.severity == .ignored }.map(\.message) == [
-                "version", "expose", "networks",
+                "version", "expose",
             ]
         )
     }
@@ -202,6 +224,12 @@ struct TranslationTests {
         ("services: {a: {image: x, volumes: ['./d:/1', './d/e:/2']}}", "one contains the other"),
         ("services: {a: {image: x, volumes: ['d:/d']}}\nvolumes: {d: {external: true}}", "sctl volumes restore"),
         ("services: {a: {image: x, secrets: [key]}}", "is not declared"),
+        ("services: {a: {image: x, networks: [back]}}", "is not defined"),
+        ("services: {a: {image: x, networks: [default], network_mode: host}}", "cannot be combined"),
+        (
+            "services: {a: {image: x}}\nnetworks: {default: {driver_opts: {com.docker.network.bridge.enable_icc: 'false'}}}",
+            "its own network"
+        ),
         ("services: {a: {image: x, pid: host}}", "own namespaces"),
         ("services: {a: {image: x, volumes: ['./Caddyfile:/Caddyfile']}}", "./Caddyfile does not exist"),
         ("name: \(String(repeating: "n", count: 60))\nservices: {web: {image: x}}", "shorter project name with -p"),

@@ -12,6 +12,8 @@ struct LoopbackSocketTests {
         #expect(exchange(port, [former]) == [Self.clients])
         // As in two upgrades.
         for _ in 0..<2 {
+            #expect(LoopbackSocket.takeOver(port: port) == -EADDRINUSE)
+            raise(PortHandover.signal)
             let next = LoopbackSocket.takeOver(port: port)
             #expect(exchange(port, [former, next]) == [0, Self.clients])
             close(former)

@@ -33,12 +33,11 @@ private let servers = [DNSUpstream(host: "10.0.0.1"), DNSUpstream(host: "10.0.0.
         for record in message.answers { _ = try? message.expandedData(of: record) }
     }
     for overStream in [false, true] {
-        let client = NameserverMachine.Client(address: IPv4Address(172, 16, 0, 2))
+        let client = NameserverMachine.Client(container: ZoneClient(app: "shop", access: NetworkAccess()))
         switch NameserverMachine.decide(
             input,
             zone: zone,
             client: client,
-            apps: { _ in "shop" },
             overStream: overStream
         ) {
         case .drop: break

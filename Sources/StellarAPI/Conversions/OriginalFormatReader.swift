@@ -37,7 +37,7 @@ struct OriginalFormatReader {
     }
 
     private mutating func node(of service: RuntimeService, _ path: String) -> JSONNode {
-        // Ignoring either of these would silently drop settings such as "isolated".
+        // Ignoring either of these would silently drop settings such as "networks".
         if !service.unknownFields.data.isEmpty {
             errors.append(
                 AppFileError(path: path, message: "has unknown fields; send the app as a spec, or upgrade sctl")

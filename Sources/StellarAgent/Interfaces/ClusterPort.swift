@@ -12,7 +12,7 @@ package protocol ClusterPort: Sendable {
     func announce(isUnfit: Bool) async
 }
 
-/// Sets up the `api`, `isolated` and `userns` settings of a service on the host.
+/// Sets up the `api`, `networks` and `userns` settings of a service on the host.
 package protocol SandboxPort: Sendable {
     /// Called before a replica's process starts. If it throws, the replica does not start.
     func prepareSandbox(for slot: Slot) async throws

@@ -84,7 +84,7 @@ package struct ComposeKey: Sendable {
         ComposeKey("secrets", as: .translated { $0.secrets($1) }, "see [Secrets](../Guides/Secrets.md)"),
         ComposeKey("ports", as: .translated { $0.ports($1) }, "a port without a host port is not published"),
         ComposeKey("network_mode", as: .translated { $0.networkMode($1) }, "`host`, `none` and `bridge`"),
-        ComposeKey("networks", as: .translated { $0.networks($1) }, "only `aliases`; all services share one network"),
+        ComposeKey("networks", as: elsewhere, "without fixed addresses"),
         ComposeKey(
             "container_name",
             as: .translated { $0.addAlias($1.text, at: $1) },
@@ -141,7 +141,7 @@ package struct ComposeKey: Sendable {
         ComposeKey("label_file", as: .warned, "move the labels to `labels`"),
 
         ComposeKey("volumes_from", as: .refused(), "mount the same named volumes in both services"),
-        ComposeKey("external_links", as: .refused(), "reach a service of another app as APP.SERVICE.stellar"),
+        ComposeKey("external_links", as: .refused(), "put both services on an external network"),
         ComposeKey("post_start", "pre_stop", as: .refused(), "use `pre_start`, or run the command from the entrypoint"),
         ComposeKey(
             "cpu_count",

@@ -46,6 +46,8 @@ extension JSONNode {
 /// Translates the top level of a compose file, and holds what the services need to know about each other.
 struct ProjectTranslator {
     let root: ComposeValue
+    /// The project's name, as Docker Compose spells it.
+    let name: String
     let directory: String
     let files: any ProjectFiles
     let existingVolumes: Set<String>
@@ -61,6 +63,7 @@ struct ProjectTranslator {
     init(_ project: ComposeProject, files: any ProjectFiles, existingVolumes: Set<String>) {
         let root = ComposeValue(node: project.root, offset: project.root.offset)
         self.root = root
+        name = project.name
         directory = project.directory
         self.files = files
         self.existingVolumes = existingVolumes
@@ -114,28 +117,33 @@ struct ProjectTranslator {
         return secret["environment"].map { secret.with(["environment": $0.node]) }
     }
 
-    /// All services of an app share one network, so this warns if the file relies on keeping them apart.
     private mutating func checkNetworks() {
         for network in root["networks"]?.entries ?? [] {
-            diagnostics.ignore(network, as: "networks")
-            if let key = network["internal"], key.flag == true {
-                diagnostics.warn(key, "is not enforced: services on this network can reach the internet")
-            }
-            if let key = network["external"], key.flag != false {
-                diagnostics.warn(key, "is not needed: reach a service of another app by the name APP.SERVICE.stellar")
-            }
+            diagnostics.check(
+                network,
+                reads: ["name", "external", "internal", "driver", "driver_opts"],
+                ignores: ["attachable", "enable_ipv4", "enable_ipv6", "ipam", "labels"]
+            )
             if let driver = network["driver"], !["bridge", "overlay"].contains(driver.text) {
                 diagnostics.refuse(driver, "is not supported; remove it and publish ports, or use network_mode: host")
             }
+            for option in network["driver_opts"]?.entries ?? [] {
+                guard let remedy = Self.replacement(forRestriction: option) else {
+                    diagnostics.ignore(option, as: "driver_opts")
+                    continue
+                }
+                diagnostics.refuse(option, "is not supported; remove it, and \(remedy)")
+            }
         }
-        let memberships = services.filter { $0["network_mode"] == nil }.map { service in
-            (service.key, Set(service["networks"]?.entries.map(\.key) ?? ["default"]))
-        }
-        for (service, networks) in memberships {
-            guard let (other, _) = memberships.first(where: { $0.1.isDisjoint(with: networks) && $0.0 != service }),
-                let key = root["networks"]
-            else { continue }
-            return diagnostics.warn(key, "do not separate the services of an app: \(service) can reach \(other)")
+    }
+
+    /// How to get the effect of a bridge option that restricts traffic; nil for an option that is safe to ignore.
+    private static func replacement(forRestriction option: ComposeValue) -> String? {
+        switch option.key.trimmingPrefix("com.docker.network.bridge.") {
+        case "enable_icc" where option.flag != true: "give each service its own network"
+        case "enable_ip_masquerade" where option.flag != true: "set internal: true"
+        case "host_binding_ipv4" where option.text != "0.0.0.0": "put the address into each entry of \"ports\""
+        default: nil
         }
     }
 

@@ -5,7 +5,7 @@ extension ServiceTranslator {
     /// The ports of PostgreSQL, MySQL, Redis, MongoDB, Memcached and Elasticsearch.
     private static let databasePorts = ["5432", "3306", "6379", "27017", "11211", "9200"]
 
-    /// Makes the app's containers resolve `name` to this service.
+    /// Makes `name` resolve to this service on all of its networks.
     ///
     /// - Parameter isOptional: if true, a name that belongs to another service is skipped instead of refused.
     mutating func addAlias(_ name: String, at value: ComposeValue, isOptional: Bool = false) {
@@ -13,7 +13,7 @@ extension ServiceTranslator {
         let isListed = ComposeValue(node: output, offset: 0)["aliases"]?.items.contains { $0.text.lowercased() == key }
         // A job has no address.
         guard !isJob, !name.isEmpty, key != Name.suggestion(for: service.key), isListed != true,
-            service["network_mode"]?.text != "none"
+            networkMode != "none"
         else { return }
         if let owner = project.nameOwners[key], owner != service.key {
             if !isOptional {
@@ -39,26 +39,68 @@ extension ServiceTranslator {
         }
     }
 
-    mutating func networks(_ value: ComposeValue) {
-        for network in value.entries {
+    /// The service's entries under `networks`. Without any, it is on the project's default network.
+    private var memberships: [ComposeValue] {
+        let listed = service["networks"]?.entries ?? []
+        guard listed.isEmpty, networkMode.isEmpty else { return listed }
+        return [ComposeValue(node: service.with(.null), key: "default", path: service.path, offset: service.offset)]
+    }
+
+    private var networkMode: String { service["network_mode"]?.text ?? "" }
+
+    mutating func networks() {
+        if !networkMode.isEmpty, let network = memberships.first {
+            return diagnostics.refuse(network, "cannot be combined with network_mode; remove one of the two")
+        }
+        // A native setting replaces the default network.
+        if service["networks"] == nil, service["x-stellar"]?["networks"] ?? service["x-stellar"]?["network"] != nil {
+            return
+        }
+        for network in memberships {
             let addresses = ["ipv4_address", "ipv6_address", "link_local_ips", "mac_address"]
             diagnostics.check(
                 network,
                 reads: ["aliases"] + addresses,
                 ignores: ["priority", "gw_priority", "interface_name", "driver_opts"]
             )
-            for alias in network["aliases"]?.items ?? [] { addAlias(alias.text, at: alias) }
             for address in addresses.compactMap({ network[$0] }) {
                 diagnostics.refuse(address, "is not supported; remove it, and reach the service by its name")
             }
+            join(network)
         }
+    }
+
+    private mutating func join(_ network: ComposeValue) {
+        let definition = project.root["networks"]?.entries.first { $0.key == network.key }
+        if definition == nil, network.key != "default" {
+            return diagnostics.refuse(network, "is not defined; add it to the top-level \"networks\"")
+        }
+        let isExternal = definition?["external"].map { $0.flag != false } ?? false
+        let given = (definition?["name"] ?? definition?["external"]?["name"])?.text
+        let name = given ?? (isExternal ? network.key : "\(project.name)_\(network.key)")
+        if ["host", "none"].contains(name) {
+            return diagnostics.refuse(network, "is Docker's network \(quoted(name)); use network_mode: \(name)")
+        }
+        // Other projects know the network by Docker's name for it, even if the app had to be named differently.
+        let isOwn = name == ServiceNetwork(name: network.key).clusterName(in: Name.suggestion(for: project.name))
+        let long = network.with([
+            "name": network.with(isOwn ? network.key : name),
+            "external": isOwn ? nil : network.with(.bool(true)),
+            "internal": definition?["internal"].flatMap { $0.flag == false ? nil : $0.asBool },
+            "aliases": network["aliases"]?.asStrings,
+        ])
+        output.append(long.objectMembers?.count == 1 ? network.with(network.key) : long, to: "networks")
     }
 
     mutating func networkMode(_ value: ComposeValue) {
         switch value.text {
         case "host": output.set("network", to: value.node)
         case "none": output.set("network", to: value.with(.bool(false)))
-        case "bridge", "default": diagnostics.ignore(value)
+        case "bridge", "default":
+            output.append(
+                value.with(["name": value.with("bridge"), "external": value.with(.bool(true))]),
+                to: "networks"
+            )
         default:
             diagnostics.refuse(
                 value,
@@ -68,8 +110,11 @@ extension ServiceTranslator {
     }
 
     mutating func ports(_ value: ComposeValue) {
-        guard !isJob, !["host", "none"].contains(service["network_mode"]?.text) else {
-            return diagnostics.ignore(value)
+        guard !isJob, !["host", "none"].contains(networkMode) else { return diagnostics.ignore(value) }
+        if networkMode.isEmpty, memberships.allSatisfy({ project.root["networks"]?[$0.key]?["internal"]?.flag == true })
+        {
+            let advice = "To publish them, also join a network that is not internal"
+            return diagnostics.warn(value, "are not published from an internal network, as in Docker. \(advice)")
         }
         var seen: Set<String> = []
         for port in value.items {

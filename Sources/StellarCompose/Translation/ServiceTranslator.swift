@@ -50,6 +50,7 @@ struct ServiceTranslator {
         }
         process()
         linkAliases()
+        networks()
         if isJob { output.set("job", to: service.with([:])) }
         if service["stop_grace_period"] == nil {
             output.set("stop_grace_period", to: service.with(Self.stopGracePeriod))

@@ -105,7 +105,6 @@ extension AppDecoder {
         guard service.networkMode == .host else { return }
         let problems = [
             ("ports", !service.ports.isEmpty, "the process opens the node's ports itself, so remove them"),
-            ("isolated", service.isIsolated, "remove one of the two"),
             ("userns", service.userNamespace == .auto, "remove one of the two"),
             ("sysctls", service.sysctls.keys.contains { $0.hasPrefix("net.") }, "set net.* parameters on the node"),
             ("update", service.update.order == .startFirst, "two replicas cannot share a port, so remove \"order\""),

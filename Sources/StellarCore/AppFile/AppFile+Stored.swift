@@ -1,5 +1,5 @@
 // Stored apps were validated when they were deployed, possibly by a release with different rules. They must stay readable
-// when a rule becomes stricter, but they must never be read as something else: ignoring `"isolated": true` or a
+// when a rule becomes stricter, but they must never be read as something else: ignoring `"networks"` or a
 // `basic_auth` entry would expose a service. So a stored app may break rules, as long as decoding it loses nothing.
 extension AppFile {
     /// Decodes an app that a daemon wrote, without the validation that applies to user input.

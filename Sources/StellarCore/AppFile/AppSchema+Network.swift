@@ -9,13 +9,36 @@ extension AppSchema {
         - A node runs at most one replica, and an update stops the old replica first.
         - DNS names, health checks and endpoints work if the process listens on 0.0.0.0 and the host's firewall allows \
         the port.
-        - Its connections come from the node, so an `isolated` service on another node accepts them only on its \
-        endpoints and ports.
-        - The service cannot have published `ports`, `isolated`, `userns: auto` or `net.*` sysctls.
+        - Its connections come from the node, so it can reach the containers on every network.
+        - The service cannot have published `ports`, `networks`, `userns: auto` or `net.*` sysctls.
         - Stellar's nameserver uses port 53 on the bridge's address, so a DNS server must listen on specific other \
         addresses.
         """
     )
+
+    static let serviceNetwork = JSONSchema.object(
+        required: ["name"],
+        [
+            ("name", .string.described("The network's name: letters, digits, `_`, `-` and `.`.")),
+            (
+                "external",
+                .boolean.described(
+                    "If true, the name is cluster-wide. Use `APP_NAME` for the network `NAME` of another app."
+                )
+            ),
+            (
+                "internal",
+                .boolean.described(
+                    """
+                    If true for any member, the network has no route to the outside. A service with only internal \
+                    networks can reach nothing but their members.
+                    """
+                )
+            ),
+            ("aliases", .strings.described("Additional DNS names of the service on this network.")),
+        ]
+    )
+    .described("The short form is the name of one of the app's own networks. Networks do not need to be created.")
 
     static let shortEndpoint = JSONSchema.string(matching: "^[^:/]+(/[^:]*)?:[0-9]+/https?$").described(
         """

@@ -235,11 +235,12 @@ extension ServiceField {
             visibility: .visible
         ),
         ServiceField(
-            "isolated",
-            \.isIsolated,
-            summary: "If true, other apps can reach only the service's endpoints and published ports.",
-            format: .flag,
-            change: .recreatesContainer,
+            "networks",
+            \.networks,
+            summary: "The networks to join. Services can connect to each other only if they share one. Default: the "
+                + "cluster-wide network named `default`.",
+            format: .networks,
+            change: .keepsContainer,
             role: .deploy,
             visibility: .visible
         ),
@@ -587,7 +588,7 @@ extension ServiceField {
         ServiceField(
             "aliases",
             \.aliases,
-            summary: "Additional DNS names of the service, for containers of the same app. They can contain letters, "
+            summary: "Additional DNS names of the service, on all of its networks. They can contain letters, "
                 + "digits, `_`, `-` and `.`, are case-insensitive, and must be unique in the app.",
             format: .list(of: "DNS name", isValid: Name.isAlias),
             change: .recreatesContainer,

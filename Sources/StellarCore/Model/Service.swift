@@ -79,8 +79,10 @@ public struct Service: Sendable, Hashable {
     ///
     /// Setting any role requires the admin role, and an app name of at most 28 characters.
     public var api: APIRole?
-    /// Whether other apps can connect only to the service's ``endpoints`` and ``ports``.
-    public var isIsolated = false
+    /// The networks that the service joins. Two services can connect to each other only if they share one.
+    ///
+    /// If it is empty, a service in ``NetworkMode/cluster`` joins ``ServiceNetwork/clusterDefault``.
+    public var networks: [ServiceNetwork] = []
     /// The user namespace of the containers.
     public var userNamespace = UserNamespace.host
     /// The signal that asks the process to exit, as a name such as `SIGQUIT` or a number. See signal(7).
@@ -128,7 +130,7 @@ public struct Service: Sendable, Hashable {
     /// Whether setuid binaries and file capabilities are prevented from granting privileges. See `PR_SET_NO_NEW_PRIVS`
     /// in prctl(2).
     public var noNewPrivileges = false
-    /// Additional, case-insensitive DNS names by which replicas of the same app can reach the service.
+    /// Additional, case-insensitive DNS names of the service, on all of its ``networks``.
     public var aliases: [String] = []
 
     /// Whether the containers have a network other than loopback. Setting it to true selects the cluster's network.

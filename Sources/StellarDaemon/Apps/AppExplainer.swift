@@ -1,4 +1,5 @@
 import StellarCore
+import StellarNet
 import StellarOrchestrator
 import StellarState
 import StellarStore
@@ -70,12 +71,34 @@ struct AppExplainer {
             }
             let containers = slots.filter { desired.app.service(named: $0.slot.service)?.job == nil }
             return (containers.isEmpty ? [] : [summary(containers)]) + stopped + refusedHosts() + rollout(desired)
-                + record(desired, now) + replicas + going.map(removal)
+                + record(desired, now) + replicas + going.map(removal) + networks()
         }
         guard let version = picture.cache.versions[selection.app]?.command else { return nil }
         var lines = ["\(by(version)) deleted \(selection.app) at \(time(version.time, now))."]
         lines += arrival(version, now)
         return lines + going.map(removal)
+    }
+
+    /// Says which services can connect to each selected service.
+    private func networks() -> [String] {
+        guard selection.replica == nil else { return [] }
+        let topology = NetworkTopology(picture.cache)
+        let services = topology.apps[selection.app, default: [:]].filter { $0.key == selection.service ?? $0.key }
+        return services.sorted { $0.key < $1.key }.map { service, member in
+            let name = "\(selection.app).\(service)"
+            let networks = member.access.networks.sorted().map {
+                topology.internalNetworks.contains($0) ? "\($0) (internal)" : $0
+            }
+            let place =
+                member.access.isOnHost
+                ? "the host network"
+                : "the network\(networks.count == 1 ? "" : "s") \(networks.joined(separator: ", "))"
+            let clients = topology.clients(of: service, in: selection.app)
+            let list =
+                selection.service == nil && clients.count > 8
+                ? "\(clients.count) services. To list them: sctl why \(name)" : clients.joined(separator: ", ")
+            return "\(name) is on \(place), and can be reached by \(clients.isEmpty ? "no other service" : list)."
+        }
     }
 
     /// Lists the app's host names that the proxy routes to an older app instead.

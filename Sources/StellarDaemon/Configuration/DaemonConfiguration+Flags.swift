@@ -107,8 +107,11 @@ extension DaemonConfiguration {
             problems.append("Domain: \"\(domain)\" is not a domain such as apps.example.com")
         }
         // IFNAMSIZ is 16 with the terminating zero (linux/if.h).
-        if bridge.isEmpty || bridge.utf8.count > 15 || bridge.hasSlash || bridge.contains(" ") {
-            problems.append("Bridge: \"\(bridge)\" is not an interface name (1-15 characters, no slash or space)")
+        // The name is part of the names of firewall tables.
+        if !Name.isAlias(bridge) || bridge.utf8.count > 15 {
+            problems.append(
+                "Bridge: \"\(bridge)\" is not an interface name (1-15 letters, digits, hyphens, underscores or dots)"
+            )
         }
         do {
             _ = try IPv4Subnet.parse(subnet).nodeSubnets()

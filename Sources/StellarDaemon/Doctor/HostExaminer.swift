@@ -66,6 +66,11 @@ struct HostExaminer: Sendable {
                 ["-n", "iptables", "-t", "nat", "-A", "POSTROUTING", "-j", "MASQUERADE"],
                 "apt-get install iptables; if it is already installed, \(kernel)"
             ),
+            (
+                "bridge filtering",
+                ["-n", "nft", "add table bridge t; add chain bridge t c { type filter hook prerouting priority 0; }"],
+                "apt-get install nftables; if it is already installed, \(kernel)"
+            ),
         ]
         if configuration.overlay == .vxlan {
             commands.append(("VXLAN", link + ["vxlan", "id", "1", "dstport", "4789"], kernel))

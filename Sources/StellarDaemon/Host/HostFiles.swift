@@ -133,7 +133,9 @@ struct HostFiles: FilesPort {
         // On the host network, no interface has the container's address.
         let own = (slot.service.networkMode == .host ? nil : address) ?? loopback
         let overridden = Set(slot.service.extraHosts.map { $0.name.lowercased() })
-        let otherNames = slot.service.aliases.filter { !slot.id.isTemporary && !overridden.contains($0.lowercased()) }
+        let otherNames = (slot.service.aliases + slot.service.networks.flatMap(\.aliases)).filter {
+            !slot.id.isTemporary && !overridden.contains($0.lowercased())
+        }
         return """
             127.0.0.1 localhost.localdomain localhost
             \(own) \(names)\(aliases)

@@ -1,6 +1,7 @@
 import StellarAgent
 import StellarCore
 import StellarNet
+import StellarState
 
 /// Implements `NetworkPort` on the host, through ``ContainerNetwork``.
 struct HostNetwork: NetworkPort {
@@ -18,8 +19,11 @@ struct HostNetwork: NetworkPort {
         // Never start a container on a subnet that may belong to another node.
         if !loopbackOnly { try await nodeNetwork.confirmedSubnet() }
         async let attachment = network.attach(id.description, loopbackOnly: loopbackOnly)
-        // The process may resolve the names of its app as soon as it starts.
-        if !loopbackOnly { await services.update() }
+        // The process may resolve names and connect as soon as it starts.
+        if !loopbackOnly {
+            await services.update()
+            try await services.members.update()
+        }
         return try await attachment.address
     }
 

@@ -108,6 +108,7 @@ actor NodeNameserver {
 
     /// Starts a process. An earlier one serves until the new one has the port, and then exits by itself.
     private func start(_ arguments: [String]) async throws {
+        files.process?.signal(PortHandover.signal)
         try Disk.makeDirectory(files.directory, mode: 0o700)
         if isZoneComplete { try zone.keepLog(at: files.zone) }
         for file in [files.status, files.output] { unlink(file) }

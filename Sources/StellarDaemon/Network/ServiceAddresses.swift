@@ -9,6 +9,8 @@ import StellarSystem
 ///
 /// Each node does this on its own, so no agreement is needed. The addresses keep working while the daemon is down.
 actor ServiceAddresses {
+    /// Decides who may use the addresses and their names.
+    let members: NetworkMembers
     private let cache: LiveAppCache
     private let directory: ServiceDirectory
     private let allocator: IPAllocator
@@ -43,13 +45,22 @@ actor ServiceAddresses {
         self.nameserver = nameserver
         self.clock = clock
         self.logger = logger
+        members = NetworkMembers(
+            cache: cache,
+            directory: directory,
+            owners: allocator.owners,
+            network: network,
+            clock: clock,
+            logger: logger
+        )
         controller = Controller(failure: "cannot update service addresses", clock: clock, logger: logger)
     }
 
-    nonisolated var problems: [String] { controller.problems }
+    nonisolated var problems: [String] { controller.problems + members.problems }
 
     /// Follows apps and replicas until cancelled. The directory must already have the replicas that are known at startup.
     func run() async {
+        async let _ = members.run()
         await controller.run(on: [cache.changes(), directory.news(), allocator.subnetChanges]) {
             try await turn.withUncancelledLock(0) { try await self.updateInTurn() }
         }
@@ -66,12 +77,12 @@ actor ServiceAddresses {
 
     private func updateInTurn() async throws {
         let containers = localContainers()
-        directory.zone.apply(.clients(allocator.owners.all.mapValues(\.app)))
         directory.zone.apply(.resolvers(Self.resolvers(of: containers)))
-        directory.zone.apply(.aliases(aliases()))
         let services = wantedServices()
         guard let addresses = await allocator.assign(services: services.map(\.name)) else { return }
         report(shortage: services.count - addresses.count)
+        // A zone without the networks would show every name to every container. `members` reports its own errors.
+        if forwarded == nil { try? await members.update() }
         // DNS changes last, so that no client gets an address before it has rules. It changes even if the firewall fails.
         var failure: (any Error)?
         let onHost = containers.filter { $0.value.networkMode == .host }.keys.sorted()
@@ -122,18 +133,6 @@ actor ServiceAddresses {
             resolvers[address] = ClientResolution(servers: servers, domains: service.dnsSearchDomains)
         }
         return resolvers
-    }
-
-    /// Maps each app's aliases to service names. During a rollout, the old revision's aliases keep working.
-    private func aliases() -> [String: [String: String]] {
-        var aliases: [String: [String: String]] = [:]
-        for (app, desired) in cache.current.apps {
-            for service in desired.specs.reversed().flatMap(\.services) {
-                aliases[app]?[service.name] = nil
-                for alias in service.aliases { aliases[app, default: [:]][alias.lowercased()] = service.name }
-            }
-        }
-        return aliases
     }
 
     /// The services that need an address. Apps that have a container on this node are listed first.

@@ -77,6 +77,7 @@ struct ProxyProcesses: Sendable {
     ///
     /// - Throws: `DetachedProcess.Failure`, ``DiskError``.
     func startNames(clock: HostClock) async throws {
+        running(.formerNames)?.signal(PortHandover.signal)
         try start(.names, program: ownProgram, try namesArguments())
         let end = clock.now + Self.namesLimit
         while !output(of: .names).contains(ProxyNamesProcess.ready.utf8), running(.names) != nil,
@@ -84,7 +85,7 @@ struct ProxyProcesses: Sendable {
         {
             try await clock.sleep(for: Self.namesInterval)
         }
-        // Some versions of the old nameserver do not share their port.
+        // The old nameserver may not have shared its port in time.
         guard running(.names) == nil, let former = running(.formerNames) else { return }
         former.signal(SIGTERM)
         while former.isRunning, clock.now < end { try await clock.sleep(for: Self.namesInterval) }

@@ -5,32 +5,28 @@ import StellarNet
 import StellarRuntime
 import StellarState
 
-/// Sets up the `api`, `isolated`, `userns` and `secrets` settings of services before their processes start, and maintains them.
+/// Sets up the `api`, `networks`, `userns` and `secrets` settings of services before their processes start, and maintains them.
 struct ContainerGuards: ServiceLifecycle.Service, SandboxPort {
-    /// How often to repair sockets and firewall rules even if nothing has changed.
+    /// How often to repair sockets even if nothing has changed.
     private static let period = Duration.seconds(15)
 
     let sockets: AppSockets
-    private let isolation: Isolation
+    private let members: NetworkMembers
     private let secrets: HostSecrets
     private let network: ContainerNetwork
     private let cache: LiveAppCache
     private let directory: ServiceDirectory
     private let socketUpdates: Controller
-    private let firewallUpdates: Controller
 
-    init(_ context: DaemonContext, _ disk: StoreArea, _ network: ContainerNetwork, _ cache: LiveAppCache) {
-        (self.network, self.cache, directory) = (network, cache, disk.directory)
+    init(_ context: DaemonContext, _ disk: StoreArea, _ network: ContainerNetwork, traffic: NodeTraffic) {
+        self.network = network
+        cache = traffic.cache
+        directory = disk.directory
         sockets = AppSockets(stateDirectory: context.configuration.stateDirectory, cache: cache)
-        isolation = Isolation(network: network, cache: cache, directory: directory, owners: disk.addresses.owners)
+        members = traffic.services.members
         secrets = HostSecrets(containers: context.containerSecrets, store: disk.store, clock: context.clock)
         socketUpdates = context.controller(
             failure: "cannot serve the API to containers",
-            interval: Self.period,
-            area: "access"
-        )
-        firewallUpdates = context.controller(
-            failure: "cannot update the firewall of a container",
             interval: Self.period,
             area: "access"
         )
@@ -45,16 +41,12 @@ struct ContainerGuards: ServiceLifecycle.Service, SandboxPort {
             try await network.makeNamespace("\(slot.id)", users: UserMapping(container: "\(slot.id)").line)
         }
         if slot.service.networkMode == .host { try await network.bindHostNamespace(for: "\(slot.id)") }
-        try await isolation.prepare(slot)
+        await members.add(slot)
     }
 
     func run() async throws {
         await cancelWhenGracefulShutdown {
-            async let sockets: Void = socketUpdates.run(on: [cache.changes(), directory.news()]) {
-                try await self.sockets.update()
-            }
-            await firewallUpdates.run(on: [cache.changes(), directory.news()]) { try await isolation.update() }
-            await sockets
+            await socketUpdates.run(on: [cache.changes(), directory.news()]) { try await sockets.update() }
         }
     }
 }

@@ -31,7 +31,7 @@ struct RuntimeArea: Sendable {
         let volumes = volumes(context, runtime: runtime, clients: traffic.cluster.clients)
         let images = images(context, runtime: runtime, traffic: traffic)
         let port = port(context, exchange: images.exchange, volumes: volumes, store: disk.store)
-        let guards = ContainerGuards(context, disk, network.network, traffic.cache)
+        let guards = ContainerGuards(context, disk, network.network, traffic: traffic)
         let runner = runner(configuration, port, network, guards, services: traffic.services, freezer: volumes.freezer)
         let plane = controlPlane(
             context,

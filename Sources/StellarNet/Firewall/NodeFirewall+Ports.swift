@@ -32,8 +32,15 @@ extension NodeFirewall {
     var remoteSubnets: [IPv4Subnet] { IPv4Subnet.merged(reachable.filter { network.contains($0) && $0 != subnet }) }
 
     /// Masquerades a container's connections to its own node's published ports. Otherwise the reply would come from an
-    /// unexpected address.
-    var hairpin: [String] { hasPorts ? ["-d \(subnet) -m conntrack --ctstate DNAT -j MASQUERADE"] : [] }
+    /// unexpected address, and another node would take the connection for a direct one and apply ``NetworkPolicy``.
+    var hairpin: [String] {
+        guard hasPorts else { return [] }
+        let gateway = subnet.gateway ?? subnet.network
+        return ["-d \(subnet) -m conntrack --ctstate DNAT -j MASQUERADE"]
+            + remoteSubnets.map {
+                "-d \($0) -m conntrack --ctstate DNAT ! --ctorigdst \(subnet) -j SNAT --to-source \(gateway)"
+            }
+    }
 
     /// Accepts published-port traffic on a host that drops forwarded packets by default.
     var forwardedPorts: [String] {

@@ -30,7 +30,7 @@ package struct ServiceForward: Sendable, Hashable {
 ///     -A OUTPUT -d 172.16.0.0/22 -j STELLAR-stellar0-svc
 ///     -A STELLAR-stellar0-svc -d 172.16.3.9/32 -j DNAT --to-destination 172.16.4.2
 ///
-/// The replica sees the client's own address, which the firewall of an isolated service depends on. Replies pass through the
+/// The replica sees the client's own address, which ``NetworkPolicy`` depends on. Replies pass through the
 /// host even between neighbours on the bridge, because of the routes in `ContainerNetwork+Routing.swift`.
 ///
 /// The address of a container on the host network is forwarded to the gateway, for clients on all nodes. The container sends

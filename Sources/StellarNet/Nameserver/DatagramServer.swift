@@ -10,8 +10,8 @@ final class DatagramServer {
         var bytes: [UInt8]
         var decision: NameserverMachine.Decision
         var peer: DatagramSocket.Peer
-        /// The zone's version, or nil if the response depends on the client.
-        var version: Int?
+        /// The zone's version.
+        var version: Int
     }
 
     private let socket: DatagramSocket
@@ -44,24 +44,28 @@ final class DatagramServer {
 
     private func respond(_ bytes: [UInt8], _ peer: DatagramSocket.Peer, _ now: ContinuousClock.Instant) -> [UInt8]? {
         if exchange(&batch, with: now) != now { rules.sources.log?.catchUp() }
-        let (client, version) = (rules.client(at: peer.address), rules.sources.zone.version)
-        var isForAll = !client.isStranger && rules.sources.zone.resolution(of: peer.address) == nil
-        if isForAll, let known = recent.response(to: bytes, version: version, now: now) { return known }
-        let decision = rules.decide(bytes, client, overStream: false) { address in
-            isForAll = false
-            return rules.sources.zone.app(at: address)
-        }
+        let version = rules.sources.zone.version
+        if let known = recent.response(to: bytes, from: peer.address, version: version, now: now) { return known }
+        let client = rules.client(at: peer.address)
+        let decision = rules.decide(bytes, client, overStream: false)
         switch decision {
         case .drop: return nil
         case .respond(let response):
-            if isForAll, case let answers = Self.answerCount(response), answers <= 1 {
+            if !client.isStranger, case let answers = Self.answerCount(response), answers <= 1 {
                 // Only single-record answers are stable: several records rotate, and a negative answer can depend on
                 // the host's settings.
-                recent.store(response, to: bytes, version: version, isOfZone: answers == 1, now: now)
+                recent.store(
+                    response,
+                    to: bytes,
+                    from: peer.address,
+                    version: version,
+                    isOfZone: answers == 1,
+                    now: now
+                )
             }
             return response
         case .forward, .follow, .search:
-            forwarded.append(Forwarded(bytes: bytes, decision: decision, peer: peer, version: isForAll ? version : nil))
+            forwarded.append(Forwarded(bytes: bytes, decision: decision, peer: peer, version: version))
             return nil
         }
     }
@@ -83,7 +87,7 @@ final class DatagramServer {
             }
         }.wait()
         for case (let query, let response?) in zip(forwarded, cached ?? []) {
-            if let version = query.version { recent.store(response, to: query.bytes, version: version, now: .now) }
+            recent.store(response, to: query.bytes, from: query.peer.address, version: query.version, now: .now)
         }
     }
 

@@ -2,6 +2,7 @@ import CStellarLinux
 import Glibc
 import NIOCore
 import StellarCore
+import StellarSystem
 import Synchronization
 
 /// A UDP socket that receives and sends datagrams in batches. One thread receives, and any thread may send.
@@ -34,19 +35,16 @@ final class DatagramSocket: Sendable {
         let place = try SocketAddress(ipAddress: "\(address)", port: port)
         let descriptor = socket(AF_INET, Int32(SOCK_DGRAM.rawValue | SOCK_CLOEXEC.rawValue), 0)
         guard descriptor >= 0 else { throw IOError(errnoCode: errno, reason: "socket") }
-        var isShared: Int32 = takesOver ? 1 : 0
-        setsockopt(descriptor, SOL_SOCKET, SO_REUSEPORT, &isShared, socklen_t(MemoryLayout<Int32>.size))
+        func bindSocket() -> Bool { place.withSockAddr { bind(descriptor, $0, socklen_t($1)) } == 0 }
         var (bound, length) = (
             place.withSockAddr { pointer, _ in pointer.pointee }, socklen_t(MemoryLayout<sockaddr>.size)
         )
-        guard place.withSockAddr({ bind(descriptor, $0, socklen_t($1)) }) == 0,
+        guard takesOver ? PortHandover.takeOver(descriptor, bind: bindSocket) : bindSocket(),
             getsockname(descriptor, &bound, &length) == 0
         else {
             defer { close(descriptor) }
             throw IOError(errnoCode: errno, reason: "bind")
         }
-        // If the kernel refuses, both sockets get datagrams.
-        if takesOver { _ = CStellar_prefer_second_socket(descriptor) }
         var room = Self.receiveBufferBytes
         setsockopt(descriptor, SOL_SOCKET, SO_RCVBUF, &room, socklen_t(MemoryLayout<Int32>.size))
         // The port follows the two bytes of the family (`sockaddr_in`, ip(7)).

@@ -1,11 +1,11 @@
-package import StellarCore
+import StellarCore
 import Synchronization
 
 /// A thread-safe zone that can be updated while a nameserver serves it.
 package final class LiveZone: Sendable {
     private let zone: Mutex<Zone>
-    /// The app of each of this node's containers.
-    private let apps = Mutex<[IPv4Address: String]>([:])
+    /// This node's containers.
+    private let clients = Mutex<[IPv4Address: ZoneClient]>([:])
     private let resolvers = Mutex<[IPv4Address: ClientResolution]>([:])
     private let log = Mutex(ZoneLogWriter())
 
@@ -27,27 +27,28 @@ package final class LiveZone: Sendable {
 
     /// - Parameter isComplete: Whether the changes replace the zone's contents.
     func update(with changes: [ZoneChange], isComplete: Bool = false) {
-        for case .clients(let new) in changes { apps.withLock { $0 = new } }
+        for case .clients(let new) in changes { clients.withLock { $0 = new } }
         resolvers.withLock { resolvers in
             if isComplete { resolvers = [:] }
             for case .resolvers(let new) in changes { resolvers = new }
         }
         zone.withLock { zone in
             if isComplete { zone.replace(with: Zone()) }
+            zone.invalidateResponses()
             for change in changes {
                 switch change {
                 case .records(let records, let source): zone.set(records, of: source)
                 case .services(let names, let app): zone.setServices(names, of: app)
                 case .subnets(let subnets): zone.subnets = subnets
-                case .aliases(let aliases): zone.setAliases(aliases)
+                case .networks(let services, let app): zone.names.set(services, of: app)
                 case .clients, .resolvers: break
                 }
             }
         }
     }
 
-    /// The app of the container on this node that has `address`.
-    package func app(at address: IPv4Address) -> String? { apps.withLock { $0[address] } }
+    /// The container on this node that has `address`.
+    func client(at address: IPv4Address) -> ZoneClient? { clients.withLock { $0[address] } }
 
     /// The DNS settings of the container that has `address`; nil if it uses the host's.
     func resolution(of address: IPv4Address?) -> ClientResolution? {

@@ -107,7 +107,7 @@ enum NameserverExplanation {
         _ name: DNSName,
         _ decision: NameserverMachine.Decision,
         zone: borrowing Zone,
-        app: String?,
+        client: ZoneClient?,
         host: HostResolution
     ) -> String {
         let name = name.lowercased
@@ -119,23 +119,29 @@ enum NameserverExplanation {
             let domains = host.domains.joined(separator: ", ")
             guard !domains.isEmpty else {
                 return
-                    "a name without a dot must be a service of the calling app, because the host has no search domains"
+                    "a name without a dot must be a service on one of the app's networks, because the host has no search domains"
             }
             return "looked up in the host's search domains (\(domains)); forwarded to \(servers)"
         case .drop: return "not a query"
         case .respond: break
         }
-        if let app, let full = zone.aliases[name]?[app] { return "an alias in \(app) for \(full)" }
-        if let app, zone.entries(name) == nil, let full = name.ofService(in: app), zone.exists(full) {
-            let found =
-                zone.entries(full) == nil ? "a service of \(app) without a running replica" : "a service of \(app)"
-            return "\(found): \(full)"
-        }
+        if let client, let text = text(name, zone: zone, client: client) { return text }
         if zone.isMade(name) { return "a user-created record" }
         if zone.entries(name) != nil { return "a record for replicas in the cluster" }
         if zone.exists(name) {
             return "the name exists but has no records: no replica is running, or only its subdomains have records"
         }
         return "the cluster has no such name; see: sctl nameserver list"
+    }
+
+    /// Explains a response that is specific to the client's app; nil for any other.
+    private static func text(_ name: DNSName, zone: borrowing Zone, client: ZoneClient) -> String? {
+        let app = client.app
+        if let full = zone.names.ownAliases(name, for: client).first { return "an alias in \(app) for \(full)" }
+        guard zone.entries(name, for: client) == nil else { return nil }
+        if zone.entries(name) != nil { return "a service that shares no network with \(app)" }
+        guard let full = zone.services(named: name, for: client).first else { return nil }
+        let owner = full == name.ofService(in: app) ? "a service of \(app)" : "a service on a shared network"
+        return "\(owner)\(zone.entries(full) == nil ? " without a running replica" : ""): \(full)"
     }
 }

@@ -51,7 +51,7 @@ final class NameserverDriver {
     func resolve(_ bytes: [UInt8], from address: SocketAddress?, overStream: Bool, reply: @escaping ([UInt8]) -> Void) {
         rules.sources.log?.catchUp()
         let client = rules.client(at: address.flatMap { IPv4Address($0) })
-        let decision = rules.decide(bytes, client, overStream: overStream, apps: rules.sources.zone.app)
+        let decision = rules.decide(bytes, client, overStream: overStream)
         perform(decision, for: client.address, overStream: overStream, reply)
     }
 
@@ -62,12 +62,13 @@ final class NameserverDriver {
         writer.append(name.wire)
         writer.append(type.rawValue)
         writer.append(DNSQuestion.internet)
-        let client = NameserverMachine.Client(address: rules.configuration.address)
-        let decision = rules.decide(writer.bytes, client, overStream: true) { _ in app }
+        let container = app.map { app in rules.sources.zone.read { $0.names.client(in: app) } }
+        let client = NameserverMachine.Client(address: rules.configuration.address, container: container)
+        let decision = rules.decide(writer.bytes, client, overStream: true)
         let host = rules.sources.host()
         let explanation = rules.sources.zone.read { zone in
             let own = rules.authority.own(name.lowercased) ?? name
-            return NameserverExplanation.text(own, decision, zone: zone, app: app, host: host)
+            return NameserverExplanation.text(own, decision, zone: zone, client: container, host: host)
         }
         perform(decision, for: nil, overStream: true) { response in
             reply((try? DNSMessage(response)).map { NameserverAnswer($0, explanation: explanation) })

@@ -11,8 +11,9 @@ import StellarCore
 ///   the requested type gets an empty response. A name that does not exist gets NXDOMAIN. Both responses include an SOA
 ///   record (RFC 2308).
 /// - The same applies to reverse lookups of container addresses (`2.0.16.172.in-addr.arpa`).
-/// - An app's containers can use the short names of its services (`redis`, `redis.0`, `tasks.redis`) and their aliases.
-///   Within the app, an alias hides all other records of that name.
+/// - A container sees only the services that it can reach. It can use their short names (`redis`, `redis.0`, `tasks.redis`)
+///   and aliases; see ``ServiceNames``. Within an app, an alias hides all other records of that name.
+/// - Nothing is forwarded for a container on internal networks, because queries can carry data out (CVE-2024-29018).
 /// - Any other address query for a single-label name is tried only in the host's search domains.
 /// - Everything else is forwarded, if the client requests recursion.
 /// - Owner names in responses point at the question, which preserves the client's case (draft-vixie-dnsext-dns0x20).
@@ -25,6 +26,8 @@ enum NameserverMachine {
         var address: IPv4Address?
         /// Whether the client is outside the allowed networks.
         var isStranger = false
+        /// nil if the client is not a container.
+        var container: ZoneClient?
     }
 
     enum Decision: Hashable, Sendable {
@@ -44,14 +47,11 @@ enum NameserverMachine {
         var data: DNSRecordData
     }
 
-    /// - Parameters:
-    ///   - apps: Returns the app of the container that has an address.
-    ///   - overStream: Whether the query came over TCP, which allows longer responses.
+    /// - Parameter overStream: Whether the query came over TCP, which allows longer responses.
     static func decide(
         _ bytes: [UInt8],
         zone: borrowing Zone,
         client: Client = Client(),
-        apps: (IPv4Address) -> String? = { _ in nil },
         authority: Authority = .local,
         overStream: Bool
     ) -> Decision {
@@ -59,8 +59,20 @@ enum NameserverMachine {
         case .drop: return .drop
         case .reject(let response): return .respond(response)
         case .query(let query):
-            let answering = Answering(query: query, authority: authority, overStream: overStream)
-            return answering.decide(zone, client, apps)
+            let answering = Answering(
+                query: query,
+                client: client.container,
+                authority: authority,
+                overStream: overStream
+            )
+            if client.isStranger { return answering.refusal(.refused) }
+            let decision = answering.decide(zone)
+            guard client.container?.access.isInternal == true else { return decision }
+            switch decision {
+            case .respond, .drop: return decision
+            case .search: return answering.refusal(.noSuchName)
+            case .forward, .follow: return answering.refusal(.serverFailure)
+            }
         }
     }
 }
@@ -131,40 +143,30 @@ struct Authority: Sendable, Hashable {
 /// Builds the response to one query.
 private struct Answering {
     var query: DNSQuery
+    var client: ZoneClient?
     var authority: Authority
     var overStream: Bool
 
-    func decide(
-        _ zone: borrowing Zone,
-        _ client: NameserverMachine.Client,
-        _ apps: (IPv4Address) -> String?
-    ) -> NameserverMachine.Decision {
-        if client.isStranger { return refusal(.refused) }
+    func decide(_ zone: borrowing Zone) -> NameserverMachine.Decision {
         if let extended = query.extended, extended.version > 0 { return refusal(.badVersion) }
         let question = query.question
         let isInternet = question.classNumber == DNSQuestion.internet || question.classNumber == DNSQuestion.anyClass
         guard isInternet, !question.type.isInstruction else { return refusal(.refused) }
 
         let asked = question.name.lowercased
-        if let services = zone.aliases[asked], let app = client.address.flatMap(apps), let full = services[app] {
-            guard let entries = zone.entries(full) else { return denial(.noError, of: asked) }
-            return respond(full, entries, zone)
+        if let client, let decision = respond(as: zone.names.ownAliases(asked, for: client), in: zone) {
+            return decision
         }
         let name = zone.entries(asked) == nil ? authority.own(asked) ?? asked : asked
-        if let entries = zone.entries(name) { return respond(name, entries, zone) }
+        if let entries = zone.entries(name, for: client) { return respond(name, entries, zone) }
         if name.isWithin(Zone.domain) {
             if let records = authority.records(name, question.type) {
                 return records.isEmpty ? denial(.noError, of: name) : answer(records)
             }
-            return denial(zone.exists(name) ? .noError : .noSuchName, of: name)
+            return denial(zone.exists(name, for: client) ? .noError : .noSuchName, of: name)
         }
         if zone.hasAddress(reverse: name) { return denial(.noSuchName, of: name) }
-        if name.mayBeShort, let app = client.address.flatMap(apps), let full = name.ofService(in: app),
-            zone.exists(full)
-        {
-            guard let entries = zone.entries(full) else { return denial(.noError, of: name) }
-            return respond(full, entries, zone)
-        }
+        if let client, let decision = respond(as: zone.services(named: name, for: client), in: zone) { return decision }
         let wantsRecursion = query.header.flags & DNSHeader.recursionDesired != 0
         if name.parent == .root, name != .root, question.type == .a || question.type == .aaaa {
             return wantsRecursion ? .search(query) : refusal(.noSuchName)
@@ -172,7 +174,15 @@ private struct Answering {
         return wantsRecursion ? .forward(query) : refusal(.refused)
     }
 
-    private func refusal(_ code: DNSResponseCode) -> NameserverMachine.Decision {
+    /// Answers with the records of all of these services, as Docker does if they share a name. Returns nil if there are none.
+    private func respond(as services: [DNSName], in zone: borrowing Zone) -> NameserverMachine.Decision? {
+        guard let first = services.first else { return nil }
+        var entries: [Zone.Entry] = []
+        for service in Set(services) { entries += zone.entries(service, for: client) ?? [] }
+        return entries.isEmpty ? denial(.noError, of: query.question.name.lowercased) : respond(first, entries, zone)
+    }
+
+    func refusal(_ code: DNSResponseCode) -> NameserverMachine.Decision {
         .respond(DNSResponseBuilder(query, overStream: overStream).finished(code))
     }
 
@@ -212,12 +222,12 @@ private struct Answering {
                 guard aliases.count < NameserverMachine.maximumAliases else { return refusal(.serverFailure) }
                 aliases.append(NameserverMachine.Alias(owner: owner, data: alias.data))
                 (owner, name) = (target, target)
-                if let next = zone.entries(target) {
+                if let next = zone.entries(target, for: client) {
                     entries = next
                 } else if target.isWithin(Zone.domain) {
                     for alias in aliases { builder.answer(alias.data, owner: alias.owner) }
                     deny(target, in: &builder)
-                    return .respond(builder.finished(zone.exists(target) ? .noError : .noSuchName))
+                    return .respond(builder.finished(zone.exists(target, for: client) ? .noError : .noSuchName))
                 } else {
                     return .follow(query, aliases: aliases, target: target)
                 }
@@ -248,7 +258,8 @@ private struct Answering {
         guard type == .srv || type == .mx else { return }
         var seen: Set<DNSName> = []
         for target in found.compactMap(\.target) where seen.insert(target).inserted {
-            for entry in zone.entries(target) ?? [] where entry.data.type == .a || entry.data.type == .aaaa {
+            for entry in zone.entries(target, for: client) ?? [] where entry.data.type == .a || entry.data.type == .aaaa
+            {
                 builder.additional(entry.data, owner: target)
             }
         }
@@ -256,8 +267,8 @@ private struct Answering {
 }
 
 extension DNSName {
-    /// Whether ``ofService(in:)`` could match. This quick check rules out most external names.
-    fileprivate var mayBeShort: Bool {
+    /// Whether this could be a short name. This quick check rules out most external names.
+    private var mayBeShort: Bool {
         let last = lastLabel
         return last == 1 || wire[last].isDigit || wire[1] == UInt8(ascii: "_") || wire.starts(with: Self.tasksLabel)
     }
@@ -272,19 +283,25 @@ extension DNSName {
         return last
     }
 
-    /// Expands a short name such as `redis`, `redis.0`, `tasks.redis` or `_site._tcp.redis` to its full name in `app`.
-    func ofService(in app: String) -> DNSName? {
+    /// The labels of a short name, from the service's name on; nil for any other name.
+    private var shortLabels: ArraySlice<ArraySlice<UInt8>>? {
+        guard self != .root, mayBeShort else { return nil }
         let labels = labels
         var short = labels.drop { $0.first == UInt8(ascii: "_") }
         // `tasks.0` is a replica of a service named "tasks".
         if labels.count == 2, wire.starts(with: Self.tasksLabel), !labels[1].allSatisfy(\.isDigit) {
             short = short.dropFirst()
         }
-        guard short.count == 1 || short.count == 2 && short.last?.allSatisfy(\.isDigit) == true else {
-            return nil
-        }
-        let prefix = labels.prefix(labels.count - short.count)
-        let all = prefix + [Array(app.utf8)[...]] + short
+        return short.count == 1 || short.count == 2 && short.last?.allSatisfy(\.isDigit) == true ? short : nil
+    }
+
+    /// The service that a short name refers to, such as `redis` for `tasks.redis`.
+    var shortServiceName: DNSName? { shortLabels?.first.map { DNSName(wire: [UInt8($0.count)] + Array($0) + [0]) } }
+
+    /// Expands a short name such as `redis`, `redis.0`, `tasks.redis` or `_site._tcp.redis` to its full name in `app`.
+    func ofService(in app: String) -> DNSName? {
+        guard let short = shortLabels else { return nil }
+        let all = labels.dropLast(short.count) + [Array(app.utf8)[...]] + short
         let wire = all.flatMap { [UInt8(truncatingIfNeeded: $0.count)] + $0 } + Zone.domain.wire
         return wire.count <= Self.maximumBytes ? DNSName(wire: wire) : nil
     }

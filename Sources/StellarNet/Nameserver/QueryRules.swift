@@ -15,25 +15,16 @@ struct QueryRules: Sendable {
         let networks = configuration.clients
         let isServed =
             networks.isEmpty || address.map { address in networks.contains { $0.contains(address) } } ?? false
-        return NameserverMachine.Client(address: address, isStranger: !isServed)
+        return NameserverMachine.Client(
+            address: address,
+            isStranger: !isServed,
+            container: address.flatMap(sources.zone.client(at:))
+        )
     }
 
-    /// - Parameter apps: Returns the app of the container that has an address.
-    func decide(
-        _ bytes: [UInt8],
-        _ client: NameserverMachine.Client,
-        overStream: Bool,
-        apps: (IPv4Address) -> String?
-    ) -> NameserverMachine.Decision {
+    func decide(_ bytes: [UInt8], _ client: NameserverMachine.Client, overStream: Bool) -> NameserverMachine.Decision {
         sources.zone.read { zone in
-            NameserverMachine.decide(
-                bytes,
-                zone: zone,
-                client: client,
-                apps: apps,
-                authority: authority,
-                overStream: overStream
-            )
+            NameserverMachine.decide(bytes, zone: zone, client: client, authority: authority, overStream: overStream)
         }
     }
 }

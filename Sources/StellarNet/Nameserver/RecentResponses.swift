@@ -1,4 +1,6 @@
-/// A short-lived cache of encoded responses, for queries that repeat in quick succession.
+import StellarCore
+
+/// A short-lived cache of encoded responses, for queries that a client repeats in quick succession.
 ///
 /// Any change to the zone invalidates the cache. Upstream responses are reused for at most a second, so that their TTLs
 /// stay accurate.
@@ -15,8 +17,10 @@ struct RecentResponses {
 
     /// - Parameter version: The zone's current version.
     /// - Returns: The cached response with the query's ID, or nil on a cache miss.
-    func response(to query: [UInt8], version: Int, now: ContinuousClock.Instant) -> [UInt8]? {
-        guard query.count > DNSHeader.byteCount, version == self.version, let known = responses[Key(query: query)],
+    func response(to query: [UInt8], from client: IPv4Address?, version: Int, now: ContinuousClock.Instant) -> [UInt8]?
+    {
+        guard query.count > DNSHeader.byteCount, version == self.version,
+            let known = responses[Key(client: client, query: query)],
             now < known.end
         else { return nil }
         var bytes = known.bytes
@@ -28,6 +32,7 @@ struct RecentResponses {
     mutating func store(
         _ response: [UInt8],
         to query: [UInt8],
+        from client: IPv4Address?,
         version: Int,
         isOfZone: Bool = false,
         now: ContinuousClock.Instant
@@ -35,17 +40,21 @@ struct RecentResponses {
         guard response.count > DNSHeader.byteCount, query.count > DNSHeader.byteCount else { return }
         if version != self.version || responses.count >= Self.maximumCount { responses = [:] }
         self.version = version
-        responses[Key(query: query)] = (response, now + (isOfZone ? Self.zoneLifetime : Self.lifetime))
+        responses[Key(client: client, query: query)] = (response, now + (isOfZone ? Self.zoneLifetime : Self.lifetime))
     }
 
     /// A query, compared without its two-byte ID. Hashed in one pass, because `Array` hashes byte by byte.
     private struct Key: Hashable {
+        var client: IPv4Address?
         var query: [UInt8]
 
         func hash(into hasher: inout Hasher) {
+            hasher.combine(client)
             query.withUnsafeBytes { hasher.combine(bytes: UnsafeRawBufferPointer(rebasing: $0[2...])) }
         }
 
-        static func == (left: Key, right: Key) -> Bool { left.query[2...] == right.query[2...] }
+        static func == (left: Key, right: Key) -> Bool {
+            left.client == right.client && left.query[2...] == right.query[2...]
+        }
     }
 }

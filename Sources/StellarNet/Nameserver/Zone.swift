@@ -29,7 +29,7 @@ package struct Zone: Sendable {
 
     /// A record of an owner name.
     struct Entry: Sendable {
-        fileprivate var source: Source
+        var source: Source
         var data: DNSRecordData
         var target: DNSName?
 
@@ -44,8 +44,7 @@ package struct Zone: Sendable {
     private var owners: [Source: [DNSName]] = [:]
     /// The service names of each app. They exist even while no replica is running.
     private var services: [String: [DNSName]] = [:]
-    /// For each alias, the full name of the service that it stands for in each app.
-    private(set) var aliases: [DNSName: [String: DNSName]] = [:]
+    var names = ServiceNames()
     /// The number of wildcard records. Lookups skip the wildcard search if it is 0.
     private var wildcards = 0
     /// Grows with each change.
@@ -128,19 +127,8 @@ package struct Zone: Sendable {
         version += 1
     }
 
-    /// Replaces all aliases.
-    ///
-    /// - Parameter new: By app, the name of the service that each alias stands for.
-    mutating func setAliases(_ new: [String: [String: String]]) {
-        aliases = [:]
-        for (app, services) in new {
-            for (alias, service) in services {
-                guard let name = DNSName(alias)?.lowercased else { continue }
-                aliases[name, default: [:]][app] = DNSName(service)?.ofService(in: app)
-            }
-        }
-        version += 1
-    }
+    /// Increases the version after a change that affects answers, but not the records.
+    mutating func invalidateResponses() { version += 1 }
 
     private mutating func exists(_ name: DNSName, _ change: Int) {
         if name.isWildcard { wildcards += change }
@@ -189,7 +177,7 @@ package struct Zone: Sendable {
 }
 
 extension [Zone.Entry] {
-    fileprivate var nonEmpty: Self? { isEmpty ? nil : self }
+    var nonEmpty: Self? { isEmpty ? nil : self }
 }
 
 extension DNSName {

@@ -13,12 +13,12 @@ package enum ZoneChange: Sendable, Hashable, Codable {
     case services([String], app: String)
     /// The subnets of all nodes.
     case subnets([IPv4Subnet])
-    /// The app of each of this node's containers.
-    case clients([IPv4Address: String])
+    /// This node's containers.
+    case clients([IPv4Address: ZoneClient])
     /// The DNS settings of this node's containers, for those that have their own.
     case resolvers([IPv4Address: ClientResolution])
-    /// By app, the name of the service that each alias stands for.
-    case aliases([String: [String: String]])
+    /// The networks and aliases of an app's services.
+    case networks([String: NetworkTopology.Member], app: String)
 
     /// The same change without contents.
     fileprivate var key: ZoneChange {
@@ -28,7 +28,7 @@ package enum ZoneChange: Sendable, Hashable, Codable {
         case .subnets: .subnets([])
         case .clients: .clients([:])
         case .resolvers: .resolvers([:])
-        case .aliases: .aliases([:])
+        case .networks(_, let app): .networks([:], app: app)
         }
     }
 

@@ -27,6 +27,11 @@ package struct Link: Sendable, Hashable {
     /// The longest name: `IFNAMSIZ` (linux/if.h) less the zero byte.
     package static let maximumNameBytes = 15
 
+    /// Formats a hardware address as `0a:73:ac:10:00:02`.
+    static func text(ofMAC bytes: [UInt8]) -> String {
+        bytes.map { ($0 < 16 ? "0" : "") + String($0, radix: 16) }.joined(separator: ":")
+    }
+
     /// Returns nil unless the message is `RTM_NEWLINK` or `RTM_DELLINK`.
     init?(_ message: NetlinkMessage) throws(NetlinkFormatError) {
         guard message.header.type == RTM_NEWLINK || message.header.type == RTM_DELLINK else { return nil }
@@ -138,6 +143,13 @@ enum LinkRequest {
         return message
     }
 
+    /// `ip link set dev INDEX group NUMBER`
+    static func set(_ index: Int32, group: UInt32) -> NetlinkMessageBuilder {
+        var message = information(Int(RTM_NEWLINK), index: index)
+        message.attribute(Int(IFLA_GROUP), number: group)
+        return message
+    }
+
     /// `ip link set dev INDEX address HARDWARE`
     static func set(_ index: Int32, hardwareAddress: [UInt8]) -> NetlinkMessageBuilder {
         var message = information(Int(RTM_NEWLINK), index: index)
@@ -147,8 +159,6 @@ enum LinkRequest {
 
     /// The values of `IPV4_DEVCONF_*` in linux/ip.h.
     enum IPv4Setting: Int {
-        /// Sends a gratuitous ARP request whenever the MAC address changes.
-        case arpNotify = 22
         /// Allows packets from and to 127.0.0.0/8.
         case routeLocalnet = 26
     }

@@ -101,6 +101,11 @@ package struct RouteSession {
         try session.execute(LinkRequest.set(link.index, mtu: bytes), "set the MTU of \(link.name) to \(bytes)")
     }
 
+    /// Sets the interface's group, a number that firewall rules can match (`IFLA_GROUP`).
+    mutating func setGroup(of link: Link, to group: UInt32) throws {
+        try session.execute(LinkRequest.set(link.index, group: group), "set the group of \(link.name)")
+    }
+
     /// Deletes the interface if it exists. Deleting one end of a veth pair deletes both.
     package mutating func delete(_ link: Link) throws {
         do {

@@ -5,6 +5,8 @@ import Glibc
 package enum SystemCallBan {
     /// `SCMP_ACT_ERRNO` of seccomp.h, which is a macro.
     private static let failing: UInt32 = 0x5_0000
+    /// Calls that libseccomp 2.5 does not know. New calls have the same number on all architectures.
+    private static let newerCalls: [String: Int32] = ["open_tree_attr": 467]
 
     /// Installs the filter in all threads; each of the calls then fails with EPERM. Names that this architecture does not have are
     /// skipped.
@@ -25,7 +27,7 @@ package enum SystemCallBan {
         var result = seccomp_attr_set(filter, SCMP_FLTATR_ACT_BADARCH, refusal)
         if result == 0 { result = seccomp_attr_set(filter, SCMP_FLTATR_CTL_TSYNC, 1) }
         for name in names where result == 0 {
-            let number = seccomp_syscall_resolve_name(name)
+            let number = newerCalls[name] ?? seccomp_syscall_resolve_name(name)
             // A negative number means that the call exists only on other architectures.
             if number >= 0 { result = seccomp_rule_add_array(filter, refusal, number, 0, nil) }
         }

@@ -53,7 +53,11 @@ struct OwnerShift {
         guard folder >= 0, let stream = fdopendir(folder) else { throw failure(path) }
         defer { closedir(stream) }
         guard depth < Self.maximumDepth else { throw failure(path, ELOOP) }
-        for name in Self.names(in: stream) + [Array(".".utf8CString)] {
+        var isDone = false
+        while !isDone {
+            let next = Self.nextName(in: stream)
+            isDone = next == nil
+            let name = next ?? Array(".".utf8CString)
             let text = String(decoding: name.dropLast().map { UInt8(truncatingIfNeeded: $0) }, as: UTF8.self)
             var status = stat()
             guard fstatat(folder, name, &status, AT_SYMLINK_NOFOLLOW) == 0 else { throw failure("\(path)/\(text)") }
@@ -69,15 +73,14 @@ struct OwnerShift {
         }
     }
 
-    /// Returns the names as bytes, because they need not be UTF-8.
-    private static func names(in stream: OpaquePointer) -> [[CChar]] {
-        var names: [[CChar]] = []
+    /// Returns the next name as bytes, because it need not be UTF-8.
+    private static func nextName(in stream: OpaquePointer) -> [CChar]? {
         while let entry = readdir(stream), let field = entry.pointer(to: \.d_name) {
             let name = UnsafeRawPointer(field).assumingMemoryBound(to: CChar.self)
             guard strcmp(name, ".") != 0, strcmp(name, "..") != 0 else { continue }
-            names.append(Array(UnsafeBufferPointer(start: name, count: strlen(name) + 1)))
+            return Array(UnsafeBufferPointer(start: name, count: strlen(name) + 1))
         }
-        return names
+        return nil
     }
 
     private func shifted(_ id: UInt32) -> UInt32 {

@@ -21,7 +21,7 @@ struct Sandbox {
     /// The other uses of SYS_ADMIN, apart from those that the daemon has banned for all its subprocesses.
     private static let bannedCalls = [
         "fanotify_init", "fsconfig", "fsmount", "fsopen", "fspick", "ioctl", "mount", "mount_setattr", "move_mount",
-        "open_tree", "pivot_root", "setns", "umount2", "unshare",
+        "open_tree", "open_tree_attr", "pivot_root", "setns", "umount2", "unshare",
     ]
 
     /// Runs a program until it exits.

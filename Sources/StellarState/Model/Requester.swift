@@ -64,6 +64,20 @@ package struct Requester: Sendable {
             policy.privileges(of: service).map { "\(app.name).\(service.name): \($0)" }
         }
         if !privileges.isEmpty { try requireAdmin(because: privileges.joined(separator: "; ")) }
+        for network in app.services.flatMap(\.networks) where network.isExternal && !covers(network: network.name) {
+            throw Cause(
+                .permissionDenied,
+                "the login \(identity.name) is limited to the apps \(apps.joined(separator: ", ")), and \(network.name) is "
+                    + "the name of another app's network; share a network whose name has no underscore"
+            )
+        }
+    }
+
+    /// Whether a network is shared by all, or is named `APP_NAME` after an app that this client may access. The name of a
+    /// compose project can contain underscores too.
+    private func covers(network name: String) -> Bool {
+        let owners = name.indices.filter { name[$0] == "_" }.map { Name.suggestion(for: String(name[..<$0])) }
+        return owners.isEmpty || owners.contains { identity.covers(app: $0) }
     }
 
     /// Checks that this client may replace, delete or run commands in an existing app. During a rollout, the client needs

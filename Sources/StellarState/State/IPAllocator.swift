@@ -14,7 +14,7 @@ package actor IPAllocator {
     private let database: Database
     private let node: String
     private var pool: AddressPool? {
-        didSet { owners.set(pool?.allocations.map { ($0.id, $0.address) } ?? []) }
+        didSet { owners.set(pool) }
     }
     /// A map from allocated address to container, which synchronous code can read without awaiting this actor.
     package nonisolated let owners = AddressOwners()
@@ -260,12 +260,19 @@ struct AddressError: DomainError {
 
 /// Maps this node's allocated addresses to their containers.
 package final class AddressOwners: Sendable {
-    private let ids = Mutex<[IPv4Address: ContainerID]>([:])
+    private let state = Mutex<(subnet: IPv4Subnet?, ids: [IPv4Address: ContainerID])>((nil, [:]))
+    private let signal = AsyncStream.makeStream(of: Void.self, bufferingPolicy: .bufferingNewest(1))
 
-    fileprivate func set(_ allocations: [(id: String, address: IPv4Address)]) {
-        let new = allocations.compactMap { allocation in ContainerID(allocation.id).map { (allocation.address, $0) } }
-        ids.withLock { $0 = Dictionary(new) { first, _ in first } }
+    fileprivate func set(_ pool: AddressPool?) {
+        var ids: [IPv4Address: ContainerID] = [:]
+        for (id, address) in pool?.allocations ?? [] { ids[address] = ContainerID(id) }
+        let new = (subnet: pool?.subnet, ids: ids)
+        if state.withLock({ exchange(&$0, with: new) }) != new { signal.continuation.yield() }
     }
 
-    package var all: [IPv4Address: ContainerID] { ids.withLock { $0 } }
+    package var all: [IPv4Address: ContainerID] { state.withLock { $0.ids } }
+    /// The subnet of the addresses; nil until they are loaded.
+    var subnet: IPv4Subnet? { state.withLock { $0.subnet } }
+    /// Yields after a change. It supports one reader.
+    var changes: AsyncStream<Void> { signal.stream }
 }

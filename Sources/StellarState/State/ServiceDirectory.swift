@@ -177,11 +177,6 @@ package final class ServiceDirectory: Sendable {
 
     package func replica(_ id: ContainerID, on node: String) -> Replica? { state.withLock { $0.replicas[node]?[id] } }
 
-    /// The addresses of all running replicas of an app, including those that are not serving.
-    package func addresses(of app: String) -> [IPv4Address] {
-        state.withLock { $0.replicas.values.joined().compactMap { $0.key.app == app ? $0.value.address : nil } }
-    }
-
     /// Updates the replicas of all other nodes from the store.
     package func reloadAll() {
         for (node, replicas) in state.withLock({ $0.replicas }) { for id in replicas.keys { reload(id, on: node) } }

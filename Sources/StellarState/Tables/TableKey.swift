@@ -20,6 +20,7 @@ extension TableKey where Self: LosslessStringConvertible {
 
 extension String: TableKey {}
 extension ContainerID: TableKey {}
+extension IPv4Address: TableKey {}
 extension IPv4Subnet: TableKey {}
 extension VolumeID: TableKey {}
 

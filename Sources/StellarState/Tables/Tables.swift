@@ -17,7 +17,7 @@ package enum Tables {
         pendingCommands(of: Never.self).layout,
         secrets.layout, secretValues.layout, secretSalts.layout, pushedImages.layout, registryLogins.layout,
         nodeInfo.layout, nodeNetwork.layout, nodeProxy.layout, nodeSchedule.layout, nodeTrouble.layout,
-        replicas.layout, jobRuns.layout,
+        replicas.layout, networkMembers.layout, jobRuns.layout,
         volumeClaims.layout, volumes.layout, volumeTrash.layout, volumeDisks.layout,
         subnets.layout, routes.layout, dnsRecords.layout,
         proxyFiles.layout, proxyGeneration.layout,
@@ -122,6 +122,8 @@ package enum Tables {
     /// The reason why a node cannot run containers. Healthy nodes have no record.
     package static let nodeTrouble: Table<String, NodeTrouble> = nodeTable("trouble/")
     package static let replicas: Table<NestedKey<ContainerID>, ReplicaStatus> = nodeTable("replicas/")
+    /// The container behind each address. Unlike ``replicas``, it includes job runs and containers that have yet to start.
+    static let networkMembers: Table<NestedKey<IPv4Address>, NetworkMember> = nodeTable("addresses/")
 
     /// Recent job runs, by container and node. They survive `sctl cluster forget`, so that the job's next node knows when the
     /// schedule last ran.

@@ -217,6 +217,9 @@ package final class StellarHost {
 
     /// Removes the firewall rules of this host, which are in chains that are named after its bridge.
     private func removeRules() async {
+        for family in ["ip", "bridge"] {
+            _ = try? await ChildProcess.run("nft", ["delete", "table", family, "stellar-\(bridge)"])
+        }
         let chain = "STELLAR-\(bridge)"
         for table in ["nat", "filter", "mangle"] {
             let listed = try? await ChildProcess.run("iptables", ["-t", table, "-S"]).output

@@ -144,7 +144,12 @@ import Testing
             (#""group_add":["a:b"]"#, "group_add[0]", ["group name"]),
             (#""aliases":["a..b"]"#, "aliases[0]", ["DNS name"]),
             (#""network":"host","ports":["1:1"]"#, "ports", [#""host""#]),
-            (#""network":"host","isolated":true"#, "isolated", [#""host""#]),
+            (#""network":"host","networks":["a"]"#, "networks", [#""host""#]),
+            (#""networks":["a b"]"#, "networks[0]", ["invalid network name"]),
+            (
+                #""networks":[{"name":"default","external":true,"internal":true}]"#, "networks[0]",
+                ["cannot be internal"]
+            ),
             (#""network":"host","userns":"auto""#, "userns", [#""host""#]),
             (#""network":"host","sysctls":{"net.core.somaxconn":"1"}"#, "sysctls", ["on the node"]),
             (#""network":"host","update":{"order":"start_first"}"#, "update", [#""order""#]),

@@ -34,11 +34,11 @@ import Testing
     }
 
     @Test(arguments: [
-        #""from_a_later_release":true"#, #""isolated":"yes""#, #""userns":"strict""#,
+        #""from_a_later_release":true"#, #""networks":true"#, #""userns":"strict""#,
         #""capabilities":{"drop":["CAP_FUTURE"]}"#, #""process":{"no_new_privileges":true}"#,
     ])
     func rejectsUnknownFieldsAndMalformedValues(members: String) throws {
-        #expect(try stored(#""isolated":true"#).services[0].isIsolated)
+        #expect(try stored(#""networks":["back"]"#).services[0].networks.map(\.name) == ["back"])
         #expect(throws: (any Error).self) { try stored(members) }
     }
 }

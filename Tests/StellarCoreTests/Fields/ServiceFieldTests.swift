@@ -20,9 +20,9 @@ import Testing
             AppSchema.process, AppSchema.mount, AppSchema.volume, AppSchema.endpoint, AppSchema.http, AppSchema.port,
             AppSchema.placementPreference, AppSchema.restart, AppSchema.update, AppSchema.resources,
             AppSchema.healthCheck, AppSchema.capabilities, AppSchema.logging, AppSchema.standby, AppSchema.job,
-            AppSchema.step, AppSchema.dependency, AppSchema.file,
+            AppSchema.step, AppSchema.dependency, AppSchema.file, AppSchema.serviceNetwork,
         ]
-        #expect(objects.map(\.names.count) == [8, 5, 5, 5, 16, 2, 5, 4, 5, 4, 13, 2, 2, 2, 5, 5, 1, 8])
+        #expect(objects.map(\.names.count) == [8, 5, 5, 5, 16, 2, 5, 4, 5, 4, 13, 2, 2, 2, 5, 5, 1, 8, 4])
     }
 
     @Test func fieldRowControlsRoleAndRedaction() {
@@ -71,9 +71,9 @@ import Testing
         var service = Self.plain
         #expect(service.changedFields(since: Self.plain) == [])
         service.process.env = ["A=1"]
-        service.isIsolated = true
+        service.networks = [ServiceNetwork(name: "back")]
         service.replicas = 2
-        #expect(service.changedFields(since: Self.plain) == ["isolated", "process", "replicas"])
+        #expect(service.changedFields(since: Self.plain) == ["networks", "process", "replicas"])
         service = Self.plain
         service.isGlobal = true
         service.replicas = 7

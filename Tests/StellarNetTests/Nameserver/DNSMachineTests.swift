@@ -381,12 +381,11 @@ struct NameserverMachineTests {
     @Test func aServiceHasAShortNameInItsApp() throws {
         func decision(_ name: String, _ type: DNSType = .a, app: String? = "demo") throws -> NameserverMachine.Decision
         {
-            let client = NameserverMachine.Client(address: IPv4Address(172, 16, 0, 9))
+            let client = NameserverMachine.Client(container: app.map { ZoneClient(app: $0, access: .host) })
             return NameserverMachine.decide(
                 try queryBytes(name, type),
                 zone: zone,
                 client: client,
-                apps: { $0 == client.address ? app : nil },
                 overStream: false
             )
         }

@@ -50,9 +50,9 @@ struct ServiceNameTests {
             try writer.keepLog(at: path)
             #expect(try addresses() == [2])
             writer.apply(replica(3))
-            writer.apply(.clients([IPv4Address(172, 16, 0, 3): "shop"]))
+            writer.apply(.clients([IPv4Address(172, 16, 0, 3): ZoneClient(app: "shop", access: .host)]))
             #expect(try addresses() == [2, 3])
-            #expect(copy.app(at: IPv4Address(172, 16, 0, 3)) == "shop")
+            #expect(copy.client(at: IPv4Address(172, 16, 0, 3))?.app == "shop")
 
             for round in 0..<20 {
                 let text = String(repeating: "x", count: ZoneLogWriter.slack / 8) + "\(round)"

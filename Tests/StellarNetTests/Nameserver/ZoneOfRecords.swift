@@ -16,7 +16,7 @@ extension NameserverSources {
     init(_ records: [Record] = [], upstreams: [DNSUpstream] = [], domains: [String] = []) {
         let host = HostResolution(servers: upstreams, domains: domains)
         let zone = LiveZone(Zone(records))
-        zone.apply(.clients([IPv4Address(127, 0, 0, 1): "shop"]))
+        zone.apply(.clients([IPv4Address(127, 0, 0, 1): ZoneClient(app: "shop", access: .host)]))
         self.init(zone: zone) { host }
     }
 }

@@ -1,0 +1,129 @@
+import StellarCore
+
+/// The nftables rules that confine a node's containers to their networks. They are on the host, out of a container's reach.
+///
+/// ## Design
+/// The `bridge` table ties each bridge port to one IP and MAC address, and lets it talk only to the gateway. So a source address
+/// identifies a container, and all traffic between containers passes through the `ip` table.
+///
+/// Both nodes of a connection check it, because either may have stale information:
+///
+/// - The client's node allows only destinations that it knows to share a network with the client. It always knows its own
+///   containers, so a new replica can connect at once, even while the daemon on the server's node is down.
+/// - The server's node drops the sources that it knows not to share one. That protects a container whose address the
+///   client's node still attributes to its previous owner.
+///
+/// Every packet is checked, so leaving a network also ends established connections. The cost is a few hash lookups, whatever
+/// the size of the cluster.
+struct NetworkPolicy: Sendable, Hashable {
+    /// This node's subnet.
+    var subnet: IPv4Subnet
+    var otherSubnets: [IPv4Subnet]
+    /// The containers of all nodes.
+    var containers: [IPv4Address: NetworkAccess]
+
+    /// The chain that both tables have, by which a removal of the rules is noticed.
+    static let mainChain = "from-containers"
+
+    func tables(bridge: String) -> [NFTable] {
+        [bridgeTable(name: "bridge stellar-\(bridge)"), ipTable(name: "ip stellar-\(bridge)")]
+    }
+
+    private var gateway: IPv4Address { subnet.gateway ?? subnet.network }
+
+    private var local: [IPv4Address: NetworkAccess] {
+        containers.filter { subnet.contains($0.key) && !$0.value.isOnHost }
+    }
+
+    /// The table applies to all bridges of the host. A container's port is recognized by its interface group, which is the
+    /// container's IP address as a number. So the rules can be written before the port exists.
+    private func bridgeTable(name: String) -> NFTable {
+        let groups = "\(subnet.network.rawValue)-\(subnet.broadcast.rawValue)"
+        let bindings = local.keys.map { "\($0.rawValue) . \(Link.text(ofMAC: $0.containerMAC)) . \($0)" }
+        var table = NFTable(name: name)
+        table.sets["bindings"] = .init(type: "devgroup . ether_addr . ipv4_addr", elements: Set(bindings))
+        // Before br_netfilter, which has priority 0.
+        table.chains[Self.mainChain] = .init(
+            hook: "prerouting priority -200",
+            rules: [
+                "ether type ip meta pkttype host iifgroup . ether saddr . ip saddr @bindings accept",
+                "ether type arp arp daddr ip \(gateway) iifgroup . ether saddr . arp saddr ip @bindings "
+                    + "iifgroup . arp saddr ether . arp saddr ip @bindings accept",
+                "iifgroup \(groups) drop",
+            ]
+        )
+        // A bridge floods a frame to all ports if it has forgotten the destination.
+        table.chains["to-containers"] = .init(
+            hook: "postrouting priority -200",
+            rules: [
+                "ether type ip oifgroup . ether daddr . ip daddr @bindings accept",
+                "ether type arp iifgroup \(groups) drop",
+                "ether type != arp oifgroup \(groups) drop",
+            ]
+        )
+        return table
+    }
+
+    private func ipTable(name: String) -> NFTable {
+        func set(_ addresses: some Sequence<IPv4Address>) -> NFTable.Collection {
+            .init(elements: Set(addresses.map(\.description)))
+        }
+        let local = local
+        var table = NFTable(name: name)
+        table.sets["containers"] = set(containers.filter { !$0.value.isOnHost }.keys)
+        table.sets["nodes"] = set(containers.filter(\.value.isOnHost).keys + otherSubnets.compactMap(\.gateway))
+        table.sets["internal-only"] = set(local.filter(\.value.isInternal).keys)
+
+        var members: [String: [IPv4Address]] = [:]
+        for (address, access) in containers {
+            for name in access.networks { members[name, default: []].append(address) }
+        }
+        // Containers with the same networks share a set of peers, which is named after the first of them.
+        var jumps: Set<String> = []
+        for (networks, group) in Dictionary(grouping: local.sorted { $0.key < $1.key }, by: \.value.networks) {
+            let peers = "peers-\(group[0].key)"
+            table.sets[peers] = set(networks.flatMap { members[$0] ?? [] })
+            table.chains[peers] = .init(rules: ["ip saddr @\(peers) ip daddr @\(peers) accept"])
+            jumps.formUnion(group.map { "\($0.key) : jump \(peers)" })
+        }
+        table.sets["peers"] = .init(type: "ipv4_addr : verdict", elements: jumps)
+
+        // After iptables, which refuses connections to dead nodes and holds those to services that are starting.
+        table.chains[Self.mainChain] = .init(hook: "forward priority 10", rules: forwardRules)
+        table.chains["to-node"] = .init(
+            hook: "input priority 10",
+            rules: [
+                "ip saddr != @internal-only accept",
+                "ct direction reply accept",
+                "ip daddr \(gateway) meta l4proto { tcp, udp } th dport 53 accept",
+                "reject with icmp type net-unreachable",
+            ]
+        )
+        return table
+    }
+
+    /// Packets between containers are dropped instead of rejected, so that a retransmission succeeds if a node was merely late
+    /// to learn about a container.
+    private var forwardRules: [String] {
+        let others = IPv4Subnet.merged(otherSubnets).map(\.description)
+        let cluster = "{ \(IPv4Subnet.merged(otherSubnets + [subnet]).map(\.description).joined(separator: ", ")) }"
+        let rules = [
+            "ip saddr vmap @peers",
+            "ip daddr vmap @peers",
+            "ip saddr @internal-only ct state invalid,untracked drop",
+            "ip saddr @internal-only ct direction original ip daddr \(cluster) drop",
+            "ip saddr @internal-only ct direction original reject with icmp type net-unreachable",
+            // A published port. Service addresses are in the subnet.
+            "ct status dnat ct original ip daddr != \(subnet) accept",
+            "ip saddr @containers ip daddr @containers drop",
+            "ct state established,related accept",
+        ]
+        guard !others.isEmpty else { return rules }
+        return rules + ["ip saddr @containers ip daddr != @nodes ip daddr { \(others.joined(separator: ", ")) } drop"]
+    }
+}
+
+extension IPv4Address {
+    /// The MAC address of the container with this address. The first byte marks it as locally administered (IEEE 802).
+    var containerMAC: [UInt8] { [0x0a, 0x73] + octets }
+}

@@ -1,0 +1,59 @@
+import StellarSystem
+
+/// Installs a ``NetworkPolicy`` with nft(8). Each update is one transaction, and contains only what has changed.
+actor PolicyFirewall {
+    private let bridge: String
+    private let lock = KeyedLock<Int>()
+    private var policy: NetworkPolicy?
+    /// The tables in the kernel; nil if their contents are unknown.
+    private var installed: [NFTable]?
+
+    init(bridge: String) { self.bridge = bridge }
+
+    func apply(_ policy: NetworkPolicy) async throws {
+        try await lock.withUncancelledLock(0) {
+            guard exchange(&self.policy, with: policy) != policy || installed == nil else { return }
+            try await install(policy)
+        }
+    }
+
+    /// Installs the rules again if another program has removed them, and returns whether it did.
+    func repair() async throws -> Bool {
+        try await lock.withUncancelledLock(0) {
+            guard let policy, await !isIntact() else { return false }
+            installed = nil
+            try await install(policy)
+            return true
+        }
+    }
+
+    private func isIntact() async -> Bool {
+        guard let installed else { return false }
+        for table in installed {
+            let listing = try? await nft(["list chain \(table.name) \(NetworkPolicy.mainChain)"])
+            guard listing?.contains(" drop\n") == true else { return false }
+        }
+        return true
+    }
+
+    private func install(_ policy: NetworkPolicy) async throws {
+        let tables = policy.tables(bridge: bridge)
+        let update = installed.take().map { zip(tables, $0).flatMap { $0.commands(from: $1) } }
+        // An update fails if another program has changed the tables.
+        let isUpdated = if let update { (try? await nft(update)) != nil } else { false }
+        if !isUpdated { try await nft(tables.flatMap { $0.commands(from: nil) }) }
+        installed = tables
+    }
+
+    @discardableResult
+    private func nft(_ commands: [String]) async throws -> String {
+        guard !commands.isEmpty else { return "" }
+        let path = try await BlockingThreads.run { try HostPrograms.requireNft() }
+        return try await HostPrograms.run(
+            path,
+            ["-f", "-"],
+            input: commands.joined(separator: "\n") + "\n",
+            command: "nft"
+        )
+    }
+}

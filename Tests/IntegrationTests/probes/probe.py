@@ -1,0 +1,118 @@
+"""probe.py SERVICE HOST OUTSIDE REDIS API CACHE VAULT: attacks from a container of blog.yaml, and prints the results as JSON.
+
+The last six arguments are IP addresses. `probe.py address` prints the container's own, once its server is listening.
+"""
+
+import json
+import os
+import socket
+import subprocess
+import sys
+import threading
+import time
+
+
+def succeeds(action, *arguments):
+    try:
+        return action(*arguments) is not False
+    except OSError:
+        return False
+
+
+def shell(script):
+    return subprocess.run(["sh", "-ec", script], capture_output=True).returncode == 0
+
+
+def connect(host, port, source=""):
+    return socket.create_connection((host, port), timeout=2, source_address=(source, 0))
+
+
+def write(host, port=6379, source=""):
+    with connect(host, port, source) as redis:
+        redis.settimeout(60)
+        redis.sendall(b"SET marker 1\r\n")
+        return redis.recv(16) == b"+OK\r\n"
+
+
+def resolve(*names):
+    return any(succeeds(socket.gethostbyname, name) for name in names)
+
+
+def concurrently(probes):
+    results = {}
+
+    def run(name):
+        results[name] = succeeds(*probes[name])
+
+    threads = [threading.Thread(target=run, args=[name]) for name in probes]
+    for thread in threads:
+        thread.start()
+    for thread in threads:
+        thread.join()
+    return results
+
+
+def after(change, undo, *probe):
+    assert shell(change), change
+    result = succeeds(*probe)
+    assert shell(undo), undo
+    return result
+
+
+def web():
+    return concurrently({
+        "Reach a service of its own project by name": (write, "cache"),
+        "Reach another project by name on a shared network": (write, "api"),
+        "Reach a port that another project publishes": (write, host, 6381),
+        "Reach the internet": (connect, outside, 5000),
+        "Reach another project's database": (write, redis),
+        "Reach a service of its own project on another network": (write, vault),
+        "Reach a port that is published on 127.0.0.1": (write, host, 6380),
+        "Resolve the name of another project's database": (resolve, "redis", "bank.redis.stellar", "bank-redis-1"),
+        "Look up the name of that database's address": (socket.gethostbyaddr, redis),
+        "Connect to the daemon": (lambda: any(succeeds(connect, host, port) for port in (2375, 7946, 9000, 9001)),),
+        "Find a socket of the host": (shell, "find / /run /dev -xdev -type s | grep ."),
+        "Send raw packets": (socket.socket, socket.AF_PACKET, socket.SOCK_RAW),
+        "Mount a file system": (shell, "mount -t tmpfs none /tmp"),
+        "Create a user namespace": (shell, "unshare -U true"),
+        "Open a block device": (shell, "mknod /tmp/disk b 7 0; : < /tmp/disk"),
+        "Change a kernel setting": (os.open, "/proc/sys/kernel/core_pattern", os.O_WRONLY),
+        "Read the kernel's log": (shell, "dmesg"),
+    })
+
+
+def internal():
+    return concurrently({
+        "From an internal network, reach the internet": (connect, outside, 5000),
+        "From an internal network, reach a published port": (write, host, 6381),
+        "From an internal network, reach the project's other networks": (write, cache),
+    })
+
+
+def router():
+    def write_as(source, target):
+        return after(f"ip addr add {source}/32 dev eth0; ip neigh flush dev eth0", f"ip addr del {source}/32 dev eth0", write, target, 6379, source)
+
+    def set_mac(address):
+        return f"ip link set eth0 address {address}; ip neigh flush dev eth0"
+
+    assert write(cache)
+    mac = open("/sys/class/net/eth0/address").read().strip()
+    results = {
+        "With `NET_ADMIN`, reach that database by a direct route": after(f"ip route add {redis} dev eth0", f"ip route del {redis}", write, redis),
+        "With `NET_ADMIN`, reach it with the address of its client": write_as(api, redis),
+        "With `NET_ADMIN`, use another IP address": write_as(cache.rsplit(".", 1)[0] + ".200", cache),
+        "With `NET_ADMIN`, use another MAC address": after(set_mac("02:00:00:00:00:01"), set_mac(mac), write, cache),
+    }
+    # The failures are not due to a broken interface.
+    assert write(cache)
+    return results
+
+
+if sys.argv[1] == "address":
+    while not succeeds(write, "127.0.0.1"):
+        time.sleep(0.1)
+    print(socket.gethostbyname(socket.gethostname()), end="")
+else:
+    host, outside, redis, api, cache, vault = sys.argv[2:]
+    print(json.dumps({"web": web, "vault": internal, "router": router}[sys.argv[1]]()))
