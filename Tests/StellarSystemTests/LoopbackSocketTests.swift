@@ -1,9 +1,10 @@
 import Glibc
 import StellarSystem
+import StellarTestKit
 import Testing
 
 struct LoopbackSocketTests {
-    @Test func takeoverSocketReceivesAllDatagrams() throws {
+    @Test func takeoverSocketReceivesAllDatagrams() async throws {
         var port: UInt16 = 0
         let exclusive = LoopbackSocket.open(SOCK_DGRAM, port: &port)
         #expect(LoopbackSocket.takeOver(port: port) == -EADDRINUSE)
@@ -13,8 +14,10 @@ struct LoopbackSocketTests {
         // As in two upgrades.
         for _ in 0..<2 {
             #expect(LoopbackSocket.takeOver(port: port) == -EADDRINUSE)
-            raise(PortHandover.signal)
-            let next = LoopbackSocket.takeOver(port: port)
+            kill(getpid(), PortHandover.signal)
+            let next = try await eventually("the port is shared") { [port] in
+                [LoopbackSocket.takeOver(port: port)].first { $0 >= 0 }
+            }
             #expect(exchange(port, [former, next]) == [0, Self.clients])
             close(former)
             #expect(exchange(port, [next]) == [Self.clients])

@@ -116,6 +116,7 @@ struct NodeFirewallTests {
                 :STELLAR-stellar0 - [0:0]
                 -A STELLAR-stellar0 -d 172.16.0.0/22 -m conntrack --ctstate DNAT --ctorigdst 172.16.0.0/22 -j RETURN
                 -A STELLAR-stellar0 -d 172.16.0.0/22 \(translated) -j MASQUERADE
+                -A STELLAR-stellar0 -d 172.16.4.0/22 \(translated) ! --ctorigdst 172.16.0.0/22 -j SNAT --to-source 172.16.0.1
                 -A STELLAR-stellar0 -d 10.9.0.0/16 -j ACCEPT
                 -A STELLAR-stellar0 -d 172.16.0.0/21 -j ACCEPT
                 -A STELLAR-stellar0 -d 224.0.0.0/4 -j ACCEPT
