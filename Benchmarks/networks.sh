@@ -11,7 +11,10 @@ start_containerd
 start_registry
 push_image
 start_stellar
-echo "services: {main: {image: '$image', command: [sleep, '1000'], stop_grace_period: 1ms}}" > "$work/compose.yaml"
+cat > "$work/compose.yaml" << END
+services:
+  main: {image: '$image', command: [sleep, '1000'], stop_grace_period: 1ms, x-stellar: {update: {min_healthy_time: 0s}}}
+END
 deploy() { quietly inside "$bin/sctl" deploy -f "$work/compose.yaml" -p "$1"; }
 
 # Prints the median time of a first deploy, in milliseconds.

@@ -30,7 +30,7 @@ extension AppSchema {
                 "internal",
                 .boolean.described(
                     """
-                    If true for any member, the network has no route to the outside. A service with only internal \
+                    If true, the network has no route to the outside. A service with only internal \
                     networks can reach nothing but their members.
                     """
                 )

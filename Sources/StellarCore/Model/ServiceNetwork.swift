@@ -13,7 +13,7 @@ public struct ServiceNetwork: Sendable, Hashable {
     public var name: String
     /// Whether ``name`` is a cluster-wide name. Otherwise the network belongs to the service's app.
     public var isExternal: Bool
-    /// Whether the network has no route to the outside. If one service sets this, it applies to all members.
+    /// Whether the network has no route to the outside. It applies to all members, and is ignored on another app's network.
     public var isInternal: Bool
     /// Additional DNS names of the service, for members of this network only.
     public var aliases: [String]

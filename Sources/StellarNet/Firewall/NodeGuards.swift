@@ -60,6 +60,12 @@ extension NodeFirewall {
         // For any destination: the VXLAN port is open on all addresses of a node, not only on the advertised one.
         let vxlan =
             guards.vxlanPort.map { ["-p udp -m udp --dport \($0) -j REJECT --reject-with icmp-port-unreachable"] } ?? []
+        // Replies count too: a container can call its own published port from the VXLAN port, and answer after its node has
+        // forgotten the connection. The answer then arrives at the node's VXLAN socket.
+        let toVXLAN = guards.vxlanPort.map { "-p udp -m udp --dport \($0)" }.map {
+            ["-i \(bridge) \($0)", "\($0) -m conntrack --ctstate DNAT --ctdir REPLY"]
+        }
+        let forwarded = ["-i \(bridge) -m conntrack --ctstate NEW"] + (toVXLAN ?? [])
         let metadata =
             guards.blocksMetadata ? ["-d \(Self.linkLocal) -j REJECT --reject-with icmp-admin-prohibited"] : []
         let own = (guards.own?.rules("") ?? []) + vxlan
@@ -73,7 +79,7 @@ extension NodeFirewall {
             FirewallChain(
                 name: "\(chain)-api",
                 rules: guards.others.flatMap { $0.rules("-d \($0.address)/32 ") } + vxlan + metadata,
-                jumps: [.init(builtin: "FORWARD", condition: "-i \(bridge) -m conntrack --ctstate NEW", position: 1)]
+                jumps: forwarded.map { .init(builtin: "FORWARD", condition: $0, position: 1) }
             ),
         ]
     }

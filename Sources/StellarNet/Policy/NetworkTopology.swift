@@ -38,6 +38,12 @@ package struct NetworkTopology: Sendable {
     /// - Parameter revisions: For each app, the specs that have replicas, newest first. During a rollout, a service is on the
     ///   networks of all of them, so that old and new replicas can work together.
     package init(revisions: [[App]]) {
+        var owners: [String: String] = [:]
+        for app in revisions.joined() {
+            for network in app.services.flatMap(\.networks) where !network.isExternal {
+                owners[network.clusterName(in: app.name)] = app.name
+            }
+        }
         for specs in revisions {
             var isInternal: [String: Bool] = [:]
             for app in specs.reversed() {
@@ -47,7 +53,9 @@ package struct NetworkTopology: Sendable {
                 isInternal.merge(Dictionary(declared) { $0 || $1 }) { _, newer in newer }
                 add(app)
             }
-            internalNetworks.formUnion(isInternal.filter(\.value).keys)
+            // Joining the network of another app does not change it.
+            let declared = isInternal.filter(\.value).keys
+            internalNetworks.formUnion(declared.filter { owners[$0] == nil || owners[$0] == specs.first?.name })
         }
         apps = apps.mapValues { services in
             services.mapValues {

@@ -96,7 +96,7 @@ struct HostNetworkTests {
             try await node.start()
             let image = try await cluster.push("busybox", .busybox())
             let servers = "httpd -p 81 -h /etc; httpd -f -p 80 -h /etc"
-            let app = shellApp("web", image, servers, #", "ports": ["8080:80"]"#)
+            let app = shellApp("web", image, servers, #", "ports": ["8080:80", "7000:7000/udp"]"#)
             try await node.sctl("apps", "create", "-f", node.file("web.json", app))
             let address = try await node.address(of: "web.main.0")
 
@@ -113,6 +113,19 @@ struct HostNetworkTests {
                 #expect(try await host.receivesUDP(port: 4790, from: "web.main.0", on: node))
                 #expect(try await !host.receivesUDP(port: 4789, from: "web.main.0", on: node))
             }
+            // Nor may a reply go to that port.
+            let socket = "import socket; s = socket.socket(type=socket.SOCK_DGRAM); s.bind(('', PORT))\n"
+            let echo = socket.replacing("PORT", with: "7000") + "while True: s.sendto(*s.recvfrom(9))"
+            let arguments = ["--net=\(node.stateDirectory)/ns/web.main.0/net", "python3", "-c", echo]
+            let server = try BackgroundProcess("nsenter", arguments, log: "\(node.directory)/echo.log")
+            defer { _ = server.kill() }
+            func getsReply(at port: String) async throws -> Bool {
+                let call = "s.settimeout(2); s.sendto(b'x', ('\(node.address)', 7000)); s.recv(9)"
+                return try await neighbour.inside("python3", "-c", socket.replacing("PORT", with: port) + call).status
+                    == 0
+            }
+            try await eventually("the container replies") { try await getsReply(at: "4790") ? true : nil }
+            #expect(try await !getsReply(at: "4789"))
             try await inner.shell("ip address add 169.254.169.254/32 dev lan0")
             try await node.shell("ip route add 169.254.169.254 dev lan0")
             #expect(try await node.ping("169.254.169.254", from: "web.main.0").status != 0)

@@ -58,6 +58,12 @@ struct NetworkNameTests {
         #expect((hosts.isEmpty ? answer.code : hosts.joined(separator: " ")) == expected)
     }
 
+    @Test func guestCannotMakeNetworkInternal() throws {
+        let bank = try Self.app("bank", ["web": #""default""#])
+        let guest = try Self.app("blog", ["web": #"{"name": "bank_default", "external": true, "internal": true}"#])
+        #expect(NetworkTopology(revisions: [[bank], [guest]]).internalNetworks == [])
+    }
+
     @Test func rolloutJoinsOldAndNewNetworks() throws {
         let old = try Self.app("shop", ["web": #"{"name": "a", "internal": true}"#, "db": #""a""#])
         let new = try Self.app("shop", ["www": #""a", "b""#, "db": #""b""#])
