@@ -71,7 +71,7 @@ struct AppExplainer {
             }
             let containers = slots.filter { desired.app.service(named: $0.slot.service)?.job == nil }
             return (containers.isEmpty ? [] : [summary(containers)]) + stopped + refusedHosts() + rollout(desired)
-                + record(desired, now) + replicas + going.map(removal) + networks()
+                + record(desired, now) + networks() + replicas + going.map(removal)
         }
         guard let version = picture.cache.versions[selection.app]?.command else { return nil }
         var lines = ["\(by(version)) deleted \(selection.app) at \(time(version.time, now))."]

@@ -9,7 +9,7 @@ package import StellarSystem
 struct NetworkMember: Sendable, Hashable, Codable {
     var app: String
     var service: String
-    /// Its last known access, which applies if no app has the service: to `sctl run --image`, or while a removed service stops.
+    /// Its last known access, which applies if no app has the service: to `sctl run` of an image, or while a removed service stops.
     var access: NetworkAccess
 
     /// Returns the member with the networks that its service has now.
