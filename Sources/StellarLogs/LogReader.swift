@@ -34,6 +34,9 @@ package struct LogReader: ~Copyable {
         end = isThere ? (status.st_ino, status.st_size) : (0, 0)
     }
 
+    /// Opens the oldest file now instead of at the first read, so that it can be read even if it is moved meanwhile.
+    package mutating func holdOpen() { if descriptor < 0 { _ = advance() } }
+
     package mutating func goOn() { end = nil }
 
     /// Restarts from the oldest file.

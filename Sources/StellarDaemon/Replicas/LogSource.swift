@@ -39,6 +39,8 @@ final class ReplicaLog: LogSource {
         self.path = path
         reader = Mutex(LogReader(path))
         reader.withLock { $0.stopAtCurrentEnd() }
+        // The log of a job run that has just finished is about to move to another directory.
+        if span.last == nil { reader.withLock { $0.holdOpen() } }
     }
 
     /// Creates a reader for a node's event log.
