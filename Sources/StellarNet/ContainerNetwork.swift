@@ -40,6 +40,12 @@ package final class ContainerNetwork: Sendable {
         var closedInterfaces: [String] = []
         var unreachable: [IPv4Subnet] = []
         var isPrepared = false
+
+        /// The claimed subnets that lead to other nodes. A node may have claimed a range that this host uses for something else.
+        func remote(among claimed: [IPv4Subnet]) -> [IPv4Subnet] {
+            let local = guards.foreign.map(\.subnet) + [subnet].compactMap(\.self)
+            return claimed.filter { claim in !local.contains { $0.overlaps(claim) } }
+        }
     }
 
     package init(_ configuration: ContainerNetworkConfiguration, logger: Logger) {
@@ -122,10 +128,8 @@ package final class ContainerNetwork: Sendable {
     /// - Parameter subnets: The subnets of all nodes whose machines are down.
     package func setUnreachable(_ subnets: [IPv4Subnet]) async {
         let (before, after) = place.withLock { place in
-            // A node may have claimed a range that this host uses for something else.
-            let local = place.guards.foreign.map(\.subnet) + [place.subnet].compactMap(\.self)
             let before = place.unreachable
-            place.unreachable = subnets.filter { subnet in !local.contains { $0.overlaps(subnet) } }.sorted()
+            place.unreachable = place.remote(among: subnets).sorted()
             return (before, place.unreachable)
         }
         guard before != after, let subnet, isPrepared else { return }
@@ -173,9 +177,7 @@ package final class ContainerNetwork: Sendable {
     /// - Throws: ``NetworkError``. The next call or repair tries again.
     package func confine(_ containers: [IPv4Address: NetworkAccess], subnets: [IPv4Subnet]) async throws {
         let subnet = try requireSubnet()
-        // A node may have claimed a range that this host uses for something else.
-        let local = place.withLock { $0.guards.foreign.map(\.subnet) } + [subnet]
-        let others = subnets.filter { other in !local.contains { $0.overlaps(other) } }
+        let others = place.withLock { $0.remote(among: subnets) }
         try await policy.apply(NetworkPolicy(subnet: subnet, otherSubnets: others, containers: containers))
     }
 

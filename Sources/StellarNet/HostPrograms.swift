@@ -10,7 +10,11 @@ enum HostPrograms {
 
     /// Returns the path of `iptables`, or nil if it is not installed.
     static func iptables(in directories: [String] = Self.directories) -> String? {
-        directories.lazy.map { "\($0)/iptables" }.first(where: FileSystem.isExecutable)
+        find("iptables", in: directories)
+    }
+
+    private static func find(_ name: String, in directories: [String]) -> String? {
+        directories.lazy.map { "\($0)/\(name)" }.first(where: FileSystem.isExecutable)
     }
 
     /// Returns the path of `iptables`. `iptables-save` and `iptables-restore` are in the same directory.
@@ -30,7 +34,7 @@ enum HostPrograms {
     ///
     /// - Throws: ``NetworkError`` `failedPrecondition` with the package to install.
     static func requireNft() throws(NetworkError) -> String {
-        if let path = directories.lazy.map({ "\($0)/nft" }).first(where: FileSystem.isExecutable) { return path }
+        if let path = find("nft", in: directories) { return path }
         throw NetworkError(
             .failedPrecondition,
             "nft not found; it is needed to separate the containers' networks: install the Debian package nftables"

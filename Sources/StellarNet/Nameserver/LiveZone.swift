@@ -7,6 +7,7 @@ package final class LiveZone: Sendable {
     /// This node's containers.
     private let clients = Mutex<[IPv4Address: ZoneClient]>([:])
     private let resolvers = Mutex<[IPv4Address: ClientResolution]>([:])
+    private let updates = Atomic(0)
     private let log = Mutex(ZoneLogWriter())
 
     package init(_ zone: sending Zone = Zone()) {
@@ -33,8 +34,8 @@ package final class LiveZone: Sendable {
             for case .resolvers(let new) in changes { resolvers = new }
         }
         zone.withLock { zone in
-            if isComplete { zone.replace(with: Zone()) }
-            zone.invalidateResponses()
+            if isComplete { zone = Zone() }
+            updates.add(1, ordering: .sequentiallyConsistent)
             for change in changes {
                 switch change {
                 case .records(let records, let source): zone.set(records, of: source)
@@ -56,7 +57,7 @@ package final class LiveZone: Sendable {
     }
 
     /// A counter that increases with every change.
-    var version: Int { zone.withLock { $0.version } }
+    var version: Int { updates.load(ordering: .sequentiallyConsistent) }
 
     /// Reads the zone in place. A copy would force the next change to duplicate the whole zone.
     func read<Result: Sendable>(_ body: (borrowing Zone) -> Result) -> Result { zone.withLock { body($0) } }

@@ -47,8 +47,6 @@ package struct Zone: Sendable {
     var names = ServiceNames()
     /// The number of wildcard records. Lookups skip the wildcard search if it is 0.
     private var wildcards = 0
-    /// Grows with each change.
-    package private(set) var version = 0
 
     /// The container subnets. Reverse lookups in them are never forwarded.
     package var subnets: [IPv4Subnet]
@@ -107,14 +105,6 @@ package struct Zone: Sendable {
             exists(record.owner, 1)
         }
         if !names.isEmpty { owners[source] = names }
-        version += 1
-    }
-
-    /// Replaces all contents. The version keeps growing.
-    mutating func replace(with other: Zone) {
-        let next = version + 1
-        self = other
-        version = next
     }
 
     /// Sets the names of an app's services. Pass an empty list for a deleted app.
@@ -124,11 +114,7 @@ package struct Zone: Sendable {
         for name in services[app] ?? [] { exists(name, -1) }
         for name in new { exists(name, 1) }
         services[app] = new.isEmpty ? nil : new
-        version += 1
     }
-
-    /// Increases the version after a change that affects answers, but not the records.
-    mutating func invalidateResponses() { version += 1 }
 
     private mutating func exists(_ name: DNSName, _ change: Int) {
         if name.isWildcard { wildcards += change }

@@ -1,6 +1,6 @@
 package import StellarCore
 
-/// What a container or service is connected to.
+/// The networks of a container or service.
 package struct NetworkAccess: Sendable, Hashable, Codable {
     /// The access of the node itself, and of containers on the host network.
     package static let host = NetworkAccess(isOnHost: true)

@@ -3,7 +3,7 @@ import Testing
 
 @testable import StellarNet
 
-/// What a container sees in DNS depends on its networks.
+/// Tests that a container resolves only the services on its networks.
 struct NetworkNameTests {
     private var zone = Zone(subnets: [IPv4Subnet("172.16.0.0/22")].compactMap(\.self))
     private let topology: NetworkTopology
