@@ -315,6 +315,27 @@ struct AccessAttackTests {
         }
     }
 
+    /// A store exchange that a partition delayed can deliver the record of a rotation to nodes that lack its key.
+    @Test func twoNodesThatKnowOfKeyRotationFetchItsKey() async throws {
+        try await StellarCluster.with(4) { cluster in
+            try await cluster.form()
+            let (first, away) = (cluster.nodes[0], Array(cluster.nodes.suffix(2)))
+            let files = away.map { "\($0.dataDirectory)/gossip-keys.json" }
+            let old = try String(contentsOfFile: files[0], encoding: .utf8)
+            try await first.sctl("cluster", "keys", "rotate")
+            try await first.sctl("cluster", "status", "--wait")
+            for node in away { try await node.remembers(cluster.nodes.filter { $0 !== node }) }
+            for node in away { await node.stop() }
+            for file in files { try old.write(toFile: file, atomically: false, encoding: .utf8) }
+            try await cluster.split([away])
+            for node in away { try await node.start() }
+            for node in away { try await node.sees(away.map { ($0, "alive") }) }
+            try await cluster.heal()
+            try await cluster.seeEachOther()
+            for file in files { #expect(try String(contentsOfFile: file, encoding: .utf8) != old) }
+        }
+    }
+
     @Test func openCallClosesWhenLoginExpires() async throws {
         try await StellarCluster.with(2) { cluster in
             let (node, laptop) = (cluster.nodes[0], cluster.nodes[1])

@@ -45,8 +45,14 @@ struct AccessRecords: Sendable {
     /// The time of the last gossip key rotation, in seconds since 1970; nil if unknown.
     var gossipKeyTime: Int64? { store.get(.only, from: Tables.gossipKeyTime) }
 
-    func setGossipKeyTime(_ now: Int64) async throws {
-        try await store.write([Tables.gossipKeyTime.put(now, at: .only)])
+    var retiredGossipKeys: [String] { store.get(.only, from: Tables.retiredGossipKeys) ?? [] }
+
+    /// Records a rotation. The fingerprints of the old keys are kept for over a year of weekly rotations.
+    func setGossipKeyTime(_ now: Int64, retiring old: [String] = []) async throws {
+        let retired = Array((retiredGossipKeys + old).suffix(64))
+        try await store.write([
+            Tables.retiredGossipKeys.put(retired, at: .only), Tables.gossipKeyTime.put(now, at: .only),
+        ])
     }
 
     func token(_ id: String) -> AccessToken? { store.get(id, from: Tables.joinTokens) }

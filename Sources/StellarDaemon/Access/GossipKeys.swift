@@ -45,10 +45,9 @@ struct GossipKeys: Sendable {
         for change in [KeyChange.add, .use] { _ = try await cluster.changeKey(.init(change, new), of: nodes) }
         // Also remove keys that are left over from earlier rotations.
         let held = await cluster.keys(of: nodes).rings.flatMap { $0.keys.map(\.fingerprint) }
-        for old in Set(held).subtracting([new.fingerprint]).sorted() {
-            _ = try await cluster.changeKey(.init(removing: old), of: nodes)
-        }
-        try await records.setGossipKeyTime(WallClock.now())
+        let retired = Set(held).subtracting([new.fingerprint]).sorted()
+        for old in retired { _ = try await cluster.changeKey(.init(removing: old), of: nodes) }
+        try await records.setGossipKeyTime(WallClock.now(), retiring: retired)
         // A node that missed every step later replaces its keys by itself. A node that missed only the last step does
         // not.
         let rings = await cluster.keys(of: nodes).rings
@@ -85,10 +84,13 @@ struct GossipKeys: Sendable {
             guard let response = await ask(peer, dateCheck: dateCheck) else { continue }
             let (keys, old) = (response.keys.compactMap { GossipKey(Array($0)) }, await cluster.keyring.keys)
             let changed = records.gossipKeyTime ?? 0
-            // A manual key change does not update the rotation time.
-            guard let first = keys.first, first != old.first,
-                response.changed > changed || isAlone && response.changed == changed
-            else { continue }
+            guard let first = keys.first, first != old.first else { continue }
+            // Equal times do not mean equal keys. A manual key change does not update the time, and the store can deliver the
+            // time to a node that missed the key.
+            let retired = records.retiredGossipKeys
+            let isOutdated =
+                old.first.map { retired.contains($0.fingerprint) } == true && !retired.contains(first.fingerprint)
+            guard response.changed > changed || response.changed == changed && (isAlone || isOutdated) else { continue }
             let steps =
                 keys.map { (KeyChange.add, $0) } + [(.use, first)]
                 + old.filter { !keys.contains($0) }.map { (.remove, $0) }

@@ -22,7 +22,7 @@ package enum Tables {
         subnets.layout, routes.layout, dnsRecords.layout,
         proxyFiles.layout, proxyGeneration.layout,
         admissionWindow.layout, joinTokens.layout, credentials.layout, revokedCertificates.layout,
-        removedNodes.layout, gossipKeyTime.layout, revisionKey.layout,
+        removedNodes.layout, gossipKeyTime.layout, retiredGossipKeys.layout, revisionKey.layout,
         bearerTokens.layout, dashboardHost.layout,
         alertReceivers.layout, sentAlerts.layout, deliveryErrors.layout, lowDiskSpace.layout, crashLoops.layout,
         backupKeys.layout,
@@ -256,6 +256,8 @@ package enum Tables {
     package static let removedNodes: Table<String, Bool> = accessTable("removed/", codec: .json)
     /// When the gossip key was last changed, in seconds since 1970.
     package static let gossipKeyTime: Table<SingleKey, Int64> = accessTable("gossip-key", codec: .json)
+    /// The fingerprints of the gossip keys that recent rotations replaced, oldest first.
+    package static let retiredGossipKeys: Table<SingleKey, [String]> = accessTable("retired-keys", codec: .json)
     /// The secret key of ``RevisionIDs``.
     static let revisionKey: Table<SingleKey, [UInt8]> = accessTable("revision-key", codec: .bytes)
 
