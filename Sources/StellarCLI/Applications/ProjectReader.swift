@@ -42,10 +42,10 @@ final class ProjectReader: ProjectFiles {
         let home = environmentVariable("HOME")?.realPath ?? "/"
         let repository = parents.first { !home.isPath(atOrBelow: $0) && access("\($0)/.git", F_OK) == 0 }
         guard home.isPath(atOrBelow: real) else { return allowed.withLock { $0.append(repository ?? real) } }
-        // A compose file in the home directory does not own the hidden files there, such as SSH keys.
+        // A compose file in the home directory does not own the directories and hidden files there, such as SSH keys.
         let names = (try? FileManager.default.contentsOfDirectory(atPath: real)) ?? []
         let paths = names.filter { !$0.hasPrefix(".") || $0 == ".env" }.map { "\(real)/\($0)" }
-        allowed.withLock { $0 += paths.filter { real == home || kind(of: $0) == .file } }
+        allowed.withLock { $0 += paths.filter { kind(of: $0) == .file } }
     }
 
     /// Returns the real path of a file or directory, if the project may use it.

@@ -71,6 +71,14 @@ package struct Requester: Sendable {
                     + "the name of another app's network; share a network whose name has no underscore"
             )
         }
+        for network in app.services.flatMap(\.networks)
+        where !apps.isEmpty && network.isExternal && network.isInternal && !network.name.contains("_") {
+            throw Cause(
+                .permissionDenied,
+                "the login \(identity.name) is limited to the apps \(apps.joined(separator: ", ")), and making the shared network "
+                    + "\(network.name) internal would affect other apps; remove \"internal\", or use a network of the app"
+            )
+        }
     }
 
     /// Whether a network is shared by all, or is named `APP_NAME` after an app that this client may access. The name of a

@@ -33,6 +33,7 @@ struct ProjectReaderTests {
         "service 'build: .'; ln -s ../private/Dockerfile .",
         #"mkdir http:; ln -s ~/private http:/x; service 'build: "http://x"'"#,
         "cd; mv private .ssh; ln -s .ssh private; service 'env_file: .ssh/env'",
+        "cd; service 'env_file: private/env'",
         "mkdir ~/.git; service 'env_file: ../private/env'",
     ])
     func outsidePathNeedsPermission(script: String) async throws {
