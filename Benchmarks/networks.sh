@@ -47,7 +47,7 @@ for family in ip bridge; do inside nft list table $family stellar-stellar0; done
 filtered=() open=()
 for ((round = 0; round < rounds; round++)); do
     filtered+=("$(throughput)")
-    inside nft 'delete table ip stellar-stellar0; delete table bridge stellar-stellar0'
+    inside nft 'delete table ip stellar-stellar0; delete table inet stellar-stellar0; delete table bridge stellar-stellar0'
     open+=("$(throughput)")
     inside nft -f "$work/rules"
 done

@@ -105,7 +105,7 @@ struct DockerParityTests {
             arguments.append(try await exec(project, service, ["python", "/probe.py", "address"]))
         }
         var results: [String: Bool] = [:]
-        for service in ["web", "vault", "router"] {
+        for service in ["web", "vault", "router", "mapped"] {
             let output = try await exec("blog", service, ["python", "/probe.py", service] + arguments)
             results.merge(try JSONDecoder().decode([String: Bool].self, from: Data(output.utf8))) { $1 }
         }

@@ -8,7 +8,10 @@ extension NodeNetwork {
     func applyRules() async throws {
         let claims = SubnetTable(storedClaims).standing.filter { $0.node != settings.node }
         var guards = NodeGuards(own: settings.guarded, otherSubnets: claims.map(\.subnet), foreign: foreign)
-        if case .wireguard = settings.overlay { guards.isEncrypted = true }
+        if case .wireguard(let port) = settings.overlay {
+            guards.isEncrypted = true
+            guards.wireguardPort = port
+        }
         if case .vxlan(_, let port) = settings.overlay { guards.vxlanPort = port }
         guards.blocksMetadata = !settings.allowsMetadata
         if let own = settings.guarded { guards.others = await otherNodes(claims.map(\.node), like: own) }

@@ -72,6 +72,7 @@ package struct Bridge: Sendable, Hashable {
             // Pin the MAC address. Otherwise the bridge adopts a port's address and changes it when that port is
             // removed, which leaves containers with a stale ARP entry for the gateway.
             try session.setHardwareAddress(of: bridge, to: bridge.hardwareAddress)
+            try session.disableLinkLocalLearning(on: bridge)
             return bridge
         } catch let error as SystemCallError where error.number == EEXIST {
             guard let bridge = try find(in: &session) else { throw error }

@@ -67,8 +67,8 @@ struct NodeFirewall: Sendable, Hashable {
 
     private var masquerade: [String] {
         [serviceExemption] + hairpin + containers.map { "-d \($0) -j ACCEPT" } + [
-            "-d \(Self.multicast) -j ACCEPT", "-j MASQUERADE",
-        ]
+            "-d \(Self.multicast) -j ACCEPT"
+        ] + overlayPortRemapping + ["-j MASQUERADE"]
     }
 
     private var forwarding: [String] {

@@ -30,6 +30,8 @@ package struct NodeGuards: Sendable, Hashable {
     package var isEncrypted: Bool
     /// The UDP port of the VXLAN overlay. A container that reached it could send packets with any source address.
     package var vxlanPort: UInt16?
+    /// The UDP port of the WireGuard overlay.
+    package var wireguardPort: UInt16?
     /// Whether containers are denied access to link-local addresses, where clouds serve instance metadata and credentials.
     package var blocksMetadata = false
 
@@ -56,6 +58,13 @@ extension NodeFirewall {
     /// RFC 3927. Most clouds use 169.254.169.254, and some use other addresses in this range.
     private static let linkLocal = "169.254.0.0/16"
 
+    /// Masquerading keeps the source port if it can. From the overlay's port, a container would get the overlay's packets.
+    var overlayPortRemapping: [String] {
+        (guards.vxlanPort ?? guards.wireguardPort).map {
+            ["-p udp -m udp --sport \($0) -j MASQUERADE --to-ports 61000-65535"]
+        } ?? []
+    }
+
     var portGuards: [FirewallChain] {
         // For any destination: the VXLAN port is open on all addresses of a node, not only on the advertised one.
         let vxlan =
@@ -68,6 +77,9 @@ extension NodeFirewall {
         let forwarded = ["-i \(bridge) -m conntrack --ctstate NEW"] + (toVXLAN ?? [])
         let metadata =
             guards.blocksMetadata ? ["-d \(Self.linkLocal) -j REJECT --reject-with icmp-admin-prohibited"] : []
+        let wireguard = guards.others.compactMap { node in
+            guards.wireguardPort.map { "-d \(node.address)/32 -p udp -m udp --dport \($0) -j DROP" }
+        }
         let own = (guards.own?.rules("") ?? []) + vxlan
         let sources = ["-i \(bridge)"] + IPv4Subnet.merged(guards.otherSubnets).map { "-s \($0)" }
         return [
@@ -78,7 +90,7 @@ extension NodeFirewall {
             ),
             FirewallChain(
                 name: "\(chain)-api",
-                rules: guards.others.flatMap { $0.rules("-d \($0.address)/32 ") } + vxlan + metadata,
+                rules: guards.others.flatMap { $0.rules("-d \($0.address)/32 ") } + vxlan + wireguard + metadata,
                 jumps: forwarded.map { .init(builtin: "FORWARD", condition: $0, position: 1) }
             ),
         ]

@@ -122,6 +122,18 @@ enum LinkRequest {
         create(name, kind: "wireguard")
     }
 
+    /// `ip link set dev INDEX type bridge no_linklocal_learn 1`
+    static func disableLinkLocalLearning(_ index: Int32) -> NetlinkMessageBuilder {
+        var message = information(Int(RTM_NEWLINK), index: index)
+        // struct br_boolopt_multi: the value and the mask. BR_BOOLOPT_NO_LL_LEARN is the first bit.
+        let options = [UInt32(1), 1].withUnsafeBytes { Array($0) }
+        message.nested(Int(IFLA_LINKINFO)) { information in
+            information.attribute(Int(IFLA_INFO_KIND), string: "bridge")
+            information.nested(Int(IFLA_INFO_DATA)) { $0.attribute(Int(IFLA_BR_MULTI_BOOLOPT), options) }
+        }
+        return message
+    }
+
     /// `ip link set dev INDEX up|down`
     static func set(_ index: Int32, up: Bool) -> NetlinkMessageBuilder {
         var message = NetlinkMessageBuilder(type: Int(RTM_NEWLINK))

@@ -93,6 +93,11 @@ package struct RouteSession {
         try session.execute(request, "set the hardware address of \(link.name)")
     }
 
+    /// Stops a bridge from learning addresses from link-local frames, which its firewall does not see.
+    mutating func disableLinkLocalLearning(on bridge: Link) throws {
+        try session.execute(LinkRequest.disableLinkLocalLearning(bridge.index), "configure \(bridge.name)")
+    }
+
     mutating func enable(_ setting: LinkRequest.IPv4Setting, on link: Link) throws {
         try session.execute(LinkRequest.enable(setting, index: link.index), "enable \(setting) on \(link.name)")
     }

@@ -22,14 +22,19 @@ struct NetworkPolicy: Sendable, Hashable {
     /// The containers of all nodes.
     var containers: [IPv4Address: NetworkAccess]
 
-    /// The chain that both tables have, by which a removal of the rules is noticed.
+    /// The chain that all tables have, by which a removal of the rules is noticed.
     static let mainChain = "from-containers"
 
     func tables(bridge: String) -> [NFTable] {
-        [bridgeTable(name: "bridge stellar-\(bridge)"), ipTable(name: "ip stellar-\(bridge)")]
+        [
+            bridgeTable(name: "bridge stellar-\(bridge)"), ipTable(name: "ip stellar-\(bridge)"),
+            portTable(name: "inet stellar-\(bridge)"),
+        ]
     }
 
     private var gateway: IPv4Address { subnet.gateway ?? subnet.network }
+
+    private var groups: String { "\(subnet.network.rawValue)-\(subnet.broadcast.rawValue)" }
 
     private var local: [IPv4Address: NetworkAccess] {
         containers.filter { subnet.contains($0.key) && !$0.value.isOnHost }
@@ -38,7 +43,6 @@ struct NetworkPolicy: Sendable, Hashable {
     /// The table applies to all bridges of the host. A container's port is recognized by its interface group, which is the
     /// container's IP address as a number. So the rules can be written before the port exists.
     private func bridgeTable(name: String) -> NFTable {
-        let groups = "\(subnet.network.rawValue)-\(subnet.broadcast.rawValue)"
         let bindings = local.keys.map { "\($0.rawValue) . \(Link.text(ofMAC: $0.containerMAC)) . \($0)" }
         var table = NFTable(name: name)
         table.sets["bindings"] = .init(type: "devgroup . ether_addr . ipv4_addr", elements: Set(bindings))
@@ -61,6 +65,13 @@ struct NetworkPolicy: Sendable, Hashable {
                 "ether type != arp oifgroup \(groups) drop",
             ]
         )
+        return table
+    }
+
+    /// Frames for the link-local addresses of IEEE 802.1D skip the bridge and its rules, and reach the host on the port itself.
+    private func portTable(name: String) -> NFTable {
+        var table = NFTable(name: name)
+        table.chains[Self.mainChain] = .init(hook: "prerouting priority -450", rules: ["iifgroup \(groups) drop"])
         return table
     }
 

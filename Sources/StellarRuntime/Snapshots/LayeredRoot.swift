@@ -39,14 +39,26 @@ struct LayeredRoot {
         self.layers = layers
     }
 
+    /// `O_PATH` of open(2), which Glibc does not export to Swift.
+    private static let pathOnly: Int32 = 0o10000000
+
     /// The contents of a file; nil if it does not exist or is not a regular file.
     func contents(_ path: String) throws -> [UInt8]? {
         guard let file = resolve(path) else { return nil }
-        let descriptor = open(file, O_RDONLY | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK)
+        // A running container can put a device there, and opening a device can have side effects.
+        let handle = open(file, Self.pathOnly | O_CLOEXEC | O_NOFOLLOW)
+        guard handle >= 0 else { return nil }
+        defer { close(handle) }
+        var status = stat()
+        guard fstat(handle, &status) == 0, status.st_mode & S_IFMT == S_IFREG else { return nil }
+        // It can also replace a directory with a link to the host's files.
+        let opened = "/proc/self/fd/\(handle)"
+        guard let real = try? FileManager.default.destinationOfSymbolicLink(atPath: opened),
+            layers.contains(where: { real.isPath(below: URL(filePath: $0).resolvingSymlinksInPath().path) })
+        else { return nil }
+        let descriptor = open(opened, O_RDONLY | O_CLOEXEC | O_NONBLOCK)
         guard descriptor >= 0 else { return nil }
         defer { close(descriptor) }
-        var status = stat()
-        guard fstat(descriptor, &status) == 0, status.st_mode & S_IFMT == S_IFREG else { return nil }
         guard status.st_size <= Self.maximumFileBytes else {
             throw RPCError(
                 .failedPrecondition,

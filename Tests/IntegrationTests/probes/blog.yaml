@@ -15,6 +15,10 @@ services:
   router:
     <<: *server
     cap_add: [NET_ADMIN, NET_RAW]
+  mapped:
+    <<: *server
+    cap_add: [NET_ADMIN]
+    x-stellar: {node: "${NODE}", update: {min_healthy_time: 0s}, userns: auto}
 networks:
   edge: {external: true}
   closed: {internal: true}

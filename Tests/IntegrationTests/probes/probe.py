@@ -6,6 +6,7 @@ The last six arguments are IP addresses. `probe.py address` prints the container
 import json
 import os
 import socket
+import struct
 import subprocess
 import sys
 import threading
@@ -89,6 +90,26 @@ def internal():
     })
 
 
+def ping_past_bridge():
+    """Pings the host through a link-local MAC address, which a bridge hands to the host unfiltered."""
+    return shell(f"""
+        trap 'ip route del {host}; ip neigh flush dev eth0' EXIT
+        ip route add {host} dev eth0; arp -s {host} 01:80:c2:00:00:0e; ping -c 1 -W 2 {host}""")
+
+
+def add_host_interface():
+    """Sends RTM_NEWLINK with IFLA_TARGET_NETNSID 0, which is the namespace at the other end of eth0."""
+    assert shell("ip link show eth0")
+    body = bytes(16) + struct.pack("HHI HH HH8s", 8, 46, 0, 16, 18, 12, 1, b"bridge")
+    with socket.socket(socket.AF_NETLINK, socket.SOCK_RAW) as netlink:
+        netlink.send(struct.pack("IHHII", 16 + len(body), 16, 0x605, 1, 0) + body)
+        return netlink.recv(1024)[16:20] == bytes(4)
+
+
+def mapped_router():
+    return {"With `NET_ADMIN` and `userns`, add an interface to the host": add_host_interface()}
+
+
 def router():
     def write_as(source, target):
         return after(f"ip addr add {source}/32 dev eth0; ip neigh flush dev eth0", f"ip addr del {source}/32 dev eth0", write, target, 6379, source)
@@ -103,6 +124,8 @@ def router():
         "With `NET_ADMIN`, reach it with the address of its client": write_as(api, redis),
         "With `NET_ADMIN`, use another IP address": write_as(cache.rsplit(".", 1)[0] + ".200", cache),
         "With `NET_ADMIN`, use another MAC address": after(set_mac("02:00:00:00:00:01"), set_mac(mac), write, cache),
+        "With `NET_ADMIN`, send frames past the bridge's rules": ping_past_bridge(),
+        "With `NET_ADMIN`, add an interface to the host": add_host_interface(),
     }
     # The failures are not due to a broken interface.
     assert write(cache)
@@ -115,4 +138,4 @@ if sys.argv[1] == "address":
     print(socket.gethostbyname(socket.gethostname()), end="")
 else:
     host, outside, redis, api, cache, vault = sys.argv[2:]
-    print(json.dumps({"web": web, "vault": internal, "router": router}[sys.argv[1]]()))
+    print(json.dumps({"web": web, "vault": internal, "router": router, "mapped": mapped_router}[sys.argv[1]]()))

@@ -71,6 +71,15 @@ struct NodeFirewallTests {
         #expect(removal.contains("-X STELLAR-stellar0-own\n") && removal.contains("-X STELLAR-stellar0-api\n"))
     }
 
+    @Test func containersCannotTakeOverTheWireGuardFlow() throws {
+        var rules = try firewall()
+        rules.guards.others = [GuardedHost(address: IPv4Address(10, 0, 0, 2), apiPort: 9000, gossipPort: 7946)]
+        rules.guards.wireguardPort = 51820
+        let text = rules.changes(from: FirewallTables("")).map(\.text).joined()
+        #expect(text.contains("--sport 51820 -j MASQUERADE --to-ports 61000-65535\n-A STELLAR-stellar0 -j MASQUERADE"))
+        #expect(text.contains("-d 10.0.0.2/32 -p udp -m udp --dport 51820 -j DROP"))
+    }
+
     /// Another node has claimed the subnet of this host's VPN.
     @Test func hostNetworksAreNotTreatedAsContainers() throws {
         var rules = try firewall()
