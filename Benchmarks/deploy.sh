@@ -2,6 +2,7 @@
 # deploy.sh [ROUNDS]: measures how long it takes to replace the only replica of a server that starts instantly, from the start of
 # `sctl deploy` until the new version answers through the proxy (9 rounds). Each round also measures a plain create, and
 # `docker service update` on a one-node Swarm. Debian's Docker package is downloaded and unpacked for this, but not installed.
+# Then it deploys five services with depends_on, beside `docker compose up --wait`.
 set -euo pipefail
 source "$(dirname "$0")/lib.sh"
 help_if_requested "$@"
@@ -74,7 +75,7 @@ creates=() answers=() exits=() swarm_answers=() swarm_exits=()
 for ((round = 0; round <= rounds; round++)); do
     progress "round $round of $rounds"
     start=$(now_ms)
-    quietly within 60 "${sctl[@]}" deploy -f "$work/plain.yaml"
+    quietly within 60 "${sctl[@]}" apps create -f "$work/plain.yaml"
     creates[round]=$(($(now_ms) - start))
     quietly within 60 "${sctl[@]}" rm plain
 
@@ -98,4 +99,44 @@ if $has_swarm; then
     report "the command exits, beside Swarm" "$exited" "$(median "${swarm_exits[@]:1}")"
 else
     echo "Swarm was not measured: apt-get cannot download docker.io"
+    exit
 fi
+
+# write_project IMAGE VERSION: only api and web have the version. The database takes 0.3 seconds to start.
+write_project() {
+    cat > "$work/compose.yaml" <<END
+name: five
+x-server: &server {image: $1, command: [sh, -c, '${server/\$/\$\$}'], stop_grace_period: 0s}
+services:
+  db:
+    <<: *server
+    command: [sh, -c, '/bin/busybox sleep 0.3; echo > /tmp/ready; exec httpd -f']
+    healthcheck: {test: test -e /tmp/ready, interval: 5s}
+  cache: *server
+  worker: {<<: *server, depends_on: [cache]}
+  api: {<<: *server, environment: [VERSION=$2], depends_on: {db: {condition: service_healthy}}}
+  web: {<<: *server, environment: [VERSION=$2], depends_on: [api], ports: ["8081:8080"]}
+END
+}
+quietly "$root/scripts/newest-programs.sh" "$work/newest"
+compose=(env DOCKER_HOST="unix://$work/docker.sock" "$work/newest/usr/bin/docker-compose" -f "$work/compose.yaml")
+declare -A samples
+for round in 1 2 3; do
+    progress "five services, round $round of 3"
+    for version in first update; do
+        write_project busybox $version
+        times=$(in_host 0 "${timer[@]}" 8081 $version "${sctl[@]}" deploy -f "$work/compose.yaml")
+        samples[$version answers]+=" ${times% *}"
+        samples[$version exits]+=" ${times#* }"
+        write_project server $version
+        times=$(inside "${timer[@]}" 8081 $version "${compose[@]}" up --wait)
+        samples[$version answers compose]+=" ${times% *}"
+        samples[$version exits compose]+=" ${times#* }"
+    done
+    quietly within 60 "${sctl[@]}" rm five
+    quietly within 60 "${compose[@]}" down
+done
+for name in {first,update}\ {answers,exits}; do
+    # shellcheck disable=SC2086
+    report "five services, $name, beside Compose" "$(median ${samples[$name]})" "$(median ${samples[$name compose]})"
+done

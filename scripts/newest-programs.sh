@@ -16,7 +16,7 @@ mkdir -p "$1"
 target=$(realpath "$1")
 cd "$(dirname "$0")/.."
 cache=$PWD/.build/newest
-packages=(caddy containerd containernetworking-plugins docker-compose docker.io)
+packages=(caddy containerd containernetworking-plugins docker-buildx docker-cli docker-compose docker.io)
 
 command -v apt-get > /dev/null || fail "cannot download the packages: this machine has no apt-get"
 mirror=$(debian_mirror) || fail "cannot download the packages: apt's sources have no Debian mirror"

@@ -34,9 +34,9 @@ SMOKE = INTEGRATION + (
 )
 # The suites outside IntegrationTests that run a shipped binary.
 BINARIES = r"^SctlTests\.(Process|Context)Tests/|\.(IPAMPluginTLS|ContainerNetwork|Script|DaemonSeed)Tests/"
-NEWEST = INTEGRATION + r"(Proxy\w*|CertificateOrder|NewestPrograms|Compatibility|DockerParity)Tests/|\.(ProxyConfiguration|ComposeOracle)Tests/"
+NEWEST = INTEGRATION + r"(Proxy\w*|CertificateOrder|NewestPrograms|Compatibility|DockerParity|BuiltCode)Tests/|\.(ProxyConfiguration|ComposeOracle)Tests/"
 # These suites start first, so that all workers finish at about the same time.
-LONG = r"Fault|Proxy|Database|Shop|Tutorial|Guide|Port|Ending|Certificate|Attack|Healing|Dashboard|Monitoring|GossipPeer|Interop|Pull|Seed|Secured|Volume|Isolation"
+LONG = r"Fault|Proxy|Database|Shop|Tutorial|Guide|Port|Ending|Certificate|Attack|Healing|Dashboard|Monitoring|GossipPeer|Interop|Pull|Seed|Secured|Volume|Isolation|Deploy"
 
 # Most tests spend their time waiting, so there are more workers than cores.
 UNIT_WORKERS = 4

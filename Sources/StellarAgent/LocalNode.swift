@@ -28,8 +28,17 @@ package struct LocalNode: LocalAppNode {
             return ResolvedImage(digest: try await runtime.registryDigest(image))
         } catch {
             guard policy == nil, let digest = try? await runtime.localDigest(image) else { throw error }
-            let reason = Cause(of: error).message
-            return ResolvedImage(digest: digest, note: "\(reason); using the cached image on \(reconciler.node.id)")
+            let cause = Cause(of: error)
+            guard cause.isOutage else {
+                throw Cause(
+                    cause.code,
+                    "\(cause.message). To use the image on \(reconciler.node.id), set pull_policy: missing"
+                )
+            }
+            return ResolvedImage(
+                digest: digest,
+                note: "\(cause.message); using the cached image on \(reconciler.node.id)"
+            )
         }
     }
 

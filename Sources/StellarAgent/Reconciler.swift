@@ -191,7 +191,7 @@ package actor Reconciler {
         await runner.files.removeOldLogs()
         do {
             if isRecovered { reconcile(try await runner.runtime.containers()) } else { try await recover() }
-            problem = await runner.files.shortage()
+            problem = await [runner.files.shortage(), leases.problem()].compactMap(\.self).first
         } catch {
             // If the task was cancelled, the error comes from daemon shutdown. Do not report it as a problem with this node.
             guard !Task.isCancelled else { return }

@@ -67,9 +67,21 @@ package struct ComposeLoader {
             variables: variables,
             profiles: Set(profiles.isEmpty ? listed : profiles)
         )
+        project.options = options(files: paths, profiles: resolver.profiles, in: project.directory)
         let root = resolver.resolve(reader.model(of: parsed))
         if context.isUsable { project.root = root }
         return project
+    }
+
+    private func options(files: [String], profiles: Set<String>, in directory: String) -> [String] {
+        // A path outside the project, such as that of a temporary file, differs from one machine to the next.
+        func short(_ path: String) -> String {
+            path.hasPrefix(directory + "/")
+                ? String(path.dropFirst(directory.count + 1)) : String(path.split(separator: "/").last ?? "")
+        }
+        let variables = envFiles.map(absolute) == [directory + "/.env"] ? [] : envFiles
+        return files.flatMap { ["-f", short($0)] } + variables.flatMap { ["--env-file", short(absolute($0))] }
+            + profiles.sorted().flatMap { ["--profile", $0] }
     }
 
     private func absolute(_ path: String) -> String {

@@ -15,6 +15,8 @@ package struct ComposeProject: Sendable {
     package var root: JSONNode
     /// The variables for interpolation: those of the process, over those of `.env` or the `--env-file` options.
     package var environment: [String: String] = [:]
+    /// The command-line options that select the same files and profiles, with paths relative to ``directory``.
+    package var options: [String] = []
     package var sources = SourceMap()
     /// Errors and warnings from loading. A value that has an error is left out of ``root``.
     package var diagnostics: [Diagnostic] = []

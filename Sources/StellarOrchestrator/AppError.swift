@@ -2,8 +2,14 @@ package import StellarState
 
 /// The error of a command about an app.
 package struct AppError: DomainError {
+    /// The state in which a rollout that did not succeed has left the app.
+    package enum Outcome: Sendable {
+        case rolledBack, paused, waitingForNode
+    }
+
     package var code: ErrorCode
     package var message: String
+    package var outcome: Outcome?
 
     package init(code: ErrorCode, message: String) {
         self.code = code
@@ -16,6 +22,12 @@ extension AppError {
     init(of error: any Error) {
         let cause = Cause(of: error)
         self.init(cause.code, cause.message)
+        outcome = (error as? AppError)?.outcome
+    }
+
+    package init(outcome: Outcome?, _ message: String) {
+        self.init(.aborted, message)
+        self.outcome = outcome
     }
 
     package static func notFound(_ name: String) -> AppError { AppError(.notFound, "application \(name) not found") }

@@ -65,6 +65,15 @@ package protocol OrchestratorEnvironment: NodeDirectory {
     ///
     /// - Parameter nodes: the nodes to check; nil checks all.
     func firstConflict(with ports: [PublishedPort], on nodes: Set<String>?) async -> PortConflict?
+    /// Sends a replica the GET request that the proxy would, and returns the status code; nil if there is no response.
+    func httpStatus(of endpoint: Endpoint, at address: IPv4Address, within timeout: Duration) async -> Int?
+    /// Makes all nodes route to the app's current replicas.
+    ///
+    /// - Parameter includingStoppedDaemons: whether to count machines that are up while their daemon restarts.
+    /// - Returns: the error of each node that did not confirm.
+    func confirmRoutes(of desired: DesiredApp, includingStoppedDaemons: Bool) async -> [String: Cause]
+    /// Requests the app's URLs through this node's proxy.
+    func checkURLs(of desired: DesiredApp) async -> [URLReport]
 }
 
 /// A port that an app wants to publish, and that another process on the host is using.

@@ -55,6 +55,40 @@ extension SimulatedEnvironment: OrchestratorEnvironment {
     /// Accepts all settings, because only Caddy can validate its configuration.
     func checkProxySettings(of app: App) {}
 
+    /// A process with the argument `http-500` answers with that status.
+    func httpStatus(of endpoint: Endpoint, at address: IPv4Address, within timeout: Duration) -> Int? {
+        let containers = cluster.hosts.flatMap { host in
+            host.attached.filter { $0.value == address }.compactMap { host.containers[$0.key] }
+        }
+        return containers.first(where: \.isRunning).map { $0.service.process.args.contains("http-500") ? 500 : 200 }
+    }
+
+    /// There is no firewall to update, so a node confirms by responding.
+    func confirmRoutes(of desired: DesiredApp, includingStoppedDaemons: Bool) async -> [String: Cause] {
+        let peers = nodes().filter(\.isReachable)
+        let silent = Set(peers.map(\.id)).subtracting(await responding(peers, limit: PeerTimeout.quick))
+        return Dictionary(uniqueKeysWithValues: silent.map { ($0, Cause(.unavailable, "no response")) })
+    }
+
+    /// There is no proxy, so any running replica of a service answers for it.
+    func checkURLs(of desired: DesiredApp) -> [URLReport] {
+        desired.app.services.compactMap { service in
+            let name = "\(desired.app.name).\(service.name)"
+            let replicas = cluster.hosts.flatMap(\.attached).filter { $0.key.hasPrefix("\(name).") }.compactMap(\.value)
+            guard let endpoint = service.endpoints.first, let host = endpoint.host,
+                let status = replicas.compactMap({ httpStatus(of: endpoint, at: $0, within: .zero) }).min()
+            else { return nil }
+            var report = URLReport(
+                service: name,
+                host: host,
+                url: "http://\(host)",
+                response: .status(status)
+            )
+            report.wasFailing = desired.failingRoutes.contains(host)
+            return report
+        }
+    }
+
     func firstConflict(with ports: [PublishedPort], on names: Set<String>?) async -> PortConflict? {
         let nodes = nodes().filter { $0.isAvailable && names?.contains($0.id) ?? true }
         let conflicts = await call(nodes, limit: PeerTimeout.quick) { peer, _ in peer.conflicts(with: ports) }

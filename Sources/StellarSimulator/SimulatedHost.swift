@@ -87,7 +87,11 @@ final class SimulatedHost: RuntimePort, NetworkPort, FilesPort, ProcessPort, Pro
             images.contains(reference) || images.contains(SimulatedHost.name(of: reference))
         }
 
+        /// The error of every request to the registry.
+        var registryError: ErrorCode?
+
         fileprivate func checkRegistry(has reference: String) throws {
+            if let registryError { throw Cause(registryError, "cannot get \(reference)") }
             let name = SimulatedHost.name(of: reference)
             guard SimulatedHost.canPull(name), !missingImages.contains(name) else {
                 throw Cause(.notFound, "image \(name) not found")

@@ -10,6 +10,10 @@ struct SimulatedLeases: LeasePort {
     let life: SimulatedLife
     let cluster: ClusterSimulation
 
+    func livePeers() -> [String] {
+        cluster.views(of: life.index).filter { !$0.isSelf && $0.status == .alive }.map(\.id)
+    }
+
     func claim(_ claims: [LeaseClaim], sent: MonotonicTime) async -> [String: [ContainerID: String]] {
         cluster.note(claims, by: life.index)
         let own = cluster.node(life.index).id

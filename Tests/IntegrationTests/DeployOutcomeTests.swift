@@ -4,6 +4,90 @@ import Testing
 /// Checks a deploy's output and exit status, with real containers and a real proxy.
 @Suite(.requires(.root, .netns, .containerd, .cni, .registry, .busybox, .caddy), .timeLimit(.minutes(10)))
 struct DeployOutcomeTests {
+    @Test func renamedServiceServesThroughoutAndWrongFilesAreRefused() async throws {
+        try await StellarCluster.with(2, containerd: .shared) { cluster in
+            let image = try await cluster.push("busybox", .busybox())
+            let (first, second) = (cluster.nodes[0], cluster.nodes[1])
+            try await cluster.form()
+            try await cluster.haveRoutes()
+            @Sendable func file(
+                _ service: String,
+                _ prefix: String = "",
+                name: String = "compose.yaml",
+                host: String = "shop.test"
+            ) throws -> String {
+                let text = """
+                    name: shop
+                    services:
+                      \(service):
+                        image: \(image)
+                        command: sh -c 'echo \(service) > /tmp/index.html; \(prefix) httpd -f -h /tmp; exit 1'
+                        stop_grace_period: 1ms
+                        ports: ["8080:80"]
+                        x-ports: ["\(host):80/http"]
+                        x-stellar: {placement_preference: {node_ids: [\(first.name)]}}
+                    """
+                return try first.file(name, text)
+            }
+            func pages() async throws -> Set<String> {
+                [try await second.request("http://shop.test"), try await second.request("http://shop.test:8080")]
+            }
+            try await first.sctl("deploy", "-f", file("web"))
+            let dies = try await first.run("-o", "json", "deploy", "-f", file("www", "timeout 1"))
+            #expect(
+                dies.status == 9 && dies.output.contains("rolled_back") && dies.output.contains("shop.www.0"),
+                "\(dies)"
+            )
+            #expect(try await pages() == ["web"])
+
+            let other = try await first.run("deploy", "-f", file("www", name: "dev.yaml", host: "dev.test"))
+            #expect(
+                other.status == 7 && other.errors.contains("'-f compose.yaml'")
+                    && other.errors.contains("at shop.test"),
+                "\(other)"
+            )
+
+            // The old replica stays for a node that cannot learn of the new one.
+            await second.stop()
+            async let renamed = first.run("deploy", "--yes", "-f", file("www", name: "new.yaml"))
+            for _ in 0..<10 {
+                #expect(try await pages() == ["web"])
+                try await Task.sleep(for: .seconds(1))
+            }
+            try await second.start()
+            #expect(try await renamed.status == 0)
+            try await eventually("the new version serves") { try await pages() == ["www"] ? true : nil }
+        }
+    }
+
+    /// Every other round is a first deploy. Without a watch period, only the nodes' confirmations delay the exit.
+    @Test func newVersionServesThroughEveryNodeAtOnce() async throws {
+        try await StellarCluster.with(3, containerd: .shared) { cluster in
+            let image = try await cluster.push("busybox", .busybox())
+            try await cluster.form()
+            try await cluster.haveRoutes()
+            for round in 0..<Soak.either(4, long: 100) {
+                let node = cluster.nodes[round % 3]
+                let text = """
+                    name: shop
+                    services:
+                      web:
+                        image: \(image)
+                        command: sh -c 'echo \(round) > /tmp/index.html; exec httpd -f -h /tmp'
+                        stop_grace_period: 1ms
+                        ports: ["8080:80"]
+                        x-ports: ["shop.test:80/http"]
+                        x-stellar: {update: {min_healthy_time: 0s}}
+                    """
+                let urls = cluster.nodes.map { "\($0.address):8080 \($0.address)" }.joined(separator: " ")
+                let deploy = "sctl --addr \(node.socket) deploy -f \(try node.file("compose.yaml", text))"
+                let result = try await node.asUser("\(deploy) && curl -sSm 30 --noproxy '*' -H Host:shop.test \(urls)")
+                #expect(result.output == String(repeating: "\(round)\n", count: 6), "\(result)")
+                if round % 2 == 1 { try await node.sctl("rm", "shop") }
+            }
+        }
+    }
+
     @Test func deployPrintsURLOrExplainsFailure() async throws {
         try await StellarCluster.with(2, containerd: .shared) { cluster in
             let image = try await cluster.push("busybox", .busybox())
@@ -49,6 +133,9 @@ struct DeployOutcomeTests {
                     + "chmod +x /tmp/cgi-bin/index.cgi; exec httpd -f -p 8080 -h /tmp"
             )
             #expect(broken.status == 9 && broken.errors.contains("responded with status 500"), "\(broken)")
+            try await eventually("the old version is back") {
+                try await first.request("https://web.test") == "hi" ? true : nil
+            }
 
             let log = try await first.sctl("logs", "web.main.0")
             #expect(log.hasPrefix("version one\n101\n") && log.contains("no newline"), "\(log)")
@@ -70,7 +157,7 @@ struct DeployOutcomeTests {
                 try await first.sctl("cluster", "nodes").contains("dead") ? true : nil
             }
             let stranded = try await deploy("exec httpd -f -p 8080 -h /tmp")
-            #expect(stranded.status == 9 && stranded.errors.contains("no replica on a reachable node"), "\(stranded)")
+            #expect(stranded.status == 10 && stranded.errors.contains("no replica on a reachable node"), "\(stranded)")
         }
     }
 }

@@ -27,7 +27,7 @@ struct DockerParityTests {
             let probe = ImageBuilder.Entry("probe.py", .copy("\(Self.directory)/probe.py"))
             builder.layers.append(try await StandInImages.programs(["/usr/bin/redis-server"]) + [probe])
             let image = try await cluster.push("probe", builder)
-            async let dockerRun = onDocker(cluster.nodes[2], image: image)
+            async let dockerRun = cluster.nodes[2].withDocker { try await onDocker(cluster.nodes[2], image: image) }
             let results = try await onStellar(cluster.nodes[0], and: cluster.nodes[1], image: image)
             let docker = try await dockerRun
             #expect(docker.filter { documentedForDocker[$0.key] != $0.value } == [:])
@@ -67,26 +67,11 @@ struct DockerParityTests {
 
     private func onDocker(_ node: Node, image: String) async throws -> [String: Bool] {
         let programs = try #require(NewestPrograms.directory) + "/usr"
-        let work = "\(node.directory)/docker"
-        let settings = """
-            {"hosts": ["unix://\(work).sock"], "data-root": "\(work)", "exec-root": "\(work)-run", "pidfile": "\(work).pid",
-             "insecure-registries": ["0.0.0.0/0"], "containerd-namespace": "\(node.containerdNamespace)", "ip6tables": false,
-             "userland-proxy-path": "\(programs)/sbin/docker-proxy", "shutdown-timeout": 1}
-            """
-        // With its own /run and process namespace, Docker starts its own containerd and leaves nothing behind.
-        let script = "mount -t tmpfs tmpfs /run && exec tini -- \(programs)/sbin/dockerd --config-file $0"
-        let launcher = ["unshare", "--pid", "--kill-child", "--mount-proc", "sh", "-c", script]
-        let arguments = node.wrapper.dropFirst() + launcher + [try node.file("daemon.json", settings)]
-        let dockerd = try BackgroundProcess(node.wrapper[0], Array(arguments), log: node.log)
-        defer { _ = dockerd.kill() }
         @Sendable func compose(_ arguments: [String]) async throws -> String {
             try await ChildProcess.check(
                 "env",
-                ["DOCKER_HOST=unix://\(work).sock", "\(programs)/bin/docker-compose"] + arguments
+                ["DOCKER_HOST=\(node.dockerHost)", "\(programs)/bin/docker-compose"] + arguments
             )
-        }
-        try await eventually("Docker responds", within: .seconds(180), every: .seconds(1)) {
-            try? await compose(["ls"])
         }
         for project in ["bank", "blog"] {
             _ = try await compose(options(project, on: node, image: image) + ["up", "-d"])

@@ -105,6 +105,11 @@ struct TranslationTests {
         #expect(try translate("services: {web: {image: x, \(keys)}}").app() == expected)
     }
 
+    @Test func buildArgumentWithoutValueComesFromTheEnvironment() throws {
+        let result = translate("services: {a: {build: {args: [SET, UNSET, OWN=2]}}}", files: [".env": "SET=1\nOWN=3"])
+        #expect(try result.app().services[0].build?.args.sorted() == ["OWN=2", "SET=1"])
+    }
+
     @Test func networksHaveTheirDockerNames() throws {
         let app = try translate(
             """

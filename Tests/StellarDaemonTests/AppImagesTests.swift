@@ -74,7 +74,7 @@ import Testing
     /// Checks which digest is used if the registry has a different image than the node, or none.
     @Test(
         arguments: [
-            (nil, true, true, 1), (nil, true, false, 1), (nil, false, true, 0), (nil, false, false, nil),
+            (nil, true, true, 1), (nil, true, false, 1), (nil, false, true, nil), (nil, false, false, nil),
             (.always, true, true, 1), (.always, false, true, nil),
             (.missing, true, true, 0), (.missing, true, false, 1),
             (.never, true, true, 0), (.never, true, false, nil),
@@ -96,12 +96,22 @@ import Testing
                 #expect(
                     try images(nodes, ["n1"]) == ["\(Self.image)@\(SimulatedHost.digest(Self.image, push: expected))"]
                 )
-                // The user is told if the digest did not come from the registry.
-                #expect(log.words.isEmpty == (isInRegistry || policy != nil))
+                #expect(log.words.isEmpty)
             } catch let error as AppError {
                 #expect(push == nil && error.code == .notFound && error.message.contains(Self.image), "\(error)")
                 #expect(try nodes["n1"].store.pendingCommands(on: ["n1"], nodes["n1"].reconciler.cache.current).isEmpty)
             }
+        }
+    }
+
+    @Test(arguments: [ErrorCode.unavailable, .unauthenticated])
+    func cachedImageIsUsedOnlyInAnOutage(code: ErrorCode) async throws {
+        try await FakeNodes.with(["n1", "n2"]) { nodes in
+            for name in ["n1", "n2"] { try nodes[name].host.state.withLock { $0.registryError = code } }
+            let log = ProgressLog()
+            _ = try? await nodes["n1"].apps.create(.sample("demo", [.sample("web")]), log.report)
+            #expect(try images(nodes, ["n1", "n2"]).isEmpty == (code != .unavailable))
+            #expect(log.all.contains { $0.finding != nil } == (code == .unavailable))
         }
     }
 

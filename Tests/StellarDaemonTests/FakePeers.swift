@@ -25,8 +25,12 @@ struct FakePeers: OrchestratorEnvironment, ClusterPort, LeasePort {
     func isCutOff() -> Bool { false }
     func checkProxySettings(of app: App) {}
     func firstConflict(with ports: [PublishedPort], on nodes: Set<String>?) -> PortConflict? { nil }
+    func httpStatus(of endpoint: Endpoint, at address: IPv4Address, within timeout: Duration) -> Int? { 200 }
+    func confirmRoutes(of desired: DesiredApp, includingStoppedDaemons: Bool) -> [String: Cause] { [:] }
+    func checkURLs(of desired: DesiredApp) -> [URLReport] { [] }
     func drain(_ id: ContainerID, replica: Replica) {}
     func announce(isUnfit: Bool) {}
+    func livePeers() -> [String] { [] }
     func claim(_ claims: [LeaseClaim], sent: MonotonicTime) -> [String: [ContainerID: String]] { [:] }
 }
 

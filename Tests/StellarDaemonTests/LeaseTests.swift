@@ -100,6 +100,8 @@ import Testing
 
     /// Other nodes that can be cut off.
     private final class Others: LeasePort {
+        func livePeers() -> [String] { [] }
+
         let tables = [LeaseTable { _ in }, LeaseTable { _ in }]
         let isCut = Mutex(false)
 

@@ -152,7 +152,7 @@ struct ReadinessTests {
 
     @Test func urlReportsSayWhatToDo() {
         var report = URLReport(service: "shop.web", host: "shop.org", url: "https://shop.org", response: .status(404))
-        #expect(report.summary == "shop.web: https://shop.org (HTTP 404)" && report.warnings.isEmpty)
+        #expect(report.failure == nil && report.warnings.isEmpty)
         report.response = .status(500)
         report.dnsProblem = .elsewhere(["203.0.113.7"])
         report.isCertificatePending = true

@@ -27,7 +27,7 @@ import Testing
         input.unavailable = nodes.filter { away.contains($0.id) }
         var state = try desired(new, keeping: before.assignment).rollout(from: before)
         var turns: [[String]] = []
-        while state.rollout != nil {
+        while !state.outdatedReplicas.isEmpty {
             try #require(turns.count < 100)
             state = try state.nextBatch(input)
             let former = state.rollout?.services ?? [:]
@@ -74,7 +74,7 @@ import Testing
         }
         #expect(
             try turns(from: app(2, "v1", keeps), to: app(2, "v2", keeps)) == [
-                ["0", "1 new"], ["0 new", "1 new"], ["0 new", "1 new"],
+                ["0", "1 new"], ["0 new", "1 new"],
             ]
         )
     }
@@ -84,7 +84,7 @@ import Testing
         let new = app(replicas, "v2") { $0.update.maxParallel = parallel }
         let before = try desired(app(replicas, "v1"))
         var state = try desired(new, keeping: before.assignment).rollout(from: before)
-        while state.rollout != nil {
+        while !state.outdatedReplicas.isEmpty {
             let next = try state.nextBatch(PlacementInput(nodes: nodes))
             let (now, then) = (state.placed, next.placed)
             let kept = state.assignment.entries.count {
@@ -108,7 +108,7 @@ import Testing
     /// Unreachable nodes get the new spec only after it has succeeded on the others.
     @Test func replicasOfUnavailableNodesChangeLast() throws {
         let turns = try turns(from: app(3, "v1"), to: app(3, "v2"), away: ["n1"])
-        #expect(turns.prefix(2).allSatisfy { $0.contains("0") } && turns.count == 4)
+        #expect(turns.prefix(2).allSatisfy { $0.contains("0") } && turns.count == 3)
         #expect(turns.last?.contains("0 new") == true && turns.last?.count == 3)
     }
 
@@ -143,7 +143,7 @@ import Testing
         var state = try desired(app(2, "v2"))
         let lost = ContainerID(app: "shop", service: "web", replica: 9)
         state.rollout = Rollout(former: [Rollout.OldRevision(app: app(2, "v1"), images: [:], slots: [lost])])
-        #expect(try state.nextBatch(PlacementInput(nodes: nodes)).rollout == nil)
+        #expect(try state.nextBatch(PlacementInput(nodes: nodes)).outdatedReplicas.isEmpty)
     }
 
     @Test func oversizedAppUpdatesAllAtOnce() throws {

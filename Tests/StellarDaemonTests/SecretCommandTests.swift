@@ -75,9 +75,15 @@ struct SecretCommandTests {
             try await apps.commands.run(.deploy(app(source: nil))) { _ in }
             for _ in 1...2 { try await set("two", on: apps) }
             #expect(try node.view.history(of: "demo").map(\.changes) == [["db: secret pw"], []])
+            // A rollback restores code, and keeps the values of secrets.
+            await #expect(throws: AppError.self) { try await apps.rollback("demo", to: "1") { _ in } }
+            var changed = app(source: nil)
+            changed.services[0].process.args = ["changed"]
+            try await apps.commands.run(.deploy(changed)) { _ in }
+            try await set("rotated", on: apps)
             try await apps.rollback("demo", to: "") { _ in }
-            try await apps.commands.run(.deploy(app(source: nil))) { _ in }
-            #expect(try value(on: apps) == Array("one".utf8))
+            #expect(try apps.context.cache.current.desired("demo").app.services[0].process.args != ["changed"])
+            #expect(try value(on: apps) == Array("rotated".utf8))
             try await set("three", on: apps)
             try await apps.commands.run(.delete("demo")) { _ in }
             try await apps.commands.run(.deploy(app(source: nil))) { _ in }

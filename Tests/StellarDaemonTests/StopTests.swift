@@ -41,7 +41,7 @@ import Testing
     }
 
     /// An app file without a number says nothing about how many replicas there are.
-    @Test func aCreateStartsAStoppedAppWithTheScaleThatPeopleGaveIt() async throws {
+    @Test func stoppedAppKeepsItsScaleThroughADeploy() async throws {
         try await FakeNodes.with { nodes in
             let apps = try nodes["n1"].apps
             try await apps.create(.sample("demo", [.sample("web")])) { _ in }
@@ -49,8 +49,10 @@ import Testing
             try await apps.commands.run(.stop("demo")) { _ in }
             let deploy = AppCommand.deploy(.sample("demo", [.sample("web")]), keepingScaleOf: ["web"])
             let stopped = await apps.commands.latest("demo")
-            #expect(deploy.spec(given: stopped)?.services[0].replicas == 3 && deploy.notes(given: stopped).count == 1)
+            #expect(deploy.spec(given: stopped)?.services[0].replicas == 0 && deploy.notes(given: stopped).count == 1)
             try await apps.commands.run(deploy) { _ in }
+            #expect(nodes.running.values.joined().isEmpty)
+            try await apps.commands.run(.start("demo")) { _ in }
             #expect(nodes.running.values.joined().count == 3)
             #expect(try apps.context.cache.current.desired("demo").scaled == ["web"])
         }

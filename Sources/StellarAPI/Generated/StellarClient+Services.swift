@@ -732,9 +732,9 @@ extension StellarClient {
             try await client.stream(StellarMethods.PeerApps.restart, request, body)
         }
 
-        /// Stores an app's records, followed by its replicas' statuses. Returns when the called node forwards its published ports.
-        package func publishPorts(_ request: PeerAppApplyRequest) async throws {
-            try await client.send(StellarMethods.PeerApps.publishPorts, request)
+        /// Stores an app's records, followed by its replicas' statuses. Returns when the called node routes to the replicas.
+        package func confirmRoutes(_ request: PeerAppApplyRequest) async throws {
+            try await client.send(StellarMethods.PeerApps.confirmRoutes, request)
         }
     }
 

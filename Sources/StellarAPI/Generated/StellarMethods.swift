@@ -209,7 +209,7 @@ public enum StellarMethods {
         package static let prepare = RPCMethod(serviceName, "Prepare")
         package static let apply = RPCMethod(serviceName, "Apply")
         package static let restart = RPCMethod(serviceName, "Restart")
-        package static let publishPorts = RPCMethod(serviceName, "PublishPorts")
+        package static let confirmRoutes = RPCMethod(serviceName, "ConfirmRoutes")
     }
 
     /// `io.stellar.peer.v1.Images`.

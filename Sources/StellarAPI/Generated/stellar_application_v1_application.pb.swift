@@ -78,8 +78,7 @@ public nonisolated struct ApplicationCreateRequest: Sendable {
   /// Lets a replica start on a new, empty volume although an existing volume would no longer be used.
   public var allowEmptyVolumes: Bool = false
 
-  /// With CreateStream: a new replica that has no check and no TCP port must run for five seconds, as in a rolling
-  /// update.
+  /// With CreateStream: the replicas of a new app must keep working for five seconds, as in a rolling update.
   public var watchStartup: Bool = false
 
   /// Values of the app's secrets, by name, of at most 64 KiB each. Plan reads only the names.
@@ -106,8 +105,7 @@ public nonisolated struct ApplicationCreateProgress: Sendable {
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
-  /// The replica's ID, such as example.redis.0; empty for an update about the whole app. If a deploy fails because
-  /// clients cannot reach a service, the last update has app.service here.
+  /// The replica's ID, such as example.redis.0; empty for an update about the whole app.
   public var slot: String = String()
 
   /// The replica's node, or the called node if the update is not about a placed replica. May be empty for a warning.
@@ -138,7 +136,137 @@ public nonisolated struct ApplicationCreateProgress: Sendable {
   /// While pulling: the image.
   public var image: String = String()
 
+  /// Set only in the last message, which has no other field. A command that is refused or superseded has no result.
+  public var result: ApplicationResult {
+    get {_result ?? ApplicationResult()}
+    set {_result = newValue}
+  }
+  /// Returns true if `result` has been explicitly set.
+  public var hasResult: Bool {self._result != nil}
+  /// Clears the value of `result`. Subsequent reads from it will return its default value.
+  public mutating func clearResult() {self._result = nil}
+
   public var unknownFields = SwiftProtobuf.UnknownStorage()
+
+  public init() {}
+
+  fileprivate var _result: ApplicationResult? = nil
+}
+
+/// How a command ended. Unless it succeeded, the call also ends with an error.
+public nonisolated struct ApplicationResult: Sendable {
+  // SwiftProtobuf.Message conformance is added in an extension below. See the
+  // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
+  // methods supported on all messages.
+
+  /// The app's name. Only a deploy and a rollback set it, along with version and urls.
+  public var app: String = String()
+
+  public var outcome: ApplicationResult.Outcome = .failed
+
+  /// The number of the app's current version in its history. After a rollback, that is the restored one.
+  public var version: UInt32 = 0
+
+  public var urls: [ApplicationResult.URL] = []
+
+  public var warnings: [String] = []
+
+  /// At most 100.
+  public var failures: [ApplicationResult.Failure] = []
+
+  public var unknownFields = SwiftProtobuf.UnknownStorage()
+
+  public nonisolated enum Outcome: SwiftProtobuf.Enum, Swift.CaseIterable {
+    public typealias RawValue = Int
+
+    /// The change failed, and was not rolled back.
+    case failed // = 0
+    case succeeded // = 1
+
+    /// The new version failed, and the previous one was restored.
+    case rolledBack // = 2
+
+    /// The rollout waits to be resumed or undone.
+    case paused // = 3
+
+    /// The change is saved, but a changed service has no replica on a reachable node.
+    case waitingForNode // = 4
+    case UNRECOGNIZED(Int)
+
+    public init() {
+      self = .failed
+    }
+
+    public init?(rawValue: Int) {
+      switch rawValue {
+      case 0: self = .failed
+      case 1: self = .succeeded
+      case 2: self = .rolledBack
+      case 3: self = .paused
+      case 4: self = .waitingForNode
+      default: self = .UNRECOGNIZED(rawValue)
+      }
+    }
+
+    public var rawValue: Int {
+      switch self {
+      case .failed: return 0
+      case .succeeded: return 1
+      case .rolledBack: return 2
+      case .paused: return 3
+      case .waitingForNode: return 4
+      case .UNRECOGNIZED(let i): return i
+      }
+    }
+
+    // The compiler won't synthesize support with the UNRECOGNIZED case.
+    public static let allCases: [ApplicationResult.Outcome] = [
+      .failed,
+      .succeeded,
+      .rolledBack,
+      .paused,
+      .waitingForNode,
+    ]
+
+  }
+
+  /// An address at which the proxy serves the app.
+  public nonisolated struct URL: Sendable {
+    // SwiftProtobuf.Message conformance is added in an extension below. See the
+    // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
+    // methods supported on all messages.
+
+    /// The service, as app.service.
+    public var service: String = String()
+
+    public var url: String = String()
+
+    /// The HTTP status of a GET request; 0 if there was no request or no response.
+    public var status: UInt32 = 0
+
+    public var unknownFields = SwiftProtobuf.UnknownStorage()
+
+    public init() {}
+  }
+
+  /// A replica or service that failed.
+  public nonisolated struct Failure: Sendable {
+    // SwiftProtobuf.Message conformance is added in an extension below. See the
+    // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
+    // methods supported on all messages.
+
+    /// The replica's ID, or app.service for a step or a URL.
+    public var name: String = String()
+
+    /// The replica's node, if known.
+    public var node: String = String()
+
+    public var reason: String = String()
+
+    public var unknownFields = SwiftProtobuf.UnknownStorage()
+
+    public init() {}
+  }
 
   public init() {}
 }
@@ -835,7 +963,7 @@ nonisolated extension ApplicationCreateRequest: SwiftProtobuf.Message, SwiftProt
 
 nonisolated extension ApplicationCreateProgress: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".CreateProgress"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}slot\0\u{1}node\0\u{1}state\0\u{1}layer\0\u{3}layer_status\0\u{1}offset\0\u{1}total\0\u{1}message\0\u{1}log\0\u{1}image\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}slot\0\u{1}node\0\u{1}state\0\u{1}layer\0\u{3}layer_status\0\u{1}offset\0\u{1}total\0\u{1}message\0\u{1}log\0\u{1}image\0\u{1}result\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -853,12 +981,17 @@ nonisolated extension ApplicationCreateProgress: SwiftProtobuf.Message, SwiftPro
       case 8: try { try decoder.decodeSingularStringField(value: &self.message) }()
       case 9: try { try decoder.decodeRepeatedStringField(value: &self.log) }()
       case 10: try { try decoder.decodeSingularStringField(value: &self.image) }()
+      case 11: try { try decoder.decodeSingularMessageField(value: &self._result) }()
       default: break
       }
     }
   }
 
   public func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
+    // The use of inline closures is to circumvent an issue where the compiler
+    // allocates stack space for every if/case branch local when no optimizations
+    // are enabled. https://github.com/apple/swift-protobuf/issues/1034 and
+    // https://github.com/apple/swift-protobuf/issues/1182
     if !self.slot.isEmpty {
       try visitor.visitSingularStringField(value: self.slot, fieldNumber: 1)
     }
@@ -889,6 +1022,9 @@ nonisolated extension ApplicationCreateProgress: SwiftProtobuf.Message, SwiftPro
     if !self.image.isEmpty {
       try visitor.visitSingularStringField(value: self.image, fieldNumber: 10)
     }
+    try { if let v = self._result {
+      try visitor.visitSingularMessageField(value: v, fieldNumber: 11)
+    } }()
     try unknownFields.traverse(visitor: &visitor)
   }
 
@@ -903,6 +1039,146 @@ nonisolated extension ApplicationCreateProgress: SwiftProtobuf.Message, SwiftPro
     if lhs.message != rhs.message {return false}
     if lhs.log != rhs.log {return false}
     if lhs.image != rhs.image {return false}
+    if lhs._result != rhs._result {return false}
+    if lhs.unknownFields != rhs.unknownFields {return false}
+    return true
+  }
+}
+
+nonisolated extension ApplicationResult: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
+  public static let protoMessageName: String = _protobuf_package + ".Result"
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}app\0\u{1}outcome\0\u{1}version\0\u{1}urls\0\u{1}warnings\0\u{1}failures\0")
+
+  public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
+    while let fieldNumber = try decoder.nextFieldNumber() {
+      // The use of inline closures is to circumvent an issue where the compiler
+      // allocates stack space for every case branch when no optimizations are
+      // enabled. https://github.com/apple/swift-protobuf/issues/1034
+      switch fieldNumber {
+      case 1: try { try decoder.decodeSingularStringField(value: &self.app) }()
+      case 2: try { try decoder.decodeSingularEnumField(value: &self.outcome) }()
+      case 3: try { try decoder.decodeSingularUInt32Field(value: &self.version) }()
+      case 4: try { try decoder.decodeRepeatedMessageField(value: &self.urls) }()
+      case 5: try { try decoder.decodeRepeatedStringField(value: &self.warnings) }()
+      case 6: try { try decoder.decodeRepeatedMessageField(value: &self.failures) }()
+      default: break
+      }
+    }
+  }
+
+  public func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
+    if !self.app.isEmpty {
+      try visitor.visitSingularStringField(value: self.app, fieldNumber: 1)
+    }
+    if self.outcome != .failed {
+      try visitor.visitSingularEnumField(value: self.outcome, fieldNumber: 2)
+    }
+    if self.version != 0 {
+      try visitor.visitSingularUInt32Field(value: self.version, fieldNumber: 3)
+    }
+    if !self.urls.isEmpty {
+      try visitor.visitRepeatedMessageField(value: self.urls, fieldNumber: 4)
+    }
+    if !self.warnings.isEmpty {
+      try visitor.visitRepeatedStringField(value: self.warnings, fieldNumber: 5)
+    }
+    if !self.failures.isEmpty {
+      try visitor.visitRepeatedMessageField(value: self.failures, fieldNumber: 6)
+    }
+    try unknownFields.traverse(visitor: &visitor)
+  }
+
+  public static func ==(lhs: ApplicationResult, rhs: ApplicationResult) -> Bool {
+    if lhs.app != rhs.app {return false}
+    if lhs.outcome != rhs.outcome {return false}
+    if lhs.version != rhs.version {return false}
+    if lhs.urls != rhs.urls {return false}
+    if lhs.warnings != rhs.warnings {return false}
+    if lhs.failures != rhs.failures {return false}
+    if lhs.unknownFields != rhs.unknownFields {return false}
+    return true
+  }
+}
+
+nonisolated extension ApplicationResult.Outcome: SwiftProtobuf._ProtoNameProviding {
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{2}\0FAILED\0\u{1}SUCCEEDED\0\u{1}ROLLED_BACK\0\u{1}PAUSED\0\u{1}WAITING_FOR_NODE\0")
+}
+
+nonisolated extension ApplicationResult.URL: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
+  public static let protoMessageName: String = ApplicationResult.protoMessageName + ".URL"
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}service\0\u{1}url\0\u{1}status\0")
+
+  public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
+    while let fieldNumber = try decoder.nextFieldNumber() {
+      // The use of inline closures is to circumvent an issue where the compiler
+      // allocates stack space for every case branch when no optimizations are
+      // enabled. https://github.com/apple/swift-protobuf/issues/1034
+      switch fieldNumber {
+      case 1: try { try decoder.decodeSingularStringField(value: &self.service) }()
+      case 2: try { try decoder.decodeSingularStringField(value: &self.url) }()
+      case 3: try { try decoder.decodeSingularUInt32Field(value: &self.status) }()
+      default: break
+      }
+    }
+  }
+
+  public func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
+    if !self.service.isEmpty {
+      try visitor.visitSingularStringField(value: self.service, fieldNumber: 1)
+    }
+    if !self.url.isEmpty {
+      try visitor.visitSingularStringField(value: self.url, fieldNumber: 2)
+    }
+    if self.status != 0 {
+      try visitor.visitSingularUInt32Field(value: self.status, fieldNumber: 3)
+    }
+    try unknownFields.traverse(visitor: &visitor)
+  }
+
+  public static func ==(lhs: ApplicationResult.URL, rhs: ApplicationResult.URL) -> Bool {
+    if lhs.service != rhs.service {return false}
+    if lhs.url != rhs.url {return false}
+    if lhs.status != rhs.status {return false}
+    if lhs.unknownFields != rhs.unknownFields {return false}
+    return true
+  }
+}
+
+nonisolated extension ApplicationResult.Failure: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
+  public static let protoMessageName: String = ApplicationResult.protoMessageName + ".Failure"
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0\u{1}node\0\u{1}reason\0")
+
+  public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
+    while let fieldNumber = try decoder.nextFieldNumber() {
+      // The use of inline closures is to circumvent an issue where the compiler
+      // allocates stack space for every case branch when no optimizations are
+      // enabled. https://github.com/apple/swift-protobuf/issues/1034
+      switch fieldNumber {
+      case 1: try { try decoder.decodeSingularStringField(value: &self.name) }()
+      case 2: try { try decoder.decodeSingularStringField(value: &self.node) }()
+      case 3: try { try decoder.decodeSingularStringField(value: &self.reason) }()
+      default: break
+      }
+    }
+  }
+
+  public func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
+    if !self.name.isEmpty {
+      try visitor.visitSingularStringField(value: self.name, fieldNumber: 1)
+    }
+    if !self.node.isEmpty {
+      try visitor.visitSingularStringField(value: self.node, fieldNumber: 2)
+    }
+    if !self.reason.isEmpty {
+      try visitor.visitSingularStringField(value: self.reason, fieldNumber: 3)
+    }
+    try unknownFields.traverse(visitor: &visitor)
+  }
+
+  public static func ==(lhs: ApplicationResult.Failure, rhs: ApplicationResult.Failure) -> Bool {
+    if lhs.name != rhs.name {return false}
+    if lhs.node != rhs.node {return false}
+    if lhs.reason != rhs.reason {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }

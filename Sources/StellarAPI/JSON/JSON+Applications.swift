@@ -37,6 +37,33 @@ struct LabelObject: JSONValue {
     package var isAbsent: Bool { false }
 }
 
+extension ApplicationResult: JSONMessage {
+    package var members: KeyValuePairs<String, any JSONValue> {
+        [
+            "name": app, "outcome": outcomeName, "version": version, "urls": urls, "warnings": warnings,
+            "failures": failures,
+        ]
+    }
+
+    private var outcomeName: String {
+        switch outcome {
+        case .succeeded: "succeeded"
+        case .rolledBack: "rolled_back"
+        case .paused: "paused"
+        case .waitingForNode: "waiting_for_node"
+        case .failed, .UNRECOGNIZED: "failed"
+        }
+    }
+}
+
+extension ApplicationResult.URL: JSONMessage {
+    package var members: KeyValuePairs<String, any JSONValue> { ["service": service, "url": url, "status": status] }
+}
+
+extension ApplicationResult.Failure: JSONMessage {
+    package var members: KeyValuePairs<String, any JSONValue> { ["name": name, "node": node, "reason": reason] }
+}
+
 extension ApplicationRollout: JSONMessage {
     package var members: KeyValuePairs<String, any JSONValue> { ["state": state, "reason": reason] }
 }

@@ -24,4 +24,6 @@ package protocol LeasePort: Sendable {
     /// - Returns: For each node that responded, the replicas whose lease it refused. Each replica maps to the node that holds
     ///   the lease, or to "" if the holder is unknown.
     func claim(_ claims: [LeaseClaim], sent: MonotonicTime) async -> [String: [ContainerID: String]]
+    /// The other nodes that gossip reports as alive.
+    func livePeers() async -> [String]
 }

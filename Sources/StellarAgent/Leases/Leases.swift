@@ -46,6 +46,8 @@ package actor Leases {
     }
     /// Replicas that cannot start yet, because a majority of the nodes has not granted their lease.
     package private(set) var waiting: Set<ContainerID> = []
+    /// Whether a lease could not be acquired because too few nodes responded, and that has not changed since.
+    private var lacksQuorum = false
 
     /// - Parameters:
     ///   - own: The name of this node.
@@ -86,11 +88,24 @@ package actor Leases {
             // The lease was not acquired. Release the grants that some nodes did give, so that a competing node can get a
             // majority.
             _ = await ask([LeaseClaim(slot: slot, term: .zero)])
+            lacksQuorum = !vote.isQuorate
             guard vote.isQuorate, clock.now < end else { throw Cause(.unavailable, vote.objection(to: slot)) }
             // Stagger the retries, so that competing nodes do not collide again.
             let rank = vote.nodes.sorted().firstIndex(of: own) ?? 0
             try await clock.sleep(for: .milliseconds(200 + 50 * (rank % 16)))
         }
+    }
+
+    /// Says why this node cannot get leases although gossip reaches a majority; nil if that is not so. The other nodes see
+    /// nothing wrong with such a node, so it has to ask them to take its replicas.
+    func problem() async -> String? {
+        guard lacksQuorum else { return nil }
+        let vote = await ask([])
+        lacksQuorum = !vote.isQuorate
+        let live = vote.nodes.intersection(await others.livePeers() + [own])
+        guard lacksQuorum, live.count * 2 > vote.nodes.count else { return nil }
+        let silent = live.subtracting(vote.responses.keys).sorted().prefix(3).joined(separator: ", ")
+        return "it cannot reach the API port of \(silent); check the firewalls between the nodes"
     }
 
     package func has(_ slot: ContainerID) -> Bool { leases[slot] != nil }

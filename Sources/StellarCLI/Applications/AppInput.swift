@@ -122,6 +122,7 @@ struct AppInput: ParsableArguments {
             directory: project.directory,
             sources: project.sources,
             reader: files,
+            options: project.options,
             environment: project.environment
         )
     }
@@ -134,6 +135,8 @@ struct AppDocument {
     var directory: String
     var sources: SourceMap
     var reader: ProjectReader
+    /// The options that select these files and profiles from ``directory``.
+    var options: [String]
     /// The environment variables that secrets can read their values from.
     var environment = ProcessInfo.processInfo.environment
 
@@ -143,7 +146,8 @@ struct AppDocument {
     /// - Throws: `Failure` with one message for each error.
     func request(
         console: Console,
-        buildsImages: Bool = true
+        buildsImages: Bool = true,
+        recordsOptions: Bool = false
     ) throws -> (request: ApplicationCreateRequest, builds: [ServiceBuilds.Build]) {
         var resolved = self
         let files = FileUploads(resolving: &resolved.root, in: directory, reader: reader)
@@ -152,6 +156,9 @@ struct AppDocument {
         let errors = describe(files.errors + secrets.errors)
         guard errors.isEmpty else { throw Failure(errors, status: .badAppFile) }
         let builds = try ServiceBuilds(resolving: &spec.app, in: directory, reader: reader, isEnabled: buildsImages)
+        if recordsOptions {
+            spec.app.labels[DeployWarnings.optionsLabel] = options.map(\.shellQuoted).joined(separator: " ")
+        }
         var request = ApplicationCreateRequest(spec)
         request.files = files.uploads
         request.secrets = secrets.uploads
@@ -217,7 +224,8 @@ extension AppDocument {
                     ? JSONReader.read(bytes, maximumSize: limit) : YAMLReader.read(bytes, maximumSize: limit),
                 directory: "/" + absolute.split(separator: "/").dropLast().joined(separator: "/"),
                 sources: sources,
-                reader: reader
+                reader: reader,
+                options: ["-f", path.pathParts.last ?? path]
             )
             reader.enterProject(at: directory)
         } catch {

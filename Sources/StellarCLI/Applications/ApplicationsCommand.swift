@@ -3,6 +3,7 @@ import StellarAPI
 import StellarCore
 import StellarPlatform
 import StellarRPC
+import Synchronization
 
 /// The `--dry-run` flag, shared by the commands that change apps.
 struct DryRunOption: ParsableArguments {
@@ -15,23 +16,43 @@ extension Verb {
     ///
     /// Pass `app` if the command creates an app. If that app does not exist after a failure, the error says that
     /// nothing was created, and the exit code comes from the RPC error instead of being ``SctlExit/notRunning``.
+    ///
+    /// - Parameters:
+    ///   - verb: the start of the lines that report a successful deploy.
+    ///   - printsResult: whether JSON output is the command's result, also if it fails.
     func follow(
         _ mode: ProgressReporter.Mode,
         creating app: String? = nil,
+        verb: String = "Deployed",
+        printsResult: Bool = false,
         _ command:
             @escaping @Sendable (
                 StellarClient, @escaping @Sendable (ApplicationCreateProgress) async throws -> Void
             ) async throws -> Void
     ) async throws {
         let reporter = ProgressReporter(console: console, mode: mode)
+        let received = Mutex<ApplicationResult?>(nil)
+        var result: ApplicationResult? { received.withLock { $0 } }
+        defer {
+            if let result {
+                for line in mode == .none ? [] : result.summary { console.note("\(verb) \(line)".singleLine) }
+                for warning in result.warnings { console.warn(warning) }
+                if printsResult, globals.output == .json { console.print(result.jsonText(indent: 1)) }
+            }
+        }
         do {
             try await withClient(limit: nil) { client in
                 try await reporter.run(outlivesUs: true) {
-                    try await command(client) { reporter.report(ProgressEvent($0)) }
+                    try await command(client) { message in
+                        guard message.hasResult else { return reporter.report(ProgressEvent(message)) }
+                        received.withLock { $0 = message.result }
+                    }
                 }
             }
             reporter.printWaiting()
-        } catch var error as RPCError where reporter.model.hasFailed {
+        } catch let error as RPCError where result?.outcome == .waitingForNode {
+            throw Failure(error, status: .waitingForNode)
+        } catch var error as RPCError where reporter.model.hasFailed || result?.failures.isEmpty == false {
             if !globals.quiet { error.message = FailureText.withoutOutput(error.message) }
             var failure = Failure(error, status: .notRunning)
             if let command = reporter.model.logCommand { failure.notes.append("Full log: \(command)") }
@@ -58,17 +79,31 @@ extension Verb {
         }
     }
 
-    func showPlan(_ request: ApplicationPlanRequest) async throws {
+    /// Checks a command, and returns what it would do. The values of secrets are not sent.
+    func plan(_ request: ApplicationPlanRequest) async throws -> ApplicationPlanResponse {
         var request = request
+        if request.hasCreate { request.create.secrets = request.create.secrets.mapValues { _ in .init() } }
+        return try await withClient { try await $0.application.plan(request) }
+    }
+
+    func showPlan(_ request: ApplicationPlanRequest) async throws {
         if !request.create.secrets.isEmpty {
-            request.create.secrets = request.create.secrets.mapValues { _ in .init() }
             console.note("A dry run does not upload secrets, so it assumes that their values are unchanged.")
         }
-        let plan = try await withClient { try await $0.application.plan(request) }
+        let plan = try await plan(request)
         switch globals.output {
         case .table: console.writeOut(PlanTable.text(plan))
         case .json: console.print(plan.jsonText())
         }
+    }
+}
+
+extension ApplicationResult {
+    /// What a successful deploy has made available: each URL, or else the app.
+    fileprivate var summary: [String] {
+        guard outcome == .succeeded, !app.isEmpty else { return [] }
+        return urls.isEmpty
+            ? [app] : urls.map { "\($0.service): \($0.url)\($0.status == 0 ? "" : " (HTTP \($0.status))")" }
     }
 }
 

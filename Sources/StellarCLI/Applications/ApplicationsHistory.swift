@@ -97,8 +97,9 @@ struct ApplicationsRollback: Verb {
             $0.version = version ?? ""
             $0.allowEmptyVolumes = volumes.allowEmptyVolumes
         }
-        try await follow(progress.progress) { try await $0.application.rollbackStream(request, $1) }
+        try await follow(progress.progress, verb: "Rolled back", printsResult: true) {
+            try await $0.application.rollbackStream(request, $1)
+        }
         try await wait(waiting)
-        try await reportApp(name)
     }
 }

@@ -11,7 +11,13 @@ struct ServiceBuilds {
         var image: String
         /// The build settings. The context is an absolute path or a URL.
         var settings: ImageBuild
+        /// The name that Docker Compose gives the image, by which other Dockerfiles can use it.
+        var localName: String
+        /// The images that the Dockerfile uses, in the form of ``localName``.
+        var bases: Set<String>
     }
+
+    private static let defaultFiles = ["Dockerfile", "dockerfile", "Containerfile"]
 
     private(set) var builds: [Build] = []
 
@@ -40,9 +46,68 @@ struct ServiceBuilds {
                     )
                 }
             } else {
-                builds.append(Build(service: name, image: image, settings: settings))
+                let isUnnamed = ImageReference(service.image)?.isPushed == true
+                let local =
+                    isUnnamed ? "\(app.name)-\(service.name):latest" : Self.shortName(of: service.image) ?? image
+                builds.append(
+                    Build(
+                        service: name,
+                        image: image,
+                        settings: settings,
+                        localName: local,
+                        bases: Self.bases(in: settings, reader: reader)
+                    )
+                )
             }
         }
+        // Build each base image before the images that use it.
+        var waiting = exchange(&builds, with: [])
+        while !waiting.isEmpty {
+            let next = waiting.firstIndex { build in
+                !waiting.contains { $0.image != build.image && build.bases.contains($0.localName) }
+            }
+            builds.append(waiting.remove(at: next ?? 0))
+        }
+    }
+
+    /// The name with a tag, and without Docker Hub's prefix.
+    private static func shortName(of image: String) -> String? {
+        ImageReference(image).map {
+            String($0.description.trimmingPrefix("docker.io/library/").trimmingPrefix("docker.io/"))
+        }
+    }
+
+    private static func bases(in settings: ImageBuild, reader: ProjectReader) -> Set<String> {
+        let paths = settings.dockerfile.map { [$0] } ?? defaultFiles.map { "\(settings.context)/\($0)" }
+        let bytes =
+            paths.lazy.filter(\.isAbsolutePath).compactMap { try? reader.read($0, limit: AppFile.maximumSize) }.first
+            ?? []
+        func split(_ assignment: some StringProtocol) -> (name: String, value: String) {
+            (
+                String(assignment.prefix { $0 != "=" }),
+                String(assignment.drop { $0 != "=" }.dropFirst().filter { !"\"'".contains($0) })
+            )
+        }
+        var variables = Dictionary(settings.args.map { split($0) }) { $1 }
+        var names: [String] = []
+        for line in String(decoding: bytes, as: UTF8.self).split(whereSeparator: \.isNewline) {
+            let words = line.split { $0.isWhitespace || $0 == "," }.map { word in
+                guard word.contains("$") else { return String(word) }
+                return String(word).replacing(/\$\{?(\w+)(?::-([^}]*))?\}?/) {
+                    variables[String($0.1)] ?? String($0.2 ?? "")
+                }
+            }
+            switch words.first?.uppercased() {
+            case "ARG":
+                variables.merge(words.dropFirst().map { split($0) }.filter { (1...255).contains($0.value.count) }) {
+                    given,
+                    _ in given
+                }
+            case "FROM": names += words.dropFirst().filter { !$0.hasPrefix("--") }.prefix(1)
+            default: names += words.map { split($0) }.filter { ["--from", "from"].contains($0.name) }.map(\.value)
+            }
+        }
+        return Set(names.compactMap(shortName))
     }
 
     /// Checks the paths that the builder will read, and makes a local context absolute.
@@ -71,7 +136,7 @@ struct ServiceBuilds {
         let context = LexicalPath.absolute(settings.context, in: directory)
         settings.context = try resolved(context, as: "its build context \(settings.context)")
         // Builders follow links to these files, but no other links in the context.
-        for file in settings.dockerfile.map({ [$0] }) ?? ["Dockerfile", "dockerfile", "Containerfile"] {
+        for file in settings.dockerfile.map({ [$0] }) ?? defaultFiles {
             let path = file.isAbsolutePath ? file : "\(settings.context)/\(file)"
             if settings.dockerfile != nil {
                 settings.dockerfile = try resolved(path, as: file)
@@ -89,14 +154,19 @@ extension Verb {
         guard !builds.isEmpty else { return }
         let tool = try ImageTool.forBuilding()
         let platform = try await withClient { try await $0.images.platforms().platforms.first } ?? ""
-        for build in builds {
+        // A tag of its own identifies each result, even if another build moves the image's name meanwhile.
+        let tags = builds.map { _ in "stellar-build:\(UInt64.random(in: 0 ... .max))" }
+        defer { tool.untag(tags) }
+        for (build, tag) in zip(builds, tags) {
             console.note("Building \(build.image) for \(platform)".singleLine)
-            try tool.build(build.settings, as: build.image, platform: platform)
+            let isBase = builds.contains { $0.image != build.image && $0.bases.contains(build.localName) }
+            // For Buildah and Podman, a short name and its full form are different names.
+            let names =
+                isBase ? [build.localName, ImageReference(build.localName)?.description].compactMap(\.self) : []
+            try tool.build(build.settings, tags: [build.image, tag] + names, platform: platform)
         }
-        for build in builds {
-            console.note(
-                try await push(try tool.export(build.image), as: build.image, app: app, progress: progress).summary
-            )
+        for (build, tag) in zip(builds, tags) {
+            console.note(try await push(try tool.export(tag), as: build.image, app: app, progress: progress).summary)
         }
     }
 }

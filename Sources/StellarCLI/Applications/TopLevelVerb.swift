@@ -22,6 +22,6 @@ struct TopLevelVerb<Command: Verb>: Verb {
 
     mutating func run() async throws {
         guard let create = command as? ApplicationsCreate else { return try await command.run() }
-        try await create.deploy(watchesStartup: true)
+        try await create.deploy(likeOriginal: false)
     }
 }

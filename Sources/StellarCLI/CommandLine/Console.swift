@@ -49,9 +49,12 @@ struct Console: Sendable {
 
     /// Asks a yes-or-no question on stderr and reads the answer from stdin. Anything but yes is no.
     func confirm(_ question: String) -> Bool {
-        writeError("\(question) [y/N] ")
+        (writeImportant ?? writeError)("\(question) [y/N] ")
         return ["y", "yes"].contains(readLine()?.lowercased().filter { !$0.isWhitespace } ?? "")
     }
+
+    /// Writes the questions and warnings that `--quiet` must not hide. If nil, they go to ``writeError``.
+    var writeImportant: (@Sendable (String) -> Void)?
 
     /// Whether a user can see a question and answer it.
     var isInteractive: Bool { isatty(STDIN_FILENO) == 1 && terminalSize() != nil }
@@ -78,6 +81,9 @@ struct Console: Sendable {
 
     /// Writes a line to stderr.
     func note(_ line: String) { writeError(line + "\n") }
+
+    /// Prints a warning to stderr, even with `--quiet`.
+    func warn(_ text: String) { (writeImportant ?? writeError)("warning: \(text.singleLine)\n") }
 }
 
 /// The size of a terminal, in characters.

@@ -65,7 +65,7 @@ struct GlobalOptions: ParsableArguments {
     /// The format that a command should produce. ``OutputStyle/printing(to:quiet:)`` converts JSON to other styles.
     var output: OutputFormat { style == .table || style == .wide ? .table : .json }
 
-    @Flag(name: [.long, .customShort("q")], help: "Print only results and errors.")
+    @Flag(name: [.long, .customShort("q")], help: "Print only results, their warnings, and errors.")
     var quiet = false
 
     @Flag(name: [.long, .customShort("D")], help: "Log connection details to stderr.")

@@ -12,6 +12,7 @@ enum SctlExit: Int32, CaseIterable {
     case conflict = 7
     case denied = 8
     case notRunning = 9
+    case waitingForNode = 10
     case programNotExecutable = 126
     case programNotFound = 127
     case interrupted = 130
@@ -41,6 +42,7 @@ enum SctlExit: Int32, CaseIterable {
         case .conflict: "conflict: the object already exists, or is in the wrong state"
         case .denied: "permission denied"
         case .notRunning: "the app is not ready, the deploy was rolled back, or a job failed"
+        case .waitingForNode: "the change was accepted, but a node is unreachable or cannot serve it yet"
         case .programNotExecutable: "exec: the command cannot be executed"
         case .programNotFound: "exec: command not found"
         case .interrupted: "interrupted by Ctrl-C"

@@ -14,6 +14,7 @@ enum OutputStyle: String, ExpressibleByArgument, CaseIterable {
     /// Wraps `console` so that it converts commands' JSON output to this style. `quiet` discards stderr output.
     func printing(to console: Console, quiet: Bool) -> Console {
         var changed = console
+        changed.writeImportant = console.writeError
         if quiet { (changed.writeError, changed.terminalSize) = ({ _ in }, { nil }) }
         guard self == .yaml || self == .name else { return changed }
         let convert = { @Sendable (text: String) -> String in

@@ -42,10 +42,17 @@ struct ImageTool {
     /// Builds an image. The tool's output goes to stderr.
     ///
     /// - Parameter build: has absolute paths, unless its context is a URL.
-    func build(_ build: ImageBuild, as tag: String, platform: String) throws {
-        var arguments = ["build", "--platform=\(platform)", "--tag=\(tag)"]
+    func build(_ build: ImageBuild, tags: [String], platform: String) throws {
+        var arguments = ["build", "--platform=\(platform)"] + tags.map { "--tag=\($0)" }
         // The OCI format, which is the default of Podman and Buildah, drops HEALTHCHECK.
-        if !program.name.hasSuffix("docker") { arguments += ["--layers", "--format=docker"] }
+        if !program.name.hasSuffix("docker") {
+            arguments += ["--layers", "--format=docker"]
+        } else if environmentVariable("DOCKER_BUILDKIT") != "0",
+            try program.run(["build", "--load", "--help"], isQuiet: true)
+        {
+            // Some buildx drivers otherwise leave the image in their cache. The legacy builder rejects this flag.
+            arguments.append("--load")
+        }
         if let file = build.dockerfile { arguments.append("--file=\(file)") }
         if let target = build.target { arguments.append("--target=\(target)") }
         arguments += build.args.map { "--build-arg=\($0)" }
@@ -55,6 +62,9 @@ struct ImageTool {
             throw Failure("\(program.name) could not build \(build.context); nothing was deployed")
         }
     }
+
+    /// Removes tags, if they exist. An image stays while it has another one.
+    func untag(_ tags: [String]) { _ = try? program.run(["rmi"] + tags, isQuiet: true) }
 
     /// Exports an image, with uncompressed layers. Compressing all of them would take longer than sending the new ones.
     func export(_ image: String) throws -> ImageArchive {

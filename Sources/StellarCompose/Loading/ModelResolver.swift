@@ -45,6 +45,10 @@ struct ModelResolver {
         service[key: "profiles"] = nil
         for key in ["command", "entrypoint"] where service[key: key]?.value == .null { service[key: key] = nil }
         service[key: "build"]?.setDefault(.string("./"), forKey: "context")
+        service[key: "build"]?[key: "args"] = place["build"]?["args"]?.mapMembers { name, argument in
+            guard argument.node.value == .null, let value = variables[name] else { return argument.node }
+            return argument.node.with(.string(value))
+        }
         service[key: "pre_start"] = place["pre_start"]?.mapItems(withEnvironment)
         service[key: "depends_on"] = dependencies(of: place, isActive: isActive)
         return service

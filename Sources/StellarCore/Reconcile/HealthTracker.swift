@@ -48,7 +48,12 @@ public struct HealthTracker<Moment: InstantProtocol>: Sendable where Moment.Dura
     public var pause: Duration {
         // Readiness probes back off, so that they add about a tenth to the start time of any process.
         if check.isReadinessOnly { return min(max(age / 10, .milliseconds(10)), check.startInterval) }
-        return health == .starting ? min(check.startInterval, check.interval) : check.interval
+        guard health == .starting else { return check.interval }
+        // Other probes cost more, and back off faster.
+        let early =
+            check.startInterval == HealthCheck.defaultStartInterval
+            ? max(age / 4, .milliseconds(100)) : check.startInterval
+        return min(early, check.startInterval, check.interval)
     }
 
     /// Whether no more checks are needed.

@@ -11,8 +11,6 @@ struct ApplicationService: Sendable {
     var apps: Orchestrator
     var view: AppsView
     var proxy: ProxyService
-    var urlCheck: URLCheck
-    var ports: PortConfirmation
     /// nil in an open cluster.
     var identity: NodeIdentity?
     /// Returns a description of each problem that this node currently has.
@@ -119,15 +117,15 @@ struct ApplicationService: Sendable {
             },
             .serverStreaming(StellarMethods.Application.rollbackStream) {
                 (request: ApplicationRollbackRequest, writer, call) in
-                try await respond(writer, to: call, deploying: request.name, verb: "Rolled back") {
+                try await respond(writer, to: call, deploying: request.name) {
                     let command = try await apps.commands.rollbackCommand(for: request.name, to: request.version)
-                    if let app = command.spec(given: nil) {
-                        try check(app, by: call.caller)
-                        for warning in secretWarnings(restoring: app) {
-                            try await writer.send(.with { $0.message = warning })
-                        }
-                    }
-                    try await apps.commands.run(command, allowsEmptyVolumes: request.allowEmptyVolumes, $0)
+                    if let app = command.spec(given: nil) { try check(app, by: call.caller) }
+                    try await apps.commands.run(
+                        command,
+                        allowsEmptyVolumes: request.allowEmptyVolumes,
+                        watchesStartup: true,
+                        $0
+                    )
                 }
             },
         ]
@@ -180,9 +178,6 @@ struct ApplicationService: Sendable {
         }
         spec.app = app
         let command = AppCommand(deploying: spec, keepImages: request.keepImages)
-        if !spec.servicesWithoutReplicas.isEmpty {
-            for text in command.notes(given: await apps.commands.latest(app.name)) { try await note(text) }
-        }
         try await apps.commands.run(
             command,
             files: request.uploadedFiles(),
@@ -193,15 +188,8 @@ struct ApplicationService: Sendable {
             progress
         )
         guard let deployed = apps.context.cache.current.apps[app.name] else { return }
-        for text in deployed.imageVolumeNotes + deployed.bindMountNotes { try await note(text) }
-    }
-
-    /// Names the secrets that a rollback changes. A database that has the newer password would refuse the older one.
-    private func secretWarnings(restoring app: App) -> [String] {
-        let current = apps.context.cache.current.apps[app.name]?.app.secretVersions ?? [:]
-        return app.secretVersions.filter { current[$0.key] ?? $0.value != $0.value }.keys.sorted().map { name in
-            "warning: secret \(name) is rolled back to its earlier value; to change it again: "
-                + "sctl secrets set \(app.name).\(name)"
+        for text in command.notes(given: deployed) + deployed.imageVolumeNotes + deployed.bindMountNotes {
+            try await note(text)
         }
     }
 
@@ -211,50 +199,46 @@ struct ApplicationService: Sendable {
         try permissions.checkHosts(of: app, among: apps.context.cache.current.apps.values, by: caller)
     }
 
-    /// Runs a command for the caller, and streams its progress.
+    /// Runs a command for the caller, and streams its progress and then its result.
     ///
-    /// - Parameter verb: The start of the lines that report a successful deploy of `app`.
+    /// - Parameter app: The app that the command deploys.
     func respond(
         _ writer: RPCResponseWriter<ApplicationCreateProgress>,
         to call: RPCServerCall,
         warnsOfProblems: Bool = false,
         deploying app: String? = nil,
-        verb: String = "Deployed",
         _ command: @escaping @Sendable (@escaping ProgressHandler) async throws -> Void
     ) async throws {
         let node = apps.context.node.id
-        let before = apps.context.cache.current.apps.values
-        try await permissions.acting(for: call) {
-            try await ProgressRelay.run(command) { try await writer.send($0.message(own: node)) }
+        let before = Array(apps.context.cache.current.apps.values)
+        var outcome = DeployOutcome(app: app ?? "")
+        do {
+            try await permissions.acting(for: call) {
+                try await ProgressRelay.run(command) { event in
+                    outcome.add(event)
+                    if event.finding == nil { try await writer.send(event.message(own: node)) }
+                }
+            }
+        } catch {
+            // A command that was refused has no result.
+            guard (error as? AppError)?.outcome != nil || !outcome.result.failures.isEmpty else { throw error }
+            outcome.fail(error)
         }
-        // Warn about problems that may keep clients from reaching the replicas, although the command succeeded.
-        var warnings = warnsOfProblems ? await problems().map { "\(node): \($0)" } : []
-        var outcome = DeployOutcome()
-        if let app, let desired = apps.context.cache.current.apps[app] {
-            warnings += await ports.confirm(desired)
-            let after = ProxyRoutes(apps.context.cache.current.apps.values)
-            if after.apps.contains(app) { await urlCheck.waitForOtherProxies() }
-            let proxies = await proxy.check(afterDeploying: app, from: ProxyRoutes(before), to: after)
-            warnings += proxies.warnings
-            outcome = DeployOutcome(of: desired, nodes: await apps.context.nodes(), isProxyDown: proxies.isDown)
-            if outcome.failure == nil {
-                outcome.add(await urlCheck.reports(for: desired), isNew: !before.contains { $0.app.name == app })
+        let desired = app.flatMap { apps.context.cache.current.apps[$0] }
+        if outcome.error == nil {
+            // Warn about problems that may keep clients from reaching the replicas.
+            if warnsOfProblems { outcome.warn(await problems().map { "\(node): \($0)" }) }
+            if let app {
+                let after = ProxyRoutes(apps.context.cache.current.apps.values)
+                outcome.warn(await proxy.warnings(afterDeploying: app, from: ProxyRoutes(before), to: after))
             }
         }
-        let summary = outcome.deployed.map { "\(verb) \($0)" }
-        for line in summary + (warnings + outcome.warnings).map({ "warning: \($0)" }) {
-            var message = ApplicationCreateProgress()
-            message.node = node
-            message.message = line
-            try await writer.send(message)
+        var message = ApplicationCreateProgress()
+        message.result = outcome.result
+        if let desired, let revision = AppHistory(of: desired.app.name, in: apps.context.store).current(in: desired) {
+            message.result.version = UInt32(clamping: revision.number)
         }
-        guard let failure = outcome.failure else { return }
-        try await writer.send(
-            .with { message in
-                message.slot = failure.service
-                message.state = SlotState.failed.rawValue
-            }
-        )
-        throw AppError(.aborted, failure.reason)
+        try await writer.send(message)
+        if let error = outcome.error { throw error }
     }
 }

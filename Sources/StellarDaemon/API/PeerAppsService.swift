@@ -13,7 +13,7 @@ struct PeerAppsService: Sendable {
     static let heartbeat = Duration.seconds(1)
 
     var node: LocalNode
-    var ports: PortConfirmation
+    var routes: RouteConfirmation
 
     var service: RPCService {
         let node = node
@@ -47,8 +47,8 @@ struct PeerAppsService: Sendable {
                     let ids = try request.slots.map { try Self.id($0) }
                     try await respond(writer) { try await node.restart(ids, $0).message }
                 },
-                .unary(StellarMethods.PeerApps.publishPorts) { (request: PeerAppApplyRequest, _) in
-                    try await ports.publish(request)
+                .unary(StellarMethods.PeerApps.confirmRoutes) { (request: PeerAppApplyRequest, _) in
+                    try await routes.install(request)
                 },
             ]
         )

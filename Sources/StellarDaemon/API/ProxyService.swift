@@ -63,16 +63,15 @@ struct ProxyService: Sendable {
     /// - Parameters:
     ///   - old: the routes of all apps before the deploy.
     ///   - new: the routes after it.
-    /// - Returns: a warning for each problem, starting with the nodes that have it; and whether the app needs the proxy but
-    ///   no node is running it.
-    func check(
+    /// - Returns: a warning for each problem, starting with the nodes that have it.
+    func warnings(
         afterDeploying app: String,
         from old: ProxyRoutes,
         to new: ProxyRoutes
-    ) async -> (warnings: [String], isDown: Bool) {
+    ) async -> [String] {
         let isServed = new.apps.contains(app)
         let reloads = !old.routes.isEmpty && !new.routes.isEmpty && !old.hasSameSettings(as: new)
-        guard isServed || reloads else { return ([], false) }
+        guard isServed || reloads else { return [] }
         let members = await cluster.nodes().filter { !$0.address.isEmpty }
         async let remote = cluster.clients.call(members.filter(\.isReachable), limit: Self.applyLimit + .seconds(1)) {
             try await $0.proxy.status(app: app)
@@ -96,8 +95,7 @@ struct ProxyService: Sendable {
                 nodes["\(text); caddy 2.7 and later keep them open", default: []].append(node)
             }
         }
-        let warnings = nodes.map { "\($0.value.sorted().joined(separator: ", ")): \($0.key)" }.sorted()
-        return (warnings, isServed && !statuses.isEmpty && statuses.values.allSatisfy { $0.proxyState == .failed })
+        return nodes.map { "\($0.value.sorted().joined(separator: ", ")): \($0.key)" }.sorted()
     }
 
     private func sendLogs(_ request: ProxyLogsRequest, to writer: RPCResponseWriter<ProxyLogsResponse>) async throws {

@@ -127,6 +127,11 @@ struct AppExplainer {
             return back + ["A rollout is in progress\(progress)."] + stages
         }
         let reason = rollout.reason.isEmpty ? "" : ": \(rollout.reason)"
+        guard rollout.absentServices.isEmpty else {
+            return back + [
+                "The rollout continues when a node is back\(reason). To cancel it: sctl apps rollout undo \(name)."
+            ]
+        }
         let undo = rollout.isFirstDeploy ? "To remove the app: sctl rm" : "To roll back: sctl apps rollout undo"
         return back + [
             "The rollout is paused\(progress)\(reason). To continue: sctl apps rollout resume \(name). \(undo) \(name)."

@@ -1,6 +1,7 @@
 import StellarAPI
 import StellarAgent
 import StellarCore
+import StellarNet
 import StellarOrchestrator
 import StellarState
 import SwiftProtobuf
@@ -13,6 +14,7 @@ struct ClusterEnvironment: OrchestratorEnvironment {
     var cluster: ClusterOperations
     var network: NodeNetwork
     var proxy: NodeProxy
+    var routes: RouteConfirmation
     /// Names the process that is listening on a port of this host.
     var portHolder: @Sendable (PublishedPort) -> String?
 
@@ -27,6 +29,33 @@ struct ClusterEnvironment: OrchestratorEnvironment {
     func isCutOff() async -> Bool { await network.isCutOff }
 
     func checkProxySettings(of app: App) async throws { try await proxy.check(app) }
+
+    func httpStatus(of endpoint: Endpoint, at address: IPv4Address, within timeout: Duration) async -> Int? {
+        let replica = ProxyTarget(address: address, port: endpoint.port)
+        let response = await URLCheck.response(
+            of: replica,
+            host: endpoint.host ?? "",
+            options: endpoint.http ?? .init(),
+            within: timeout
+        )
+        return if case .status(let code) = response { code } else { nil }
+    }
+
+    func confirmRoutes(of desired: DesiredApp, includingStoppedDaemons: Bool) async -> [String: Cause] {
+        let down = await cluster.nodes().filter {
+            includingStoppedDaemons && !$0.isAvailable && $0.lastSeen < NodeView.leaveGrace
+        }
+        var errors = await routes.confirm(desired)
+        // The proxy and the firewall of a machine keep working without its daemon.
+        for node in down where await HostPresence.probe(node.address) != .noResponse {
+            errors[node.id] = Cause(.unavailable, node.standing)
+        }
+        return errors
+    }
+
+    func checkURLs(of desired: DesiredApp) async -> [URLReport] {
+        await URLCheck(proxy: proxy, cluster: cluster).reports(for: desired)
+    }
 
     func firstConflict(with ports: [PublishedPort], on names: Set<String>?) async -> PortConflict? {
         var cluster = cluster

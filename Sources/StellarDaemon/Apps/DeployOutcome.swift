@@ -1,58 +1,66 @@
+import StellarAPI
 import StellarCore
+import StellarOrchestrator
 import StellarState
+import SwiftProtobuf
 
-/// Checks that clients can reach an app, once the replicas of a deploy or rollback are ready.
+/// Builds the result of a command from its progress and its error.
 struct DeployOutcome {
-    /// The reason the command must fail, if any. `service` has the form `app.service`.
-    private(set) var failure: (service: String, reason: String)?
-    /// The services whose URLs work, each with its URL; or the app's name, if it has no URLs.
-    private(set) var deployed: [String] = []
-    private(set) var warnings: [String] = []
-    private var app = ""
+    /// The most failures that a result lists.
+    private static let maximumFailures = 100
 
-    /// The outcome of a command that deploys nothing.
-    init() {}
+    private(set) var result = ApplicationResult()
+    /// The reason the command must fail, if any.
+    private(set) var error: (any Error)?
 
-    /// - Parameter isProxyDown: whether the app needs the proxy, but no node is running it.
-    init(of desired: DesiredApp, nodes: [NodeView], isProxyDown: Bool) {
-        app = desired.app.name
-        let available = nodes.availableIDs
-        let missing = nodes.filter { !$0.isAvailable && $0.status != .left }.map(\.id).sorted()
-        if !missing.isEmpty {
-            warnings.append(
-                "unreachable nodes will get this version when they reconnect: \(missing.joined(separator: ", "))"
-            )
-        }
-        for service in desired.app.services where service.job == nil && failure == nil {
-            let name = "\(app).\(service.name)"
-            let homes = desired.assignment.entries.filter { $0.slot.service == service.name }.map(\.node)
-            guard let home = homes.min() else { continue }
-            if available.isDisjoint(with: homes) {
-                let standing = (nodes.first { $0.id == home } ?? .unknown(home)).standing
-                failure = (
-                    name,
-                    "\(name) has no replica on a reachable node: \(standing). "
-                        + "The deploy is saved, and the node will apply it when it reconnects. See: sctl why \(name)"
-                )
-            } else if isProxyDown, ProxyRoutes([desired]).routes.values.contains(where: { $0.services.contains(name) })
-            {
-                failure = (
-                    name,
-                    "\(name) is running, but its URLs do not work, because no node is running the proxy. "
-                        + "They will work as soon as the proxy starts. See: sctl proxy status"
-                )
-            }
-        }
+    init(app: String) {
+        result.app = app
+        result.outcome = .succeeded
     }
 
-    /// Adds the results of requesting the app's URLs.
-    ///
-    /// - Parameter isNew: whether this is the app's first version.
-    mutating func add(_ reports: [URLReport], isNew: Bool) {
-        deployed = reports.isEmpty ? [app] : reports.filter { $0.failure == nil }.map(\.summary)
-        for warning in reports.flatMap(\.warnings) where !warnings.contains(warning) { warnings.append(warning) }
-        guard let broken = reports.first(where: { $0.failure != nil }), let reason = broken.failure else { return }
-        let advice = isNew ? "" : ". The new version stays in place; to roll back: sctl rollback \(app)"
-        failure = (broken.service, reason + advice)
+    mutating func warn(_ warnings: [String]) {
+        for warning in warnings where !result.warnings.contains(warning) { result.warnings.append(warning) }
+    }
+
+    mutating func add(_ event: SlotProgress) {
+        if case .warning(let text) = event.finding { warn([text]) }
+        if case .url(let url, let service, let status) = event.finding, !result.urls.contains(where: { $0.url == url })
+        {
+            result.urls.append(
+                .with {
+                    $0.service = service
+                    $0.url = url
+                    $0.status = UInt32(clamping: status ?? 0)
+                }
+            )
+        }
+        guard event.state == .failed else { return }
+        let name = event.id.isTemporary ? "\(event.id.app).\(event.id.service)" : event.id.description
+        addFailure(of: name, on: event.node, reason: event.message)
+    }
+
+    private mutating func addFailure(of name: String, on node: String, reason: String) {
+        guard result.failures.count < Self.maximumFailures, !result.failures.contains(where: { $0.name == name }) else {
+            return
+        }
+        result.failures.append(
+            .with {
+                $0.name = name
+                $0.node = node
+                $0.reason = reason
+            }
+        )
+    }
+
+    /// Makes the command fail.
+    mutating func fail(_ error: any Error) {
+        self.error = error
+        result.outcome =
+            switch (error as? AppError)?.outcome {
+            case .rolledBack: .rolledBack
+            case .paused: .paused
+            case .waitingForNode: .waitingForNode
+            case nil: .failed
+            }
     }
 }

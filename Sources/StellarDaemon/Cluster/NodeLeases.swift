@@ -15,6 +15,8 @@ struct NodeLeases: LeasePort {
     /// Dedicated connections, because a timeout in any other call closes the shared connection.
     var clients: NodeClients
 
+    func livePeers() async -> [String] { await cluster.nodes().filter { !$0.isSelf && $0.status == .alive }.map(\.id) }
+
     func claim(_ claims: [LeaseClaim], sent: MonotonicTime) async -> [String: [ContainerID: String]] {
         let request = PeerNodeLeaseRequest(claims, by: cluster.own.id, sent: sent)
         let others = await cluster.nodes().filter(\.isReachable)

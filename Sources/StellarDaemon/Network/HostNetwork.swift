@@ -21,7 +21,7 @@ struct HostNetwork: NetworkPort {
         async let attachment = network.attach(id.description, loopbackOnly: loopbackOnly)
         // The process may resolve names and connect as soon as it starts.
         if !loopbackOnly {
-            await services.update()
+            try? await services.update()
             try await services.members.update()
         }
         return try await attachment.address

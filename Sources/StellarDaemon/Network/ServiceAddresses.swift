@@ -67,11 +67,12 @@ actor ServiceAddresses {
     }
 
     /// Returns when the firewall and DNS reflect the current apps and replicas. After an error, ``run()`` retries.
-    func update() async {
+    func update() async throws {
         do {
             try await turn.withUncancelledLock(0) { try await self.updateInTurn() }
         } catch {
             controller.wake()
+            throw error
         }
     }
 

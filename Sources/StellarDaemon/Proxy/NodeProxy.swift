@@ -137,6 +137,22 @@ actor NodeProxy {
         }
     }
 
+    /// Returns when the proxy routes to the replicas that this node knows.
+    ///
+    /// - Throws: ``Cause`` if it does not.
+    func confirmRoutes() async throws {
+        try await waitUntilCurrent(limit: Self.period)
+        if case .failed(let reason) = status { throw Cause(.failedPrecondition, "the proxy is not running: \(reason)") }
+        // In a task of its own, so that the caller's deadline cannot interrupt a reload.
+        await Task { await follow() }.value
+        if let unwritten {
+            throw Cause(.failedPrecondition, "the proxy's list of replicas is out of date: \(unwritten)")
+        }
+        guard loaded == checked.apps || refused != nil else {
+            throw Cause(.unavailable, "the proxy is still loading its configuration")
+        }
+    }
+
     /// Returns the certificates of HTTPS host names and the uploaded certificates, sorted by name.
     func listCertificates() -> [HostCertificate] {
         let used = HostCertificate.list(routes, unusable: checked.unusable, in: parts.dataDirectory)

@@ -27,7 +27,10 @@ package struct ReplicaDrain: Sendable {
 
     /// Added to the drain timeout to give another node time to respond.
     private static let margin = Duration.seconds(1)
-    /// The longest that an unresponsive node can delay a drain.
+    /// How long to keep trying a node that gossips but does not respond. It may be busy, and still routes to the replica.
+    private static let busyLimit = Duration.seconds(15)
+    private static let retryDelay = Duration.milliseconds(250)
+    /// The timeout of each attempt.
     private static let responseLimit = Duration.seconds(3)
     /// A node last seen within this time may be back before gossip reports it, and its proxy has kept running.
     private static let recently = Duration.seconds(60)
@@ -63,7 +66,7 @@ package struct ReplicaDrain: Sendable {
             message.timeoutMilliseconds = UInt32(replica.drainTimeout / .milliseconds(1))
             message.addresses = targets.sorted().map(\.description)
         }
-        let peers = await respondingPeers()
+        let peers = await respondingPeers(until: clock.now + min(Self.busyLimit, replica.drainTimeout))
         async let sent: Void = environment.send(request, to: peers, limit: replica.drainTimeout + Self.margin)
         await environment.finishRequests(to: targets, within: replica.drainTimeout)
         await sent
@@ -74,12 +77,19 @@ package struct ReplicaDrain: Sendable {
     }
 
     /// The other nodes that respond now, including those that gossip still considers down.
-    private func respondingPeers() async -> [NodeView] {
+    private func respondingPeers(until end: ContinuousClock.Instant) async -> [NodeView] {
         let all = await environment.nodes()
         let doubtful = all.filter { !$0.isAvailable && !$0.address.isEmpty && $0.lastSeen < Self.recently }
         let back = await environment.responding(doubtful, limit: Self.quickLimit)
         let reachable = all.map { back.contains($0.id) ? $0.responding : $0 }.filter(\.isReachable)
-        let responding = await environment.responding(reachable, limit: Self.responseLimit)
+        var responding = await environment.responding(reachable, limit: Self.responseLimit)
+        while clock.now < end {
+            let busy = await environment.nodes().filter {
+                $0.isReachable && $0.status == .alive && !responding.contains($0.id)
+            }
+            guard !busy.isEmpty, (try? await clock.sleep(for: Self.retryDelay)) != nil else { break }
+            responding.formUnion(await environment.responding(busy, limit: Self.responseLimit))
+        }
         return reachable.filter { responding.contains($0.id) }
     }
 

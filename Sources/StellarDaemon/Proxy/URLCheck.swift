@@ -2,6 +2,7 @@ import Glibc
 import NIOPosix
 import StellarCore
 import StellarNet
+import StellarOrchestrator
 import StellarRuntime
 import StellarState
 import StellarSystem
@@ -10,8 +11,6 @@ import StellarSystem
 struct URLCheck: Sendable {
     /// Further URLs are listed but not checked.
     private static let maximumChecks = 16
-    /// Generous, because many apps are slow to answer their first request.
-    static let responseTimeout = Duration.seconds(30)
     private static let lookupTimeout = Duration.seconds(3)
     /// The proxy learns of a new replica shortly after the replica is ready, so its errors are retried for this long.
     private static let retryPeriod = Duration.seconds(5)
@@ -19,15 +18,15 @@ struct URLCheck: Sendable {
 
     var proxy: NodeProxy
     var cluster: ClusterOperations
-    /// The addresses of this host's interfaces.
-    var localAddresses: [IPv4Address]
 
     /// One report for each host and path that the proxy serves for the app, except for services without replicas.
     func reports(for desired: DesiredApp) async -> [URLReport] {
         let placed = Set(desired.assignment.entries.map { "\($0.slot.app).\($0.slot.service)" })
-        let routes = ProxyRoutes([desired]).routes.filter { !placed.isDisjoint(with: $0.value.services) }
+        let routes = ProxyRoutes([desired.finished]).routes.filter { !placed.isDisjoint(with: $0.value.services) }
             .sorted { $0.key < $1.key }
         guard !routes.isEmpty else { return [] }
+        // The other proxies may need more than the app's records, such as a certificate.
+        _ = await cluster.converge(limit: .seconds(2))
         // A TLS handshake would make this node order a missing certificate out of turn, so for those hosts the
         // request goes straight to a replica.
         let certified = await proxy.listCertificates().filter { $0.file != nil }.map(\.host)
@@ -39,16 +38,17 @@ struct URLCheck: Sendable {
                     var report = URLReport(
                         service: route.services[0],
                         host: place.host,
-                        url: url(of: place, isSecure: route.options.tls),
-                        isCertificatePending: pending.contains(place.host)
+                        url: url(of: place, isSecure: route.options.tls)
                     )
+                    report.isCertificatePending = pending.contains(place.host)
+                    report.wasFailing = desired.failingRoutes.contains(place.description)
                     guard index < Self.maximumChecks, !place.host.hasPrefix("*.") else { return (index, report) }
                     async let dnsProblem = dnsProblem(of: place.host)
                     let service = desired.app.services.first { "\(desired.app.name).\($0.name)" == route.services[0] }
                     let isUnchecked = service?.healthCheck?.probe == HealthCheck.Probe.none
                     // With `allow`, the proxy may refuse this node.
                     if !isUnchecked, report.isCertificatePending || !route.options.allowedNetworks.isEmpty {
-                        report.response = await responseOfReplica(at: place, using: client)
+                        report.response = await responseOfReplica(at: place)
                     } else if !isUnchecked, case .running = await proxy.status {
                         report.response = await response(from: report.url, isSecure: route.options.tls, using: client)
                     }
@@ -62,25 +62,41 @@ struct URLCheck: Sendable {
         return reports
     }
 
-    /// Waits briefly until the other nodes have this node's store entries, so that their proxies know the new replicas too.
-    func waitForOtherProxies() async { _ = await cluster.converge(limit: .seconds(2)) }
-
-    /// Sends a replica the request that the proxy would forward; nil if there is none, or if it speaks only HTTP/2.
-    private func responseOfReplica(at place: ProxyRoutes.Place, using client: CurlClient) async -> URLReport.Response? {
+    /// The response of one of the route's replicas; nil if there is none, or if it speaks only HTTP/2.
+    private func responseOfReplica(at place: ProxyRoutes.Place) async -> URLReport.Response? {
         guard let route = await proxy.routes.routes[place], let backend = route.backends.first,
             route.options.upstream != .h2c
         else { return nil }
-        let url =
-            "\(route.options.upstream == .https ? "https" : "http")://\(place.host)\(route.options.stripsPath ? "/" : place.path)"
+        return await Self.response(
+            of: backend,
+            host: place.host,
+            options: route.options,
+            within: URLReport.responseTimeout
+        )
+    }
+
+    /// Sends a replica the request that the proxy would forward.
+    static func response(
+        of replica: ProxyTarget,
+        host: String,
+        options: Endpoint.HTTP,
+        within timeout: Duration
+    ) async -> URLReport.Response {
+        let url = "\(options.upstream == .https ? "https" : "http")://\(host)\(options.stripsPath ? "/" : options.path)"
         var request = HTTPRequest(.get, url, tls: TLSSettings(skipVerify: true))
-        request.headers.append(HTTPHeader("X-Forwarded-Proto", "https"))
-        request.destination = backend.description
-        request.timeouts.total = Self.responseTimeout
+        request.headers.append(HTTPHeader("X-Forwarded-Proto", options.tls ? "https" : "http"))
+        request.destination = replica.description
+        request.timeouts.total = timeout
+        let client = CurlClient(maximumTransfers: 1)
+        let response: URLReport.Response
         do {
-            return .status(try await client.withResponse(request) { head, _ in head.status })
+            response = .status(try await client.withResponse(request) { head, _ in head.status })
         } catch {
-            return (error as? HTTPFailure)?.kind == .timeout ? .timedOut : .proxyError(status: 502, type: "\(error)")
+            response =
+                (error as? HTTPFailure)?.kind == .timeout ? .timedOut : .proxyError(status: 502, type: "\(error)")
         }
+        await client.shutdown()
+        return response
     }
 
     private func port(isSecure: Bool) -> Int { isSecure ? proxy.settings.httpsPort : proxy.settings.httpPort }
@@ -95,7 +111,7 @@ struct URLCheck: Sendable {
         // The connection stays on this host, and the certificate may come from a CA that only the app's clients trust.
         var request = HTTPRequest(.get, url, tls: TLSSettings(skipVerify: true))
         request.destination = "127.0.0.1:\(port(isSecure: isSecure))"
-        request.timeouts.total = Self.responseTimeout
+        request.timeouts.total = URLReport.responseTimeout
         let end = cluster.clock.now + Self.retryPeriod
         while true {
             let response: URLReport.Response
@@ -124,7 +140,7 @@ struct URLCheck: Sendable {
         // Behind a CDN or load balancer, the name is not meant to point to a node.
         guard proxy.settings.trustedProxies.isEmpty else { return nil }
         let nodes = await cluster.nodes().map { String($0.address.prefix { $0 != ":" }) }
-        return addresses.isDisjoint(with: nodes + localAddresses.map(\.description))
+        return addresses.isDisjoint(with: nodes + AddressDetection.candidates().map(\.address.description))
             ? .elsewhere(Array(addresses.sorted().prefix(4))) : nil
     }
 

@@ -92,12 +92,6 @@ extension DaemonParts {
             apps: apps,
             view: runtime.controlPlane.view,
             proxy: proxyService,
-            urlCheck: URLCheck(
-                proxy: traffic.proxy,
-                cluster: operations,
-                localAddresses: AddressDetection.candidates().map(\.address)
-            ),
-            ports: traffic.portConfirmation,
             identity: context.identity,
             problems: { [problems = context.problems] in await problems.current(.containers) },
             permissions: control.permissions,
@@ -109,7 +103,7 @@ extension DaemonParts {
     private func nodeServices(_ health: HealthService) -> [RPCService] {
         let reconciler = runtime.reconciler
         return [
-            PeerAppsService(node: LocalNode(reconciler: reconciler), ports: traffic.portConfirmation).service,
+            PeerAppsService(node: LocalNode(reconciler: reconciler), routes: traffic.routeConfirmation).service,
             PeerVolumesService(
                 node: LocalNode(reconciler: reconciler),
                 host: runtime.volumes,

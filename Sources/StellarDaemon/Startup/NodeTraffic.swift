@@ -18,8 +18,15 @@ struct NodeTraffic: DrainEnvironment {
         ReplicaDrain(node: cluster.own.id, cache: cache, directory: directory, environment: self, clock: clock)
     }
 
-    var portConfirmation: PortConfirmation {
-        PortConfirmation(cluster: cluster, cache: cache, directory: directory, ports: ports)
+    var routeConfirmation: RouteConfirmation {
+        RouteConfirmation(
+            cluster: cluster,
+            cache: cache,
+            directory: directory,
+            ports: ports,
+            addresses: services,
+            proxy: proxy
+        )
     }
 
     func nodes() async -> [NodeView] { await cluster.nodes() }
@@ -34,7 +41,8 @@ struct NodeTraffic: DrainEnvironment {
 
     func finishRequests(to targets: Set<ProxyTarget>, within timeout: Duration) async {
         await ports.update()
-        await services.update()
+        // The replica stops either way. A rollout has confirmed the routes to its successor before.
+        try? await services.update()
         await proxy.drained(targets, within: timeout)
     }
 }

@@ -174,6 +174,7 @@ struct RuntimeArea: Sendable {
                 cluster: traffic.cluster,
                 network: network.nodeNetwork,
                 proxy: traffic.proxy,
+                routes: traffic.routeConfirmation,
                 portHolder: network.portHolder
             ),
             events: EventLog(HostFiles(dataDirectory: context.configuration.dataDirectory).events),

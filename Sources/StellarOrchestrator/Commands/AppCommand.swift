@@ -86,6 +86,15 @@ package enum AppCommand: Sendable, Hashable, Codable {
 
     /// The spec that replaces the app's spec in `current`; nil for commands without a spec, such as `scale` or `delete`.
     package func spec(given current: DesiredApp?) -> App? {
+        var app = startedSpec(given: current)
+        for service in app?.services ?? [] where current?.stopped[service.name] != nil && !service.isGlobal {
+            app?.setReplicas(of: service.name, to: 0)
+        }
+        return app
+    }
+
+    /// The spec with the replica counts that the stopped services get when they are started.
+    private func startedSpec(given current: DesiredApp?) -> App? {
         switch self {
         case .deploy(var app, let services), .update(var app, let services):
             for name in services.intersection(current?.scaled ?? []) {
@@ -105,11 +114,14 @@ package enum AppCommand: Sendable, Hashable, Codable {
         }
     }
 
-    /// Notes for the user about services that keep a count set with `sctl scale`, because the app file omits
-    /// `replicas`.
+    /// Notes for the user about services that stay stopped, or that keep a count set with `sctl scale` because the app file
+    /// omits `replicas`.
     package func notes(given current: DesiredApp?) -> [String] {
         zip(spec(given: nil)?.services ?? [], spec(given: current)?.services ?? []).compactMap { given, kept in
             guard given.replicas != kept.replicas else { return nil }
+            if let current, current.stopped[kept.name] != nil {
+                return "\(app).\(kept.name) stays stopped; to start it: \(current.commandToStart(kept.name))"
+            }
             return
                 "\(app).\(kept.name) stays scaled to \(kept.replicas); to change that, set \"replicas\" in the app file"
         }
@@ -119,7 +131,7 @@ package enum AppCommand: Sendable, Hashable, Codable {
     ///
     /// Only a deploy resolves a tag again. Other commands resolve only the tags of services that get their first replicas.
     func imagesToResolve(in current: DesiredApp?) -> [Service] {
-        var services = spec(given: current)?.services ?? []
+        var services = startedSpec(given: current)?.services ?? []
         switch self {
         case .deploy: return services
         case .update: break
@@ -162,7 +174,15 @@ package enum AppCommand: Sendable, Hashable, Codable {
             try spec(given: current).map { try DesiredApp(deploying: $0, images: images, over: current, with: inputs) }
         }
         switch self {
-        case .deploy: return try deploy(images: inputs.digests)
+        case .deploy:
+            var next = try deploy(images: inputs.digests)
+            for service in startedSpec(given: current)?.services ?? []
+            where service.replicas > 0 && next?.stopped[service.name] != nil {
+                if next?.stopped.updateValue(service.replicas, forKey: service.name) != service.replicas {
+                    next?.scaled.remove(service.name)
+                }
+            }
+            return next
         case .rollback(_, let images, _):
             _ = try existing()
             return try deploy(images: images)

@@ -31,7 +31,9 @@ package struct CommandPreview: Sendable {
             if let running, staged.rollout != nil { firstBatch = try after.rollout(from: running).nextBatch(placement) }
         }
         // Each later batch leaves the replicas of the first one running, so only the first can cause downtime.
-        let steps = AppPlan(from: running, to: firstBatch).steps.filter { $0.slot.service.job == nil }
+        let steps = AppPlan(from: running, to: firstBatch?.withoutRemovedServices).steps.filter {
+            $0.slot.service.job == nil
+        }
         for (name, steps) in Dictionary(grouping: steps, by: \.slot.id.service)
         where steps.contains(where: { $0.action != .create }) && !steps.contains(where: { $0.action == .keep }) {
             downtime[name] = Self.reasonForDowntime(of: after?.app.service(named: name))

@@ -10,6 +10,9 @@ import StellarSystem
 /// dispatches that to the nodes involved. Once the revision is written, the command survives a crash: nodes that were not
 /// reached get it from the store.
 package struct CommandRunner: Sendable {
+    /// What a command without batches must wait for.
+    private typealias Started = (replicas: [ContainerID], goal: RolloutMonitor.Goal)
+
     private let context: OrchestratorContext
     private let rollouts: RolloutController
     let pending: PendingCommands
@@ -35,7 +38,7 @@ package struct CommandRunner: Sendable {
     ///   - secrets: the values of secrets that the deploy uploads.
     ///   - allowsEmptyVolumes: lets a replica start on a new volume although an existing one is no longer used.
     ///   - waitsUntilReady: if false, a command that starts no rollout returns as soon as its processes run.
-    ///   - watchesStartup: whether new replicas without a check must keep running for a while, as in a rollout.
+    ///   - watchesStartup: whether new replicas must keep running for a while, as in a rollout.
     /// - Returns: the write of the revision; nil for a delete that only cancelled a pending deploy.
     /// - Throws: ``AppError``, also if the rollout was rolled back, paused or superseded.
     @discardableResult
@@ -59,9 +62,9 @@ package struct CommandRunner: Sendable {
             isRestricted: !requester.isAdmin,
             allowsEmptyVolumes: allowsEmptyVolumes
         )
-        var readiness: ReadinessWait?
+        var started: Started?
         let write = try await rollouts.watching(command, progress) {
-            let result: (write: AppVersion.Write?, readiness: ReadinessWait?) = try await context.withApp(command.app) {
+            let result: (write: AppVersion.Write?, started: Started?) = try await context.withApp(command.app) {
                 try checks.checkAccess(for: command)
                 if let spec = command.spec(given: cache.apps[command.app]) { try await checks.checkCanRun(spec) }
                 if let spec = command.newSpec {
@@ -74,18 +77,23 @@ package struct CommandRunner: Sendable {
                 case .delete where isCancelled && cache.apps[command.app] == nil: return (nil, nil)
                 case .delete: return (try await delete(command, progress), nil)
                 case .rollout: return (try await commitWithoutScheduling(command).records.version.command, nil)
-                default: return try await execute(record, watchesStartup: watchesStartup, progress)
+                default: return try await execute(record, progress)
                 }
             }
-            readiness = result.readiness
+            started = result.started
             return result.write
         }
         // Wait without the per-app lock, so that another command can correct or delete an app that never becomes ready.
-        if waitsUntilReady, let failure = try await readiness?.run(after: write, progress),
-            let error = SlotFailure.error([failure], withLog: true)
-        {
-            throw AppError(of: error)
-        }
+        guard waitsUntilReady, let started else { return write }
+        var monitor = RolloutMonitor(context: context, progress: progress)
+        let failure = try await monitor.wait(
+            for: started.replicas,
+            areWatched: watchesStartup,
+            of: command.app,
+            until: started.goal,
+            after: write
+        )
+        if let failure, let error = SlotFailure.error([failure], withLog: true) { throw AppError(of: error) }
         return write
     }
 
@@ -164,6 +172,13 @@ package struct CommandRunner: Sendable {
         guard candidates[0] != ids.id(of: desired) || desired.rollout != nil else {
             throw AppError(.failedPrecondition, "\(name) is already at version \(version)")
         }
+        guard !target.hasSameCode(as: desired) || desired.rollout != nil else {
+            let advice = "A rollback keeps those; to change one: sctl secrets set \(name).NAME"
+            throw AppError(
+                .failedPrecondition,
+                "version \(target.number) of \(name) differs only in the values of secrets. \(advice)"
+            )
+        }
         // A rollback runs no steps, so it must not be a way around one that failed.
         guard target.failure.isEmpty || target.app.services.allSatisfy({ $0.deployRuns.isEmpty }) else {
             throw AppError(
@@ -227,18 +242,18 @@ package struct CommandRunner: Sendable {
 
     private func execute(
         _ record: PendingCommand.Record,
-        watchesStartup: Bool = false,
         _ progress: @escaping ProgressHandler
-    ) async throws -> (write: AppVersion.Write?, readiness: ReadinessWait?) {
+    ) async throws -> (write: AppVersion.Write?, started: Started?) {
         try await pending.publishing(record) {
             let (previous, desired, records) = try await scheduleAndCommit(record, progress)
             // Send the new revision to the nodes, unless the command started or changed a rollout. In that case the rollout
             // controller sends each batch.
-            guard desired.rollout == nil || desired.rollout == previous?.rollout else {
+            let hasSpec = record.command.spec(given: previous) != nil
+            guard desired.rollout == nil || desired.rollout == previous?.rollout && !hasSpec else {
                 return (records.version.command, nil)
             }
             let plan = AppPlan(from: previous, to: desired)
-            let reached = try await dispatch(
+            let unreachable = try await dispatch(
                 records,
                 plan,
                 isNewApp: previous == nil,
@@ -246,13 +261,14 @@ package struct CommandRunner: Sendable {
                 progress
             )
             // A deploy answers for all of the app's replicas, and a scale or start only for the ones that it adds.
-            let hasSpec = record.command.spec(given: previous) != nil
-            let ids = reached.filter { hasSpec ? $0.action != .remove : $0.action == .create }.map(\.slot.id)
+            let ids = plan.steps.filter { hasSpec ? $0.action != .remove : $0.action == .create }.map(\.slot.id)
                 .filter { desired.rollout?.isChanging($0.service) != true }
-            return (
-                records.version.command,
-                ReadinessWait(for: ids, of: desired, watchesStartup: watchesStartup, context: context)
-            )
+            // A replica whose node is away starts later. That matters only if its service has no other.
+            let reached = Set(ids.filter { !unreachable.contains($0) }.map(\.service))
+            let replicas = ids.filter { !unreachable.contains($0) || !reached.contains($0.service) }
+            let deploys = record.command.isDeploy || record.command.isRollback
+            let addsReplicas = !hasSpec && !ids.isEmpty && desired.rollout == nil
+            return (records.version.command, (replicas, deploys ? .serving : addsReplicas ? .routed : .ready))
         }
     }
 
@@ -268,7 +284,7 @@ package struct CommandRunner: Sendable {
         for _ in 0..<AppWriter.maximumAttempts {
             let (previous, basis) = try cache.basis(name)
             try pending.checkNotSuperseded(name, since: start)
-            let desired = try await pending.unlessSuperseded(name, since: start) {
+            var desired = try await pending.unlessSuperseded(name, since: start) {
                 try await context.scheduler.schedule(name, from: previous, progress) { placement in
                     let now = context.clock.unixSeconds
                     let inputs = AppCommand.Inputs(
@@ -286,6 +302,12 @@ package struct CommandRunner: Sendable {
                     return try target.firstBatch(from: running, placement, runsSteps: !command.isRollback)
                 }
             }
+            if let previous, desired.rollout != nil {
+                desired.failingRoutes = await EndpointCheck(context: context).failingRoutes(
+                    of: previous,
+                    before: desired
+                )
+            }
             // Check permissions again: while this command was pulling images, an admin may have deployed a privileged
             // revision of the app from another node.
             if let previous, !previous.app.hasSameSpecs(as: desired.app) {
@@ -302,19 +324,17 @@ package struct CommandRunner: Sendable {
         throw AppError.tooManyConflicts(name)
     }
 
-    /// - Returns: the steps of `plan` whose nodes were reached.
+    /// - Returns: the replicas whose nodes could not be reached.
     private func dispatch(
         _ records: AppRecords,
         _ plan: AppPlan,
         isNewApp: Bool,
         _ occasion: Occasion,
         _ progress: @escaping ProgressHandler
-    ) async throws -> [AppPlan.Step] {
+    ) async throws -> Set<ContainerID> {
         let outcome = await context.dispatcher.apply(records, plan, on: Set(plan.nodes), occasion, progress)
         try context.dispatcher.checkNotSuperseded(outcome, app: records.app)
-        guard let error = SlotFailure.error(outcome.failures, withLog: true) else {
-            return plan.steps.filter { !outcome.unreachable.contains($0.slot.id) }
-        }
+        guard let error = SlotFailure.error(outcome.failures, withLog: true) else { return outcome.unreachable }
         let hasRun =
             outcome.failures.count < plan.steps.count { $0.action == .create }
             || outcome.failures.contains(where: \.hasRun)

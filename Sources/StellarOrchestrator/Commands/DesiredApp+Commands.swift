@@ -99,10 +99,11 @@ extension DesiredApp {
     func changingRollout(_ change: AppCommand.RolloutChange, _ input: PlacementInput) throws -> DesiredApp {
         guard rollout != nil else { throw AppError(.failedPrecondition, "no rollout of \(app.name) is in progress") }
         var next = self
+        next.failedReplica = nil
         switch change {
         case .pause: next.rollout?.set(.paused, because: "")
         case .resume: next.rollout?.set(.running, because: "")
-        case .undo: next = try rollback(input, broken: [], because: "the rollout was undone by a user")
+        case .undo: next = try next.rollback(input, broken: [], because: "the rollout was undone by a user")
         }
         return next
     }
@@ -115,7 +116,9 @@ extension DesiredApp {
             let advice =
                 rollout.isFirstDeploy
                 ? "deploy it again, or remove it: sctl rm \(app.name)"
-                : "resume or undo it first: sctl apps rollout resume \(app.name)"
+                : rollout.absentServices.isEmpty
+                    ? "resume or undo it first: sctl apps rollout resume \(app.name)"
+                    : "undo it first: sctl apps rollout undo \(app.name)"
             throw AppError(.failedPrecondition, "the rollout of \(app.name) is paused\(reason); \(advice)")
         }
         throw AppError(

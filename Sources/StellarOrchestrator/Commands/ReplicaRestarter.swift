@@ -52,8 +52,10 @@ package struct ReplicaRestarter: Sendable {
                 let restarted = batch.filter { !outcome.unreachable.contains($0) }
                 isAnyReached = isAnyReached || !restarted.isEmpty
                 guard failures.isEmpty else { continue }
-                let wait = ReadinessWait(for: restarted, of: desired, context: context)
-                if let failure = try await wait.run(after: nil, progress) { failures = [failure] }
+                var monitor = RolloutMonitor(context: context, progress: progress)
+                if let failure = try await monitor.wait(for: restarted, of: selection.app, until: .ready, after: nil) {
+                    failures = [failure]
+                }
             }
             if let error = SlotFailure.error(failures, withLog: true) { throw error }
             guard isAnyReached else {

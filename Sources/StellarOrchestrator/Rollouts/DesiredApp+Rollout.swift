@@ -1,5 +1,5 @@
 import StellarCore
-import StellarState
+package import StellarState
 import StellarStore
 
 // Pure functions that compute the batches of a rolling update or rollback.
@@ -23,7 +23,7 @@ extension DesiredApp {
 
     /// The start of a rolling update: replicas that need a new container still have their old spec and node.
     ///
-    /// - Returns: `self` if no replica needs a new container.
+    /// - Returns: `self` if nothing changes that could break the app.
     func rollout(from previous: DesiredApp) -> DesiredApp {
         let plan = AppPlan(from: previous, to: self)
         let (before, after) = (previous.placed, placed)
@@ -37,7 +37,7 @@ extension DesiredApp {
         let changing = plan.steps.filter {
             ($0.action == .replace || $0.from != nil || changesCheck($0)) && $0.slot.service.job == nil
         }
-        guard !changing.isEmpty else { return self }
+        guard !changing.isEmpty || needsVerification(after: previous) else { return self }
         let services = Set(changing.map(\.slot.id.service))
         var (started, old) = (self, Set(changing.map(\.slot.id)))
         for (slot, _) in assignment.entries where services.contains(slot.service) { started.assignment[slot] = nil }
@@ -54,8 +54,63 @@ extension DesiredApp {
             hashes[slot.service] = hash
             if SpecificationHash(of: former) != hash { old.insert(slot) }
         }
+        for step in plan.steps where rollbackReason.isEmpty && keepsRunning(removed: step.slot.service) {
+            started.assignment[step.slot.id] = step.node
+            old.insert(step.slot.id)
+        }
         started.rollout = Rollout(former: previous.oldRevisions(of: old))
         return started
+    }
+
+    /// Whether a change that replaces no container must still be able to roll back.
+    private func needsVerification(after previous: DesiredApp) -> Bool {
+        // The replicas of an interrupted rollout have not proved themselves yet.
+        if rollbackReason.isEmpty, previous.rollbackReason.isEmpty, previous.rollout?.isFirstDeploy == false {
+            return true
+        }
+        return app.services.contains { new in
+            guard new.job == nil, new.replicas > 0 else { return false }
+            guard let old = previous.app.service(named: new.name) else { return true }
+            return rollbackReason.isEmpty && (old.networks != new.networks || old.endpoints != new.endpoints)
+        }
+    }
+
+    /// Whether `old` is a removed service that can run beside this revision, which may have it under another name.
+    private func keepsRunning(removed old: Service) -> Bool {
+        app.service(named: old.name) == nil && old.job == nil && !old.runsOnce && old.update.order != .stopFirst
+            && !app.services.contains {
+                $0.sharesFolders(with: old) || $0.networkMode == .host && old.networkMode == .host
+            }
+    }
+
+    /// The replicas that later batches must replace. Those of removed services stay until the end.
+    var outdatedReplicas: Set<ContainerID> {
+        rollout?.slots.filter { app.service(named: $0.service) != nil && assignment[$0] != nil } ?? []
+    }
+
+    /// This state without the replicas of its ``removedServices``.
+    var withoutRemovedServices: DesiredApp {
+        var next = self
+        for (id, _) in assignment.entries where app.service(named: id.service) == nil { next.assignment[id] = nil }
+        return next
+    }
+
+    /// The state after the rollout has succeeded.
+    package var finished: DesiredApp {
+        var next = withoutRemovedServices
+        next.rollout = nil
+        return next
+    }
+
+    /// Whether the rollout should have a driver: it is running, or a node that it was waiting for is back.
+    func needsDriver(available: Set<String>) -> Bool {
+        guard let rollout else { return false }
+        return rollout.state == .running || rollout.absentServices.contains { !isAbsent($0, available: available) }
+    }
+
+    func isAbsent(_ service: String, available: Set<String>) -> Bool {
+        let homes = nodes(of: service)
+        return !homes.isEmpty && homes.isDisjoint(with: available)
     }
 
     /// Groups the replicas in `slots` by the revision that they run. The revision that a rollback returns to comes first.
@@ -86,8 +141,7 @@ extension DesiredApp {
     /// that service.
     var rolledOut: DesiredApp {
         guard let rollout else { return self }
-        var last = self
-        last.rollout = nil
+        var last = finished
         for (service, slots) in Dictionary(grouping: rollout.slots, by: \.service) {
             let count = assignment.entries.count { $0.slot.service == service }
             guard let service = app.service(named: service), count - slots.count >= service.replicas else { continue }
@@ -96,7 +150,7 @@ extension DesiredApp {
         return last
     }
 
-    /// The state after the next batch. Its ``rollout`` is nil if nothing is left to update.
+    /// The state after the next batch. A rollback ends here once nothing is left to update, but a deploy is watched first.
     ///
     /// - Parameter broken: failed replicas, which are replaced first.
     /// - Throws: `PlacementErrors`.
@@ -114,9 +168,9 @@ extension DesiredApp {
     {
         var next = self
         while var rollout = next.rollout {
-            let old = rollout.slots.filter { rollout.stages[$0.service] == nil }
+            let old = next.outdatedReplicas.filter { rollout.stages[$0.service] == nil }
             guard !old.isEmpty else {
-                if rollout.stages.isEmpty { next.rollout = nil }
+                if !rollbackReason.isEmpty { next.rollout = nil }
                 break
             }
             let available = input.cordoned.union(input.nodes.map(\.id))
@@ -135,12 +189,8 @@ extension DesiredApp {
                 rollout.release(batch.replaced + batch.removed)
                 startsNothing = startsNothing && batch.startsNothing
             }
-            // End the rollout if this batch made no progress. Otherwise a malformed record that lists old replicas without a
-            // node would cause an infinite loop.
-            guard rollout != next.rollout || !startsNothing else {
-                if rollout.stages.isEmpty { next.rollout = nil }
-                break
-            }
+            // A malformed record must not cause an infinite loop.
+            if rollout == next.rollout, startsNothing { rollout.release(old) }
             next.rollout = rollout
             next.assignment = try next.placement(of: numbers, input)
             guard startsNothing else { break }
@@ -210,7 +260,8 @@ extension DesiredApp {
         target.rollout = nil
         target.rollbackReason = reason
         target.assignment = try Placement.assign(good.app, to: input, keeping: assignment)
-        return try target.rollout(from: self).nextBatch(input, broken: broken)
+        let started = target.rollout(from: self)
+        return started.outdatedReplicas.isEmpty ? started : try started.nextBatch(input, broken: broken)
     }
 
     func paused(because reason: String, failed: String? = nil) -> DesiredApp {

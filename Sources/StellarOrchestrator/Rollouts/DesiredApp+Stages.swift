@@ -42,8 +42,16 @@ extension DesiredApp {
     /// without its migration.
     func checkStepsCanRun(after previous: DesiredApp?) throws {
         let before = previous?.pinned
-        for service in pinned.services where service.replicas == 0 && !service.preStart.isEmpty && !service.isGlobal {
+        for service in pinned.services where service.replicas == 0 && !service.deployRuns.isEmpty && !service.isGlobal {
             guard before?.service(named: service.name)?.runHashes != service.runHashes else { continue }
+            guard stopped[service.name] == nil else {
+                let step = service.job == nil ? "its pre_start steps" : "it"
+                throw AppError(
+                    .failedPrecondition,
+                    "\(app.name).\(service.name) is stopped, so the deploy cannot run \(step). Start it first: \(commandToStart(service.name))"
+                )
+            }
+            guard !service.preStart.isEmpty else { continue }
             throw AppError(
                 .failedPrecondition,
                 "\(app.name).\(service.name) has 0 replicas, so its pre_start steps cannot run. Set \"replicas\" to 1 or more"

@@ -64,12 +64,15 @@ struct RolloutController: Sendable {
         let controller = Controller(failure: "cannot drive rollouts", clock: context.clock, logger: context.logger)
         await controller.run(on: [context.cache.changes()]) {
             let cache = context.cache.current
-            let running = cache.apps.filter { $0.value.rollout?.state == .running }.keys
+            let running = cache.apps.filter {
+                $0.value.rollout.map { $0.state == .running || !$0.absentServices.isEmpty } ?? false
+            }
             guard !running.isEmpty else { return }
             controller.wake(after: Self.period)
             let nodes = await context.nodes()
-            for name in running where !locks.isHeld(name) && !watched.contains(name) {
-                guard let version = cache.versions[name], version == context.cache.current.versions[name],
+            for (name, desired) in running where !locks.isHeld(name) && !watched.contains(name) {
+                guard desired.needsDriver(available: nodes.availableIDs), let version = cache.versions[name],
+                    version == context.cache.current.versions[name],
                     AppLeaders.ranking(for: name, among: nodes, preferring: version.driver).first == context.node.id
                 else { continue }
                 context.jobs.submit { await drive(name, version.command) }

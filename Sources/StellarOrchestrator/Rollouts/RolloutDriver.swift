@@ -4,7 +4,7 @@ import StellarState
 import StellarStore
 import StellarSystem
 
-/// Runs one rolling update: dispatches a batch, waits until its replicas are ready, and writes the next batch.
+/// Runs one rolling update. It starts the next batch, finishes or rolls the whole app back, as its ``RolloutMonitor`` decides.
 struct RolloutDriver {
     /// The user who is waiting for the outcome.
     struct Watcher: Sendable {
@@ -12,22 +12,17 @@ struct RolloutDriver {
         var progress: ProgressHandler
     }
 
-    /// How often the driver checks for failed nodes and an expired `progress_deadline` while no replica status changes.
-    private static let period = Duration.seconds(1)
-
     private let name: String
     private let command: AppVersion.Write
     private let context: OrchestratorContext
     private let watcher: Watcher?
-    private var gate: RolloutGate
+    private var monitor: RolloutMonitor
     /// The desired state that this driver last sent to the nodes.
     private var dispatched: (desired: DesiredApp, version: AppVersion)?
     /// The replicas that have the new revision in the state last sent to the nodes (``dispatched``).
     private var updated: [RolloutGate.Replica] = []
     /// The replicas that the last dispatch could not start.
     private var failures: [SlotFailure] = []
-    /// The last progress message sent for each replica that is not ready, to avoid sending the same message again.
-    private var waiting: [ContainerID: String] = [:]
     /// The node of each replica that failed because the node is broken. The rollout continues without these replicas, which
     /// are updated when their node recovers.
     private var deferred: [ContainerID: String] = [:]
@@ -44,7 +39,7 @@ struct RolloutDriver {
         self.command = command
         self.context = context
         self.watcher = watcher
-        gate = RolloutGate(now: context.clock.now)
+        monitor = RolloutMonitor(context: context) { watcher?.progress($0) }
         lastStageProgress = context.clock.now
     }
 
@@ -54,17 +49,17 @@ struct RolloutDriver {
     mutating func run() async throws {
         let context = context
         try await context.observingReplicas { try await run(wokenBy: $0) }
+        if let problem = monitor.problem { throw problem }
     }
 
     private mutating func run(wokenBy alarm: Alarm) async throws {
         // After `sctl apps rollout resume`, restart the failed replicas once, because the user may have fixed the cause.
         var retriesFailed = watcher?.command == .rollout(name, .resume)
         while let (desired, version) = try await dispatchLatest() {
-            let available = await context.nodes().availableIDs
-            var replicas = updated.filter { available.contains($0.node) && deferred[$0.id] != $0.node }
-            for (index, replica) in replicas.enumerated() {
-                replicas[index].status = context.store.status(of: replica.id, on: replica.node)
-            }
+            // A postponed replica counts again if it is the last reachable one of its service.
+            let tested = Set(await monitor.reachable(awaited).map(\.id.service))
+            deferred = deferred.filter { tested.contains($0.key.service) }
+            let replicas = await monitor.reachable(awaited)
             if retriesFailed {
                 retriesFailed = false
                 let failed = replicas.filter { [.known(.failed), .known(.restarting)].contains($0.status?.state) }
@@ -78,6 +73,8 @@ struct RolloutDriver {
             }
         }
     }
+
+    private var awaited: [RolloutGate.Replica] { updated.filter { deferred[$0.id] != $0.node } }
 
     private var progress: ProgressHandler {
         { [watcher] event in watcher?.progress(event) }
@@ -98,15 +95,28 @@ struct RolloutDriver {
             }
             if dispatched?.version != version {
                 failures = await dispatch(desired, version)
-                // When a rollback starts, reset the readiness gate, so that the rollback gets a full `progress_deadline`.
+                // When a rollback starts, reset the monitor, so that the rollback gets a full `progress_deadline`.
                 if dispatched?.desired.rollbackReason != desired.rollbackReason {
-                    gate = RolloutGate(now: context.clock.now)
+                    monitor = RolloutMonitor(context: context, progress: progress)
                 }
                 dispatched = (desired, version)
                 updated = desired.updatedReplicas
                 continue
             }
             if desired.rollout?.state == .running { return (desired, version) }
+            if let rollout = desired.rollout, !rollout.absentServices.isEmpty {
+                guard desired.needsDriver(available: await context.nodes().availableIDs) else {
+                    let next = "The deploy continues when the node is back, and rolls back if it fails then"
+                    throw AppError(
+                        outcome: .waitingForNode,
+                        "\(rollout.reason). \(next). To cancel it: sctl apps rollout undo \(name)"
+                    )
+                }
+                var resumed = desired
+                resumed.rollout?.set(.running, because: "")
+                try await write(after: version) { _ in resumed }
+                continue
+            }
             // If a user is waiting and another node ended the rollout, record the outcome as reported before returning it.
             // No other rollout status can then override what the user was told.
             if watcher != nil, context.store.records(of: name)?.isReported == false {
@@ -114,42 +124,30 @@ struct RolloutDriver {
                 continue
             }
             if desired.hasSucceeded { return nil }
-            reportFailure(desired.rollout?.reason ?? desired.rollbackReason)
-            guard let rollout = desired.rollout else {
-                let isReachable = await context.nodes().availableIDs.isSuperset(
-                    of: desired.assignment.entries.map(\.node)
-                )
-                let state =
-                    isReachable
-                    ? "which is still running"
-                    : "but some of its nodes are unreachable and have not received the rollback yet"
-                throw AppError(
-                    .aborted,
-                    "\(desired.rollbackReason). \(name) was rolled back to its previous version, \(state)"
-                )
-            }
-            if rollout.isFirstDeploy, !rollout.reason.isEmpty {
-                throw AppError(
-                    .aborted,
-                    "\(rollout.reason). Fix that and deploy again, or remove the app: sctl rm \(name)"
-                )
-            }
-            throw AppError(
-                .aborted,
-                "the rollout of \(name) is paused\(rollout.reason.isEmpty ? "" : ": \(rollout.reason)")"
-            )
+            // Another node may have driven the part of the rollout that failed.
+            if !hasAborted, let id = desired.failedReplica { progress(SlotProgress(id: id, state: .failed)) }
+            throw await failure(of: desired)
         }
     }
 
-    /// Tells the user about a failure that this driver did not see itself, because another node drove that part of the rollout.
-    ///
-    /// - Parameter reason: starts with the name of the replica or service, unless a user paused or undid the rollout.
-    private func reportFailure(_ reason: String) {
-        guard !hasAborted, let failed = Selection(String(reason.prefix { $0 != " " && $0 != ":" })), failed.app == name,
-            let service = failed.service
-        else { return }
-        let id = ContainerID(app: name, service: service, replica: failed.replica ?? 0)
-        progress(SlotProgress(id: failed.replica == nil ? id.run(0) : id, state: .failed))
+    /// Describes a rollout that was rolled back or paused.
+    private func failure(of desired: DesiredApp) async -> AppError {
+        guard let rollout = desired.rollout else {
+            let isReachable = await context.nodes().availableIDs.isSuperset(of: desired.assignment.entries.map(\.node))
+            let state =
+                isReachable
+                ? "which is still running"
+                : "but some of its nodes are unreachable and have not received the rollback yet"
+            return AppError(
+                outcome: .rolledBack,
+                "\(desired.rollbackReason). \(name) was rolled back to its previous version, \(state)"
+            )
+        }
+        guard !rollout.reason.isEmpty else { return AppError(outcome: .paused, "the rollout of \(name) is paused") }
+        guard rollout.isFirstDeploy else {
+            return AppError(outcome: .paused, "the rollout of \(name) is paused: \(rollout.reason)")
+        }
+        return AppError(.aborted, "\(rollout.reason). Fix that and deploy again, or remove the app: sctl rm \(name)")
     }
 
     private func dispatch(_ desired: DesiredApp, _ version: AppVersion) async -> [SlotFailure] {
@@ -171,50 +169,32 @@ struct RolloutDriver {
         return outcome.failures
     }
 
-    /// Writes the next batch if all updated replicas are ready.
+    /// Acts on the monitor's next verdict.
     private mutating func advance(
         _ desired: DesiredApp,
         _ version: AppVersion,
         _ replicas: [RolloutGate.Replica],
         _ alarm: Alarm
     ) async throws {
-        let verdict = gate.verdict(replicas, now: context.clock.now)
-        if try await advanceStages(desired, version, given: verdict, alarm) { return }
-        switch verdict {
-        case .wait(let ids):
-            for replica in replicas where ids.contains(replica.id) {
-                let message = gate.waitMessage(for: replica, now: context.clock.now)
-                guard waiting.updateValue(message, forKey: replica.id) != message else { continue }
-                progress(SlotProgress(id: replica.id, node: replica.node, state: .starting, message: message))
-            }
-            let nextCheck = context.clock.now + Self.period
-            alarm.set(min(gate.nextReady ?? nextCheck, nextCheck))
-            await alarm.wait()
+        let readiness = monitor.readiness(of: replicas)
+        if try await advanceStages(desired, version, given: readiness, alarm) { return }
+        let isLast = desired.outdatedReplicas.isEmpty && desired.rollout?.stages.isEmpty == true
+        let goal: RolloutMonitor.Goal = !isLast ? .nextBatch : desired.rollbackReason.isEmpty ? .serving : .routed
+        switch try await monitor.check(awaited, of: desired, until: goal, alarm) {
+        case .pending: break
+        case .passed where isLast: try await write(after: version) { _ in desired.finished }
         case .passed:
-            let unavailable = await context.nodes().filter { !$0.isAvailable }
-            for id in waiting.keys.sorted() {
-                let node = desired.assignment[id] ?? ""
-                let lost = unavailable.first { $0.id == node }
-                progress(
-                    SlotProgress(
-                        id: id,
-                        node: node,
-                        state: lost == nil ? .running : .waiting,
-                        message: lost?.waitingMessage ?? ""
-                    )
-                )
-            }
-            waiting = [:]
             try await write(after: version) { input in
                 do { return try desired.nextBatch(input) } catch { return desired.paused(because: "\(error)") }
             }
+        case .absent(let services, let reason):
+            var paused = desired.paused(because: reason)
+            paused.rollout?.absentServices = services
+            // This is not a final outcome, even if a user is told about it.
+            try await context.writer.writeStatus(paused, after: version, isWatched: false)
         case .failed(let id, let reason):
             guard await !postpone(id, among: replicas) else { return }
-            let log = watcher == nil ? [] : await context.dispatcher.lastLines(of: id, on: desired.assignment)
-            progress(
-                SlotProgress(id: id, node: desired.assignment[id] ?? "", state: .failed, message: reason, log: log)
-            )
-            try await abort(desired, version, SlotFailure(id: id, code: .aborted, reason: reason))
+            try await abort(desired, version, monitor.report(failed: id, in: desired, reason))
         }
     }
 
@@ -265,7 +245,8 @@ struct RolloutDriver {
                 let nodes = available.intersection(unanswered.map(\.node))
                 _ = await context.dispatcher.apply(records, AppPlan(from: nil, to: nil), on: nodes, .noticed) { _ in }
             }
-            let isRolling = replicas != .passed || rollout.slots.contains { rollout.stages[$0.service] == nil }
+            let isRolling =
+                replicas != .passed || desired.outdatedReplicas.contains { rollout.stages[$0.service] == nil }
             if isRolling || planner.isBusy(desired) { lastStageProgress = now }
             guard !isRolling else { return false }
             if let stuck = desired.blockingStage,
@@ -277,7 +258,7 @@ struct RolloutDriver {
                 report(.failed, of: stuck, in: desired, reason)
                 try await abort(desired, version, service: stuck, because: "\(name).\(stuck): \(reason)")
             } else {
-                alarm.set(now + Self.period)
+                alarm.set(now + RolloutMonitor.period)
                 await alarm.wait()
             }
         }
@@ -320,13 +301,12 @@ struct RolloutDriver {
             replicas.contains(where: { $0.id.service == id.service && problems[$0.node] == nil })
         else { return false }
         deferred[id] = node
-        waiting[id] = nil
         progress(SlotProgress(id: id, node: node, state: .waiting, message: "waiting for \(node): \(problem)"))
         return true
     }
 
     private mutating func abort(_ desired: DesiredApp, _ version: AppVersion, _ failure: SlotFailure) async throws {
-        let reason = "\(failure.id) failed: \(failure.reason)"
+        let reason = failure.id.isTemporary ? failure.reason : "\(failure.id) failed: \(failure.reason)"
         try await abort(desired, version, service: failure.id.service, broken: [failure.id], because: reason)
     }
 
@@ -343,7 +323,9 @@ struct RolloutDriver {
         hasAborted = true
         let pauses =
             desired.app.service(named: service)?.update.onFailure == .pause
-            || !desired.rollbackReason.isEmpty || desired.rollout?.isFirstDeploy == true
+            || !desired.canRollBack
+        var desired = desired
+        desired.failedReplica = broken.first ?? ContainerID(app: name, service: service, replica: 0).run(0)
         context.logger.warning(
             pauses ? "rollout paused" : "rolling back",
             metadata: ["app": "\(name)", "reason": "\(reason)"]
@@ -361,26 +343,5 @@ struct RolloutDriver {
     private func write(after version: AppVersion, _ next: (PlacementInput) -> DesiredApp) async throws {
         let desired = next(await context.scheduler.input(for: name))
         try await context.writer.writeStatus(desired, after: version, isWatched: watcher != nil)
-    }
-}
-
-extension DesiredApp {
-    /// The replicas that already have the new revision, in the services that the rollout changes. The rollout waits for
-    /// these replicas to become ready.
-    fileprivate var updatedReplicas: [RolloutGate.Replica] {
-        let (old, pinned) = (rollout?.slots ?? [], pinned)
-        let former = (rollout?.former ?? []).map { $0.app.pinned(to: $0.images) }
-        let changing = pinned.services.filter { $0.job == nil && rollout?.stages[$0.name] == nil }.filter { service in
-            old.contains { $0.service == service.name }
-                || former.contains { $0.service(named: service.name) != service }
-        }
-        let replicas = changing.flatMap { service in
-            let specification = SpecificationHash(of: service)
-            return assignment.entries.filter { id, _ in
-                id.service == service.name && !old.contains(id)
-            }
-            .map { RolloutGate.Replica(id: $0.slot, node: $0.node, service: service, specification: specification) }
-        }
-        return replicas.sorted { $0.id < $1.id }
     }
 }

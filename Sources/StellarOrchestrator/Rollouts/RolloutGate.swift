@@ -4,7 +4,7 @@ import StellarState
 /// Decides whether replicas are ready, so that a rolling update may continue with its next batch or a command may return.
 ///
 /// All updated replicas must be ready, including those of earlier batches. A replica is ready when its health check or readiness
-/// check passes and it has run for `min_healthy_time`, or when it has finished its job.
+/// check passes and it has run for `min_healthy_time`, or when it has finished its job. A replica that exits in between fails.
 struct RolloutGate: Sendable {
     typealias Instant = ContinuousClock.Instant
 
@@ -16,6 +16,17 @@ struct RolloutGate: Sendable {
         var specification: SpecificationHash
         /// The latest status that the replica's node has reported; nil if there is none yet.
         var status: ReplicaStatus?
+        /// Whether the command must not succeed until the replica has kept working for the default `min_healthy_time`.
+        var isWatched = false
+    }
+
+    /// The process of a replica.
+    private struct Run {
+        var pid: UInt32
+        var restarts: Int
+        var firstSeen: Instant
+        /// When it first passed its check, or was seen without one.
+        var firstHealthy: Instant?
     }
 
     enum Verdict: Sendable, Hashable {
@@ -31,8 +42,7 @@ struct RolloutGate: Sendable {
         case failed(String)
     }
 
-    /// The process id of each replica and when it was first seen, to measure `min_healthy_time`.
-    private var runs: [ContainerID: (pid: UInt32, since: Instant)] = [:]
+    private var runs: [ContainerID: Run] = [:]
     private var working = 0
     /// Replicas that missed their `progress_deadline` but do not block the rollout, because their service has `on_failure:
     /// continue`.
@@ -50,6 +60,9 @@ struct RolloutGate: Sendable {
     mutating func verdict(_ replicas: [Replica], now: Instant) -> Verdict {
         var (working, pending) = (0, [Replica]())
         nextReady = nil
+        // A replica whose node was away starts over.
+        let ids = Set(replicas.map(\.id))
+        runs = runs.filter { ids.contains($0.key) }
         for replica in replicas {
             switch state(of: replica, now: now) {
             case .ready: working += 1
@@ -78,6 +91,14 @@ struct RolloutGate: Sendable {
         return pending.isEmpty ? .passed : .wait(pending.map(\.id))
     }
 
+    /// When the last of these replicas will have been watched for long enough; nil if that is so by `now`.
+    func watchEnd(of replicas: [Replica], now: Instant) -> Instant? {
+        let starts = replicas.filter { $0.isWatched && $0.status?.isOver != true }.compactMap {
+            runs[$0.id]?.firstHealthy
+        }
+        return starts.map { $0 + UpdatePolicy.defaultMinHealthyTime }.filter { now < $0 }.max()
+    }
+
     /// The progress message of a replica that is not ready. The time is rounded up, so that the message rarely changes.
     func waitMessage(for replica: Replica, now: Instant) -> String {
         let update = replica.service.update
@@ -101,16 +122,24 @@ struct RolloutGate: Sendable {
         guard let status = replica.currentStatus, case .known(let state) = status.state else { return .pending }
         switch state {
         case .running: break
-        case .stopped: return status.isOver == true ? .ready : .pending
+        case .stopped where status.isOver != true: return .pending
+        case .stopped:
+            guard let port = replica.service.readinessPort else { return .ready }
+            return .failed("it exited, but should serve port \(port)")
         case .restarting, .failed: return .failed(status.reason)
         case .waiting, .pulling, .creating, .starting, .deleting, .removed: return .pending
         }
-        if runs[replica.id]?.pid != status.pid { runs[replica.id] = (status.pid, now) }
+        if runs[replica.id]?.pid != status.pid {
+            // The first restarts are so quick that the status in between may never arrive.
+            if status.restarts > runs[replica.id]?.restarts ?? .max { return .failed("it exited and was restarted") }
+            runs[replica.id] = Run(pid: status.pid, restarts: status.restarts, firstSeen: now)
+        }
         switch status.health {
         case .known(.unhealthy): return .failed("its health check failed: \(status.healthReason ?? "")")
         case .known(.starting), .unknown: return .pending
         case .known(.healthy), nil:
-            let ready = (runs[replica.id]?.since ?? now) + status.minimumAge(for: replica.service)
+            if runs[replica.id]?.firstHealthy == nil { runs[replica.id]?.firstHealthy = now }
+            let ready = (runs[replica.id]?.firstSeen ?? now) + status.minimumAge(for: replica.service)
             if ready <= now { return .ready }
             nextReady = min(nextReady ?? ready, ready)
             return .pending

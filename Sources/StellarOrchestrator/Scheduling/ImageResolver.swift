@@ -37,8 +37,9 @@ struct ImageResolver {
                     }
                     if policy == .missing, let digest = known[image] { return (image, digest) }
                     do {
-                        let digest = try await digest(of: services[0], policy) {
-                            progress(SlotProgress(id: id, node: context.node.id, state: .waiting, message: $0))
+                        let digest = try await digest(of: services[0], policy) { message, isWarning in
+                            let waiting = SlotProgress(id: id, node: context.node.id, state: .waiting, message: message)
+                            progress(isWarning ? SlotProgress(.warning(message), app: app) : waiting)
                         }
                         return (image, digest)
                     } catch {
@@ -67,18 +68,18 @@ struct ImageResolver {
     private func digest(
         of service: Service,
         _ policy: PullPolicy?,
-        report: @escaping @Sendable (String) -> Void
+        report: @escaping @Sendable (String, _ isWarning: Bool) -> Void
     ) async throws -> String {
         do {
             let image = try await withThrowingTaskGroup(of: Void.self) { group in
                 group.addTask {
                     try await context.clock.sleep(for: Self.reportDelay)
-                    report("waiting for the registry of \(service.image)")
+                    report("waiting for the registry of \(service.image)", false)
                 }
                 defer { group.cancelAll() }
                 return try await context.agent.resolve(service.image, policy)
             }
-            if let note = image.note { report(note) }
+            if let note = image.note { report(note, true) }
             return image.digest
         } catch {
             try Task.checkCancellation()
@@ -88,11 +89,14 @@ struct ImageResolver {
             .prefix(Self.maximumFallbackNodes)
             // In parallel, ask the other nodes for a cached copy of the image. Its digest is used only if no node can reach
             // the registry.
-            async let copy = policy == nil ? firstDigest(of: service.image, .never, on: nodes) : nil
-            var found = await firstDigest(of: service.image, policy, on: nodes)
-            if found == nil { found = await copy }
-            guard let found else { throw error }
-            report("resolved image \(service.image) on \(found.node)")
+            let cause = Cause(of: error)
+            async let copy = policy == nil && cause.isOutage ? firstDigest(of: service.image, .never, on: nodes) : nil
+            if let found = await firstDigest(of: service.image, policy ?? .always, on: nodes) {
+                report("resolved image \(service.image) on \(found.node)", false)
+                return found.digest
+            }
+            guard let found = await copy else { throw error }
+            report("\(cause.message); using the cached image on \(found.node)", true)
             return found.digest
         }
     }

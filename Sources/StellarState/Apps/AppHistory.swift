@@ -26,6 +26,11 @@ package struct Revision: StoredValue {
 
     fileprivate var key: NestedKey<String> { NestedKey(app.name, "\(number)/\(node)") }
 
+    /// Whether a rollback to this revision would change nothing. A rollback keeps the current values of secrets.
+    package func hasSameCode(as desired: DesiredApp) -> Bool {
+        Self.id(of: app.withoutSecretVersions, images) == Self.id(of: desired.app.withoutSecretVersions, desired.images)
+    }
+
     /// Hashes an app's spec and image digests, ignoring replica counts. For internal use only: the hash covers secrets in
     /// the environment, so clients get the keyed hash from ``RevisionIDs`` instead.
     package static func id(of app: App, _ images: [String: String]) -> String {
@@ -51,9 +56,18 @@ package struct AppHistory {
     /// The entry of the app's desired state.
     package func current(in desired: DesiredApp) -> Revision? { revision(withHash: desired.revisionHash) }
 
-    /// The last revision that was fully deployed before the current one.
+    /// The last revision that was fully deployed before the current one, and differs from it in more than secret values.
     package func rollbackTarget(for desired: DesiredApp) -> Revision? {
-        current(in: desired)?.predecessor.flatMap(revision(withHash:))
+        rollbackTarget(for: desired, startingAt: current(in: desired)?.predecessor)
+    }
+
+    private func rollbackTarget(for desired: DesiredApp, startingAt hash: String?) -> Revision? {
+        guard let first = hash.flatMap(revision(withHash:)) else { return nil }
+        let chain = sequence(first: first) { $0.predecessor.flatMap(revision(withHash:)) }.prefix(revisions.count)
+        // Entries in the middle of the chain may have expired.
+        return (Array(chain) + revisions.filter { $0.failure.isEmpty && $0.number < first.number }).first {
+            !$0.hasSameCode(as: desired)
+        }
     }
 
     /// Numbers `next`, and returns the writes that record it in the history.
@@ -90,8 +104,12 @@ package struct AppHistory {
             changes: previous.map(next.changeSummary) ?? []
         )
         // Keep the rollback target, however many deploys have failed since.
-        let target = predecessor.flatMap(revision(withHash:))?.key
-        let expired = revisions.filter { $0.key != target }.dropFirst(Self.limit - (target == nil ? 1 : 2))
+        let kept = Set(
+            [predecessor.flatMap(revision(withHash:)), rollbackTarget(for: next, startingAt: predecessor)].compactMap {
+                $0?.key
+            }
+        )
+        let expired = revisions.filter { !kept.contains($0.key) }.dropFirst(Self.limit - 1 - kept.count)
         return writes + [Tables.history.put(entry, at: entry.key)] + expired.map { Tables.history.delete($0.key) }
     }
 

@@ -121,6 +121,7 @@ package struct AppRecords: Sendable, Hashable {
         corrected.command = desired.command
         corrected.requester = desired.requester
         corrected.rollbackReason = desired.rollbackReason
+        corrected.failedReplica = desired.failedReplica
         corrected.isRollbackRequested = false
         corrected.confirmed = AppVersion.Write(confirmed)
         return corrected

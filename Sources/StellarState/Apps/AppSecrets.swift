@@ -22,7 +22,7 @@ package struct SecretValue: Sendable, Hashable {
 /// The secrets of one app, and the store changes that update them.
 ///
 /// A revision pins the version of each secret that it uses. While the app uses a secret, the pinned version is the current
-/// one, so a rollback also returns to the earlier value. ``Tables/secrets`` has the current version of the other secrets.
+/// one, so a failed change returns to the earlier value. ``Tables/secrets`` has the current version of the other secrets.
 package struct AppSecrets {
     /// How long an unused version is kept, in seconds. A deploy that is still pulling images may need it.
     private static let retention: Int64 = 3600
@@ -172,7 +172,7 @@ package struct SecretInput: Sendable {
 extension AppSecrets {
     /// Adds the values that a deploy uploads or generates, and returns its spec pinned to the current versions.
     ///
-    /// - Parameter isRollback: keeps the versions that `spec` is pinned to, unless they were deleted.
+    /// - Parameter isRollback: if true, a deleted secret is not generated again.
     /// - Throws: if a service uses a secret that has no value.
     package mutating func pin(_ spec: App, isRollback: Bool, input: SecretInput, now: Int64) throws(Cause) -> App {
         var random = input.random
@@ -188,15 +188,13 @@ extension AppSecrets {
             guard !isRollback, versions[name] == nil, desired?.app.secretVersions[name] == nil else { continue }
             try generate(name, key: input.clusterKey ?? GossipKey(using: &random), now: now)
         }
-        let kept = isRollback ? spec.secretVersions.filter { value(of: $0.key, version: $0.value) != nil } : [:]
-        let pins = versions.merging(kept) { _, kept in kept }
-        let missing = Set(spec.services.flatMap(\.secretNames)).subtracting(pins.keys).sorted()
+        let missing = Set(spec.services.flatMap(\.secretNames)).subtracting(versions.keys).sorted()
         guard missing.isEmpty else {
             let problems = missing.map { "secret \($0) is not set; set it with: sctl secrets set \(app).\($0)" }
             throw Cause(.failedPrecondition, problems.joined(separator: "; "))
         }
         var pinned = spec.withoutSecretVersions
-        pinned.pinSecrets(to: pins)
+        pinned.pinSecrets(to: versions)
         return pinned
     }
 }

@@ -37,6 +37,10 @@ package struct DesiredApp: StoredValue {
     /// Why the latest deploy was rolled back, in which case ``app`` is the previous revision; empty if there was no
     /// rollback.
     package var rollbackReason = ""
+    /// The replica whose failure paused or rolled back the latest deploy. For a step, it is a run of its service.
+    package var failedReplica: ContainerID?
+    /// The host names and paths that were already failing before the latest deploy. They do not count against it.
+    package var failingRoutes: Set<String> = []
     /// Whether the latest command was `sctl apps rollout undo`, for which a rollback counts as success.
     package var isRollbackRequested = false
     /// The app's latest confirmed-state record at the time of the latest command. If ``AppRecords`` finds a newer one, a
@@ -121,6 +125,15 @@ package struct DesiredApp: StoredValue {
     package var services: [Service] {
         let placed = Set(assignment.entries.map(\.slot.service))
         return app.services.filter { $0.replicas == 0 || placed.contains($0.name) }
+    }
+
+    /// The services that ``app`` no longer has, but that keep running until its rollout has succeeded.
+    package var removedServices: [Service] {
+        let removed = (rollout?.services ?? [:]).filter { app.service(named: $0.key.service) == nil }.sorted {
+            $0.key < $1.key
+        }
+        var seen: Set<String> = []
+        return removed.map(\.value).filter { seen.insert($0.name).inserted }
     }
 
     /// The command that starts a service that has 0 replicas.

@@ -4,7 +4,8 @@ package import StellarCore
 package struct Rollout: Sendable, Hashable, Codable {
     package enum State: String, Sendable, Hashable, Codable {
         case running
-        /// The rollout is waiting for the user to run `sctl apps rollout resume` or `sctl apps rollout undo`.
+        /// The rollout is waiting for the user to run `sctl apps rollout resume` or `sctl apps rollout undo`, or for
+        /// the nodes of its ``Rollout/absentServices``.
         case paused
     }
 
@@ -61,6 +62,8 @@ package struct Rollout: Sendable, Hashable, Codable {
     package var state = State.running
     /// Why the rollout is paused; empty if the user paused it.
     package var reason = ""
+    /// The changed services that have no replica on a reachable node. The rollout is paused, and resumes by itself when one has.
+    package var absentServices: Set<String> = []
 
     package init(former: [OldRevision]) { self.former = former }
 
@@ -83,6 +86,7 @@ package struct Rollout: Sendable, Hashable, Codable {
     package mutating func set(_ state: State, because reason: String) {
         self.state = state
         self.reason = reason
+        absentServices = []
     }
 
     /// Whether a service has replicas left to update.

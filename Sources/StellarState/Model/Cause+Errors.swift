@@ -10,6 +10,9 @@ package protocol CauseConvertible: Error {
 }
 
 extension Cause {
+    /// Whether a server could not answer, as opposed to refusing the request.
+    package var isOutage: Bool { code == .unavailable || code == .deadlineExceeded }
+
     /// Converts any error to a status code and a message.
     package init(of error: any Error) {
         switch error {

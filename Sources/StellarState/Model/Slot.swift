@@ -87,6 +87,19 @@ package struct SlotProgress: Sendable, Hashable {
     package var message = ""
     /// The last lines of the container's output, when the state is failed.
     package var log: [String] = []
+    /// If set, the event is part of the command's result, and is not about a replica. It never comes from another node.
+    package private(set) var finding: Finding?
+
+    package enum Finding: Sendable, Hashable {
+        case warning(String)
+        /// `service` is `app.service`, and `status` is nil if the URL was not requested.
+        case url(String, service: String, status: Int?)
+    }
+
+    package init(_ finding: Finding, app: String) {
+        self.init(id: ContainerID(app: app, service: "", replica: 0), state: .running)
+        self.finding = finding
+    }
 
     package init(
         id: ContainerID,

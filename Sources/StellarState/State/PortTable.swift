@@ -35,9 +35,10 @@ package struct PortTable: Sendable {
     package private(set) var refused: [(entry: Entry, holder: String)] = []
 
     package init(_ apps: some Collection<DesiredApp>) {
-        let publishing = apps.filter { $0.app.services.contains { !$0.ports.isEmpty } }
+        let publishing = apps.filter { $0.specs.contains { $0.services.contains { !$0.ports.isEmpty } } }
         for desired in publishing.sorted(by: DesiredApp.isOlder) {
-            for entry in Self.entries(desired.services, of: desired) {
+            // The first entry of a port that has replicas gets its connections.
+            for entry in Self.entries(desired.removedServices + desired.services, of: desired) {
                 if entry.isReserved {
                     refused.append((entry, "the proxy"))
                 } else if let holder = entries.first(where: { $0.app != entry.app && $0.collides(with: entry) }) {

@@ -84,7 +84,21 @@ struct HealingOnNodesTests {
 
             try await home.replug()
             let places = try await cluster.runs("letters", 1, "the cable is back")
-            #expect(places.first?.node !== home)
+            let next = try #require(places.first?.node)
+            #expect(next !== home)
+
+            // Now only its calls to the other nodes fail, so gossip sees nothing wrong.
+            try await cluster.seeEachOther()
+            #expect(
+                try await next.inside("iptables", "-I", "OUTPUT", "-p", "tcp", "--dport", "9000", "-j", "DROP").status
+                    == 0
+            )
+            try await eventually("it moves again", within: .seconds(240), every: .milliseconds(500)) {
+                try await cluster.places(of: "letters", among: cluster.nodes.filter { $0 !== next }).first
+            }
+            #expect(try await cluster.places(of: "letters", among: [next]).isEmpty)
+            let health = try await home.run("cluster", "health")
+            #expect(health.status != 0 && "\(health)".contains("cannot reach the API port"), "\(health)")
         }
     }
 

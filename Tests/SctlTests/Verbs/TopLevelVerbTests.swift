@@ -90,7 +90,7 @@ struct TopLevelVerbTests {
         try await withDaemon { address, daemon in
             let transcript = Transcript(input: Self.file, terminal: TerminalSize(columns: 80, rows: 24))
             #expect(await transcript.sctl("-a", address, "deploy", "-f", "-", "--progress", progress) == .ok)
-            #expect(daemon.requests.first?.contains("shop.example.com") == true)
+            #expect(daemon.requests.last?.contains("shop.example.com") == true)
             #expect(transcript.error.ranges(of: "shop.job.0 | migrated\n").count == 1, "\(transcript.error)")
         }
     }

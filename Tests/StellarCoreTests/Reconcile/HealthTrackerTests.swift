@@ -32,6 +32,8 @@ import Testing
 
     @Test func probesUseStartIntervalWhileStarting() {
         var tracker = Tracker(check, start: start)
+        #expect(tracker.pause == .milliseconds(100))
+        tracker.checked(isHealthy: false, now: start.advanced(by: .seconds(5)))
         #expect(tracker.pause == .seconds(1))
         tracker.checked(isHealthy: true, now: start)
         #expect(tracker.pause == .seconds(10))

@@ -1,54 +1,67 @@
 import StellarCore
 
 /// The state of one of an app's URLs at the end of a deploy, and the text that the user sees.
-struct URLReport: Sendable, Hashable {
-    enum Response: Sendable, Hashable {
+package struct URLReport: Sendable, Hashable {
+    package enum Response: Sendable, Hashable {
         case status(Int)
         /// The proxy answered instead of the app, with this error type from RFC 9209.
         case proxyError(status: Int, type: String)
-        /// The app accepted the request, but did not answer within ``URLCheck/responseTimeout``.
+        /// The app accepted the request, but did not answer within ``URLReport/responseTimeout``.
         case timedOut
         case failed(String)
     }
 
-    enum DNSProblem: Sendable, Hashable {
+    package enum DNSProblem: Sendable, Hashable {
         case unresolved
         /// The name resolves only to these addresses, and none of them belongs to a node.
         case elsewhere([String])
     }
 
+    /// Generous, because many apps are slow to answer their first request.
+    package static let responseTimeout = Duration.seconds(30)
+
     /// The service, as `app.service`.
     var service: String
     var host: String
-    var url: String
+    package var url: String
     /// nil if the URL was not requested.
-    var response: Response?
-    var dnsProblem: DNSProblem?
-    var isCertificatePending = false
+    package var response: Response?
+    package var dnsProblem: DNSProblem?
+    package var isCertificatePending = false
+    /// Whether the previous version did not answer properly either.
+    package var wasFailing = false
 
-    var summary: String {
-        guard case .status(let status) = response, !isCertificatePending else { return "\(service): \(url)" }
-        return "\(service): \(url) (HTTP \(status))"
+    package init(service: String, host: String, url: String, response: Response? = nil) {
+        self.service = service
+        self.host = host
+        self.url = url
+        self.response = response
     }
+
+    /// The status that a visitor gets; nil if it is unknown.
+    var status: Int? { if case .status(let status) = response, !isCertificatePending { status } else { nil } }
 
     var warnings: [String] { [requestWarning, dnsWarning, certificateWarning].compactMap(\.self) }
 
     /// The reason the deploy must fail although its replicas are ready; nil if the URL works or could not be tested.
     var failure: String? {
         switch response {
-        case .status(let status) where status >= 500:
+        case .status(let status) where status >= 500 && !wasFailing:
             "\(url) responded with status \(status). Check the app's log: sctl logs \(service)"
         case .proxyError(let status, let type):
             "the proxy cannot reach \(service) for \(url) (status \(status), \(type)). "
                 + "Check that it listens on 0.0.0.0 and on the endpoint's port: sctl logs \(service)"
         case .timedOut:
-            "\(url) did not respond within \(GoDuration.format(URLCheck.responseTimeout)). "
+            "\(url) did not respond within \(GoDuration.format(Self.responseTimeout)). "
                 + "Check the app's log: sctl logs \(service)"
         case .status, .failed, nil: nil
         }
     }
 
     private var requestWarning: String? {
+        if wasFailing, case .status(let status) = response, status >= 500 {
+            return "\(url) responded with status \(status). It was failing before this deploy too"
+        }
         guard case .failed(let reason) = response else { return nil }
         return "cannot request \(url) through the proxy: \(reason). See: sctl proxy status"
     }

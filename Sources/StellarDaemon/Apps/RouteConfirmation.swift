@@ -4,22 +4,23 @@ import StellarState
 import StellarStore
 import SwiftProtobuf
 
-/// Makes a deploy wait until every reachable node forwards the app's published ports.
+/// Makes a deploy wait until every reachable node routes the app's URLs, published ports and service addresses to its replicas.
 ///
 /// Nodes otherwise learn of the app and its replicas by gossip, which can be slower than the user's first request.
-struct PortConfirmation: Sendable {
+struct RouteConfirmation: Sendable {
     var cluster: ClusterOperations
     var cache: LiveAppCache
     var directory: ServiceDirectory
     var ports: NodePorts
+    var addresses: ServiceAddresses
+    var proxy: NodeProxy
 
-    /// Sends the app's records and replica statuses to the reachable nodes, and waits for their firewalls.
+    /// Sends the app's records and replica statuses to the reachable nodes, and waits for their firewalls and proxies.
     ///
-    /// - Returns: A warning for each node that did not confirm.
-    func confirm(_ desired: DesiredApp) async -> [String] {
-        let services = Set(desired.app.services.filter { !$0.ports.isEmpty }.map(\.name))
-        guard !services.isEmpty, let records = cache.store.records(of: desired.app.name)?.messages else { return [] }
-        let statuses = desired.assignment.entries.filter { services.contains($0.slot.service) }.compactMap {
+    /// - Returns: The error of each node that did not confirm.
+    func confirm(_ desired: DesiredApp) async -> [String: Cause] {
+        guard let records = cache.store.records(of: desired.app.name)?.messages else { return [:] }
+        let statuses = desired.assignment.entries.compactMap {
             cache.store.entry(NestedKey($0.node, $0.slot), in: Tables.replicas)
         }
         // The statuses of a large app do not fit into one request.
@@ -30,18 +31,17 @@ struct PortConfirmation: Sendable {
             return request
         }
         let results = await cluster.everywhere(cluster.nodes().filter(\.isAvailable)) {
-            for request in requests { try await publish(request) }
+            for request in requests { try await install(request) }
         } withClient: { client in
-            for request in requests { try await client.peerApps.publishPorts(request) }
+            for request in requests { try await client.peerApps.confirmRoutes(request) }
         }
-        return results.compactMap { outcome in
-            guard case .failure(let error) = outcome.result else { return nil }
-            return "\(outcome.node.id): the published ports may not work on this node yet: \(Cause(of: error).message)"
+        return results.reduce(into: [:]) { errors, outcome in
+            if case .failure(let error) = outcome.result { errors[outcome.node.id] = Cause(of: error) }
         }
     }
 
-    /// Stores the records of a request, and updates this node's firewall to match.
-    func publish(_ request: PeerAppApplyRequest) async throws {
+    /// Stores the records of a request, and updates this node's firewall and proxy to match.
+    func install(_ request: PeerAppApplyRequest) async throws {
         let entries = request.records.map(\.entry)
         let statuses = entries.filter { Tables.replicas.key(of: $0) != nil }
         let others = request.records.filter { Tables.replicas.key(of: $0.entry) == nil }
@@ -53,6 +53,12 @@ struct PortConfirmation: Sendable {
         cache.refresh(records.app)
         for key in statuses.compactMap(Tables.replicas.key) { directory.reload(key.child, on: key.parent) }
         await ports.update()
-        if let failure = await ports.failure { throw Cause(.unavailable, failure) }
+        try await addresses.update()
+        try await addresses.members.update()
+        guard let app = cache.current.apps[records.app]?.app else { return }
+        if app.services.contains(where: { !$0.ports.isEmpty }), let failure = await ports.failure {
+            throw Cause(.failedPrecondition, failure)
+        }
+        if app.hasHost { try await proxy.confirmRoutes() }
     }
 }

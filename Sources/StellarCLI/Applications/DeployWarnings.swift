@@ -1,0 +1,21 @@
+import StellarCore
+
+/// Finds the signs that a deploy uses the wrong files, such as development settings in production.
+enum DeployWarnings {
+    /// The app label that records the files and profiles of a version, as options of `sctl deploy`.
+    static let optionsLabel = "stellar.deploy-options"
+
+    static func all(replacing old: App, with new: App) -> [String] {
+        var warnings: [String] = []
+        if let before = old.labels[optionsLabel], let now = new.labels[optionsLabel], before != now {
+            warnings.append("\(new.name) was deployed with '\(before)', but this deploy uses '\(now)'")
+        }
+        let lost = hosts(of: old).subtracting(hosts(of: new)).sorted()
+        if !lost.isEmpty { warnings.append("\(new.name) would no longer be served at \(lost.joined(separator: ", "))") }
+        return warnings
+    }
+
+    private static func hosts(of app: App) -> Set<String> {
+        Set(app.services.flatMap(\.endpoints).filter { $0.protocol == .http }.compactMap { $0.host?.lowercased() })
+    }
+}

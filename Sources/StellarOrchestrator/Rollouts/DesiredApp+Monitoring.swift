@@ -1,0 +1,88 @@
+import StellarCore
+import StellarState
+
+// Selects the replicas that a `RolloutMonitor` checks.
+extension DesiredApp {
+    var canRollBack: Bool { rollbackReason.isEmpty && rollout?.isFirstDeploy == false }
+
+    /// Whether a service's containers differ from those that a rollback would return to.
+    func changesContainers(of service: String) -> Bool {
+        let old = rollout?.former.first.flatMap { $0.app.pinned(to: $0.images).service(named: service) }
+        return old.map(SpecificationHash.init) != pinned.service(named: service).map(SpecificationHash.init)
+    }
+
+    /// The replicas that already have the new revision, in the services that the rollout changes. The rollout waits for
+    /// these replicas to become ready.
+    var updatedReplicas: [RolloutGate.Replica] {
+        let (old, pinned) = (rollout?.slots ?? [], pinned)
+        let former = (rollout?.former ?? []).map { $0.app.pinned(to: $0.images) }
+        let changing = pinned.services.filter { $0.job == nil && rollout?.stages[$0.name] == nil }.filter { service in
+            old.contains { $0.service == service.name }
+                || former.contains { $0.service(named: service.name) != service }
+        }
+        let replicas = changing.flatMap { service in
+            let specification = SpecificationHash(of: service)
+            let slots = assignment.entries.filter { id, _ in id.service == service.name && !old.contains(id) }
+            let isWatched =
+                rollbackReason.isEmpty && service.update.minHealthyTime == nil && changesContainers(of: service.name)
+            // Once all replicas of a service have started, their watch period overlaps with that of its dependents.
+            let isAwaited = app.services.contains { other in
+                (rollout?.stages[other.name] != nil || rollout?.isChanging(other.name) == true)
+                    && app.dependencies(of: other.name).contains(service.name)
+            }
+            var service = service
+            if isWatched, isAwaited, slots.count >= service.replicas { service.update.minHealthyTime = .zero }
+            return slots.map {
+                RolloutGate.Replica(
+                    id: $0.slot,
+                    node: $0.node,
+                    service: service,
+                    specification: specification,
+                    isWatched: isWatched
+                )
+            }
+        }
+        return replicas.sorted { $0.id < $1.id }
+    }
+
+    /// The placed replicas among `ids`, for a change without batches.
+    func replicas(among ids: [ContainerID], areWatched: Bool) -> [RolloutGate.Replica] {
+        let placed = placed
+        var hashes: [Service: SpecificationHash] = [:]
+        return ids.sorted().compactMap { id in
+            guard let node = placed.assignment[id], var service = placed.service(of: id), service.job == nil else {
+                return nil
+            }
+            let hash = hashes[service] ?? SpecificationHash(of: service)
+            hashes[service] = hash
+            if !areWatched { service.update.minHealthyTime = service.update.minHealthyTime ?? .zero }
+            // Only batches continue after a failure.
+            service.update.onFailure = .pause
+            return RolloutGate.Replica(
+                id: id,
+                node: node,
+                service: service,
+                specification: hash,
+                isWatched: service.update.minHealthyTime == nil
+            )
+        }
+    }
+}
+
+extension RolloutGate.Replica {
+    /// Whether a status shows that the replica needs no more checking.
+    ///
+    /// - Parameter now: in seconds since 1970.
+    func isProven(by status: ReplicaStatus?, now: Int64) -> Bool {
+        guard let status, status.specification == specification else { return false }
+        let minimum = service.update.minHealthyTime ?? UpdatePolicy.defaultMinHealthyTime
+        if minimum > .zero,
+            Duration.seconds(now) - .seconds(status.startedAt) < minimum || status.state != .known(.running)
+        {
+            return false
+        }
+        if let health = status.health { return health == .known(.healthy) }
+        // Only a running replica reports its health.
+        return status.state == .known(.running) || service.effectiveCheck(imageCheck: nil) == nil
+    }
+}

@@ -1,0 +1,293 @@
+import StellarCore
+import StellarState
+import StellarSystem
+
+/// Decides whether a change works. Every command that starts replicas goes through these steps:
+///
+///     ready ─▶ answers HTTP ─▶ routed ─▶ (next batch …) ─▶ watched ─▶ confirmed by all nodes ─▶ URLs work
+///
+/// A step passes only on evidence, has a deadline, and keeps checking the steps before it. ``RolloutDriver`` turns the verdicts
+/// into batches and rollbacks. A change with nothing to roll back to, such as a new app, only waits for the last verdict.
+struct RolloutMonitor {
+    /// The step that must pass.
+    enum Goal {
+        /// The replicas are ready.
+        case ready
+        /// Old replicas may stop.
+        case nextBatch
+        /// The replicas have been watched, and all reachable nodes route to them.
+        case routed
+        /// The app's URLs work too.
+        case serving
+    }
+
+    enum Verdict {
+        /// Ask again with the latest state. The monitor has already waited.
+        case pending
+        case passed
+        /// The id is that of a run if the failure concerns the whole service.
+        case failed(ContainerID, String)
+        /// These changed services have no replica on a reachable node, and could still be rolled back.
+        case absent(Set<String>, reason: String)
+    }
+
+    /// How often to check for failed nodes and deadlines while no replica status changes.
+    static let period = Duration.seconds(1)
+    /// The pause before a request to a replica or a node is repeated.
+    private static let retryDelay = Duration.milliseconds(250)
+    /// How long to wait for a node that does not respond. A daemon restarts well within this time.
+    private static let silenceTimeout = NodeView.leaveGrace
+    /// How long to wait for a node that responds with an error.
+    private static let errorTimeout = Duration.seconds(5)
+
+    /// A problem that a rollback would not fix. The change stays, but its command must fail.
+    private(set) var problem: AppError?
+
+    private let context: OrchestratorContext
+    private let progress: ProgressHandler
+    private var gate: RolloutGate
+    private var endpoints: EndpointCheck
+    /// When the wait for each node began.
+    private var awaitedNodes: [String: ContinuousClock.Instant] = [:]
+    /// The placement of the replicas whose statuses were fetched from their nodes after the watch period.
+    private var refreshed: [ContainerID: String] = [:]
+    private var firstURLRequest: ContinuousClock.Instant?
+    /// The last progress message of each replica that is not ready.
+    private var waiting: [ContainerID: String] = [:]
+
+    init(context: OrchestratorContext, progress: @escaping ProgressHandler) {
+        self.context = context
+        self.progress = progress
+        gate = RolloutGate(now: context.clock.now)
+        endpoints = EndpointCheck(context: context)
+    }
+
+    /// The replicas that are on reachable nodes, with their latest statuses.
+    func reachable(_ replicas: [RolloutGate.Replica]) async -> [RolloutGate.Replica] {
+        let available = await context.nodes().availableIDs
+        return replicas.filter { available.contains($0.node) }.map { replica in
+            var replica = replica
+            replica.status = context.store.status(of: replica.id, on: replica.node)
+            return replica
+        }
+    }
+
+    /// Checks the first step without waiting.
+    mutating func readiness(of reachable: [RolloutGate.Replica]) -> RolloutGate.Verdict {
+        gate.verdict(reachable, now: context.clock.now)
+    }
+
+    /// Checks the steps up to `goal`.
+    ///
+    /// - Parameters:
+    ///   - changed: the replicas that the change has started so far.
+    ///   - alarm: wakes when a status or the app changes.
+    mutating func check(
+        _ changed: [RolloutGate.Replica],
+        of desired: DesiredApp,
+        until goal: Goal,
+        _ alarm: Alarm
+    ) async throws -> Verdict {
+        let replicas = await reachable(changed)
+        let now = context.clock.now
+        let readiness = gate.verdict(replicas, now: now)
+        let watchEnd = gate.watchEnd(of: replicas, now: now)
+        if case .failed(let id, let reason) = readiness { return .failed(id, reason) }
+        if case .wait(let ids) = readiness {
+            for replica in replicas where ids.contains(replica.id) {
+                report(waiting: replica.id, in: desired, gate.waitMessage(for: replica, now: now))
+            }
+            return await wait(for: alarm, until: gate.nextReady)
+        }
+
+        let responses =
+            desired.canRollBack && goal != .ready
+            ? await endpoints.verdict(replicas, ignoring: desired.failingRoutes) : .passed
+        try Task.checkCancellation()
+        if case .failed(let id, let reason) = responses { return .failed(id, reason) }
+        if case .wait(let ids) = responses {
+            for id in ids { report(waiting: id, in: desired, "waiting for an HTTP response without a server error") }
+            return try await retry()
+        }
+        await reportReady(changed)
+
+        if goal == .ready { return .passed }
+        if goal != .nextBatch, let watchEnd { return await wait(for: alarm, until: watchEnd) }
+        if !changed.isEmpty, await isRoutingToOldReplicas(of: desired) { return try await retry() }
+        if goal == .nextBatch { return .passed }
+
+        // The lack of bad news is no evidence: the node may have failed a moment ago.
+        let stale = replicas.filter { $0.isWatched && refreshed[$0.id] != $0.node }
+        guard stale.isEmpty else { return await refresh(stale, of: desired) ? .pending : try await retry() }
+        return try await conclude(desired, changed: changed, ready: replicas, checksURLs: goal == .serving)
+    }
+
+    /// Shows a failed replica with its last log lines.
+    func report(failed id: ContainerID, in desired: DesiredApp, _ reason: String) async -> SlotFailure {
+        let log = await context.dispatcher.lastLines(of: id, on: desired.assignment)
+        progress(SlotProgress(id: id, node: desired.assignment[id] ?? "", state: .failed, message: reason, log: log))
+        return SlotFailure(id: id, code: .aborted, reason: reason, log: log, hasRun: true)
+    }
+
+    // MARK: Evidence from the nodes
+
+    /// Whether old replicas must keep running, because a node does not route to the new ones yet.
+    private mutating func isRoutingToOldReplicas(of desired: DesiredApp) async -> Bool {
+        // A replica that is replaced in place keeps its address.
+        let old = (desired.rollout?.services ?? [:]).filter { $0.value.startsFirst }
+        guard desired.canRollBack, let first = old.keys.min() else { return false }
+        let clients = desired.assignment.entries.filter { entry in
+            old.keys.contains { $0.service != entry.slot.service }
+        }
+        let stale = await context.environment.confirmRoutes(of: desired, includingStoppedDaemons: true).filter {
+            node,
+            _ in
+            old.values.contains(where: \.isExposed) || clients.contains { $0.node == node }
+        }
+        for node in stale.filter(\.value.isOutage).keys.sorted() where awaitedNodes[node] == nil {
+            let message = "kept for up to \(GoDuration.format(Self.silenceTimeout)), because \(node) still routes to it"
+            progress(SlotProgress(id: first, node: desired.assignment[first] ?? "", state: .running, message: message))
+        }
+        return shouldWait(for: stale)
+    }
+
+    /// Fetches the statuses of replicas from their nodes. Returns false if that must be repeated.
+    private mutating func refresh(_ replicas: [RolloutGate.Replica], of desired: DesiredApp) async -> Bool {
+        guard let records = context.store.records(of: desired.app.name) else { return false }
+        let plan = AppPlan(from: desired, to: desired)
+        let outcome = await context.dispatcher.apply(records, plan, on: Set(replicas.map(\.node)), .noticed) { _ in }
+        let silent = replicas.filter { outcome.unreachable.contains($0.id) }.map {
+            ($0.node, Cause(.unavailable, "no response"))
+        }
+        if shouldWait(for: Dictionary(silent) { first, _ in first }) { return false }
+        for replica in replicas { refreshed[replica.id] = replica.node }
+        return true
+    }
+
+    /// Whether any of the nodes with these errors still has time to recover.
+    private mutating func shouldWait(for errors: [String: Cause]) -> Bool {
+        let now = context.clock.now
+        awaitedNodes.merge(errors.mapValues { _ in now }) { first, _ in first }
+        return errors.contains {
+            now - (awaitedNodes[$0] ?? now) < ($1.isOutage ? Self.silenceTimeout : Self.errorTimeout)
+        }
+    }
+
+    /// The last steps, for replicas that are ready and have been watched.
+    private mutating func conclude(
+        _ desired: DesiredApp,
+        changed: [RolloutGate.Replica],
+        ready: [RolloutGate.Replica],
+        checksURLs: Bool
+    ) async throws -> Verdict {
+        let unconfirmed = await context.environment.confirmRoutes(of: desired, includingStoppedDaemons: false)
+        var evidence = RolloutEvidence(
+            desired: desired,
+            changed: Set(changed.map(\.id.service)).filter(desired.changesContainers),
+            nodes: await context.nodes(),
+            unconfirmed: unconfirmed
+        )
+        // A node may have left or returned during the requests.
+        guard await reachable(changed).map(\.id) == ready.map(\.id), !shouldWait(for: evidence.unrouted) else {
+            return try await retry()
+        }
+        if desired.canRollBack, let first = evidence.untested.min() {
+            return .absent(evidence.untested, reason: evidence.absence(of: first))
+        }
+
+        let start = firstURLRequest ?? context.clock.now
+        firstURLRequest = start
+        if checksURLs { evidence.add(await context.environment.checkURLs(of: desired)) }
+        try Task.checkCancellation()
+        guard await readiness(of: reachable(changed)) == .passed else { return .pending }
+        let failure = evidence.urlFailure
+        if let failure {
+            guard context.clock.now - start >= failure.grace else {
+                return await wait(for: Alarm(clock: context.clock), until: nil)
+            }
+            if failure.rollsBack { return .failed(failure.id, failure.reason) }
+            progress(SlotProgress(id: failure.id, state: .failed, message: failure.reason))
+        }
+        problem = failure.map { AppError(.aborted, $0.reason) } ?? evidence.nodeProblem
+        for finding in evidence.findings { progress(SlotProgress(finding, app: desired.app.name)) }
+        return .passed
+    }
+
+    // MARK: Waiting and progress
+
+    private func retry() async throws -> Verdict {
+        try await context.clock.sleep(for: Self.retryDelay)
+        return .pending
+    }
+
+    private func wait(for alarm: Alarm, until time: ContinuousClock.Instant?) async -> Verdict {
+        let nextCheck = context.clock.now + Self.period
+        alarm.set(min(time ?? nextCheck, nextCheck))
+        await alarm.wait()
+        return .pending
+    }
+
+    private mutating func report(waiting id: ContainerID, in desired: DesiredApp, _ message: String) {
+        guard waiting.updateValue(message, forKey: id) != message else { return }
+        progress(SlotProgress(id: id, node: desired.assignment[id] ?? "", state: .starting, message: message))
+    }
+
+    private mutating func reportReady(_ replicas: [RolloutGate.Replica]) async {
+        let unavailable = await context.nodes().filter { !$0.isAvailable }
+        for replica in replicas where waiting.removeValue(forKey: replica.id) != nil {
+            let message = unavailable.first { $0.id == replica.node }?.waitingMessage
+            progress(
+                SlotProgress(
+                    id: replica.id,
+                    node: replica.node,
+                    state: message == nil ? .running : .waiting,
+                    message: message ?? ""
+                )
+            )
+        }
+    }
+}
+
+extension RolloutMonitor {
+    /// Waits for a change that has nothing to roll back to. A replica that fails stays in place.
+    ///
+    /// - Parameters:
+    ///   - ids: the replicas that their nodes were just asked to run.
+    ///   - areWatched: whether new replicas must keep working for a while. Otherwise one without a check is ready once it runs.
+    ///   - command: the wait ends if this is no longer the app's latest command; nil waits regardless.
+    /// - Returns: the first replica that fails.
+    /// - Throws: ``AppError`` if there is a ``problem``, the app is deleted or the command is superseded.
+    mutating func wait(
+        for ids: [ContainerID],
+        areWatched: Bool = false,
+        of app: String,
+        until goal: Goal,
+        after command: AppVersion.Write?
+    ) async throws -> SlotFailure? {
+        let context = context
+        let all = context.cache.current.apps[app]?.replicas(among: ids, areWatched: areWatched) ?? []
+        let unproven = all.filter {
+            !$0.isProven(by: context.store.status(of: $0.id, on: $0.node), now: context.clock.unixSeconds)
+        }.map(\.id)
+        guard !unproven.isEmpty || goal != .ready else { return nil }
+        return try await context.observingReplicas { alarm in
+            while true {
+                try Task.checkCancellation()
+                let cache = context.cache.current
+                if let command, let latest = cache.versions[app]?.command, latest != command {
+                    throw AppError.superseded(app, by: latest, in: cache)
+                }
+                let desired = try cache.desired(app)
+                let replicas = desired.replicas(among: unproven, areWatched: areWatched)
+                switch try await check(replicas, of: desired, until: goal, alarm) {
+                case .pending: continue
+                case .failed(let id, let reason): return await report(failed: id, in: desired, reason)
+                case .absent(_, let reason): throw AppError(outcome: .waitingForNode, reason)
+                case .passed:
+                    if let problem { throw problem }
+                    return nil
+                }
+            }
+        }
+    }
+}

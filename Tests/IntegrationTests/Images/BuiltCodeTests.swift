@@ -1,0 +1,59 @@
+import StellarTestKit
+import Testing
+
+/// A deploy runs the code that it has just built, whichever builder is used.
+@Suite(
+    .requires(.root, .netns, .containerd, .cni, .registry, .busybox, .buildah),
+    .enabled(if: NewestPrograms.directory != nil, "needs STELLAR_NEWEST (make test sets it)"),
+    .timeLimit(.minutes(15))
+)
+struct BuiltCodeTests {
+    private static let project = #"""
+        mkdir -p shop/app shop/base .docker; cd shop; cp /bin/busybox base/
+        printf 'FROM scratch\nCOPY busybox version /\n' > base/Dockerfile
+        printf 'FROM shop-base\nARG NAME\nENV NAME=$NAME\n' > app/Dockerfile
+        echo NAME=file > .env
+        cat > compose.yaml << 'END'
+        services:
+          app:
+            build: {context: app, args: [NAME]}
+            command: [/busybox, sh, -c, 'read v < /version; echo $$v $$NAME > /index.html; exec /busybox httpd -f']
+            ports: ["8080:80"]
+            stop_grace_period: 0s
+            x-stellar: {update: {min_healthy_time: 0s}}
+          base:
+            build: base
+            image: shop-base
+            deploy: {replicas: 0}
+        END
+        printf '[storage]\ndriver = "vfs"\ngraphroot = "%s/graph"\nrunroot = "%s/run"\n' ~ ~ > ~/storage.conf
+        """#
+
+    @Test func baseImageAndArgumentsAreCurrent() async throws {
+        let programs = try #require(NewestPrograms.directory) + "/usr"
+        try await StellarCluster.with(2, containerd: .shared) { cluster in
+            let (node, laptop) = (cluster.nodes[0], cluster.nodes[1])
+            try await node.start()
+            try await laptop.logIn(through: node, apps: "shop")
+            let plugins = "ln -s \(programs)/libexec/docker/cli-plugins ~/.docker/"
+            try #require(try await laptop.asUser(Self.project + "\n" + plugins).status == 0)
+            let docker = "STELLAR_BUILDER=docker DOCKER_HOST=\(laptop.dockerHost)"
+            let buildah = "STELLAR_BUILDER=buildah BUILDAH_ISOLATION=chroot CONTAINERS_STORAGE_CONF=~/storage.conf"
+            try await laptop.withDocker {
+                for (version, builder) in [buildah, buildah, docker, docker, "\(docker) DOCKER_BUILDKIT=0"].enumerated()
+                {
+                    let isFromShell = version % 2 == 1
+                    let deploy = "\(isFromShell ? "NAME=shell" : "") \(builder) sctl deploy"
+                    let result = try await laptop.asUser(
+                        "cd shop; echo \(version) > base/version; \(deploy); curl -sm 20 --noproxy '*' \(node.address):8080"
+                    )
+                    #expect(result.output == "\(version) \(isFromShell ? "shell" : "file")\n", "\(builder): \(result)")
+                }
+            }
+
+            let secret = #"printf '    secrets: [key]\nsecrets: {key: {external: true}}\n' >> compose.yaml"#
+            let refused = try await laptop.asUser("cd shop; \(secret); \(buildah) sctl deploy")
+            #expect(refused.errors.contains("key is not set") && !refused.errors.contains("Building"), "\(refused)")
+        }
+    }
+}
