@@ -46,11 +46,23 @@ struct NetworkIsolationTests {
             let table = ["nft", "--handle", "list", "table", "ip", "stellar-stellar0"]
             let handle = try await far.inside(table).output.prefix { $0 != "\n" }
 
-            // The rules of a stopped daemon go stale, and a restarted daemon hands out the lowest free address.
+            // The rules of a stopped daemon go stale, so even a restarted daemon must not hand out the address again.
             await near.stop()
             try await far.sctl("rm", "cache")
             #expect(try await far.inside(table).output.hasPrefix(handle + "\n"))
             await far.stop()
+            try await far.start()
+            try await deploy("next", on: far, image: image, networks: #""own""#)
+            #expect(try await far.address(of: "next.main.0") != cache)
+
+            // It is reused once all others have been. Erasing the history has the same effect.
+            await far.stop()
+            let erase = "import sqlite3, sys; sqlite3.connect(sys.argv[1]).executescript(sys.argv[2])"
+            let statement = "DELETE FROM buckets WHERE bucket = 'stellar.v1.released-addresses'"
+            _ = try await ChildProcess.check(
+                "/usr/bin/python3",
+                ["-c", erase, "\(far.dataDirectory)/stellar.db", statement]
+            )
             try await far.start()
             try await deploy("bank", on: far, image: image, networks: #""own""#)
             try #require(try await far.address(of: "bank.main.0") == cache)

@@ -1,3 +1,4 @@
+import StellarAPI
 import StellarCore
 import StellarPlatform
 
@@ -58,9 +59,37 @@ struct ImageTool {
         arguments += build.args.map { "--build-arg=\($0)" }
         // Docker's attestations differ in every build, so an unchanged image would get a new digest.
         setenv("BUILDX_NO_DEFAULT_ATTESTATIONS", "1", 1)
-        guard try program.run(arguments + ["--", build.context]) else {
+        let isBuilt = try withTemporaryDirectory { directory in
+            try program.run(arguments + policyOptions(in: directory) + ["--", build.context])
+        }
+        guard isBuilt else {
             throw Failure("\(program.name) could not build \(build.context); nothing was deployed")
         }
+    }
+
+    /// Podman and Buildah accept any file as a base image, as in `FROM tarball:/backup.tar`. This returns the options for a copy
+    /// of the user's policy that allows only registries and the image store (containers-policy.json(5)).
+    private func policyOptions(in directory: String) throws -> [String] {
+        let option = "--signature-policy=\(directory)/policy.json"
+        // Podman is often installed under the name docker.
+        guard try isBuildah || program.run(["build", option, "--help"], isQuiet: true) else { return [] }
+        let paths = ["\(environmentVariable("HOME") ?? "")/.config", "/etc", "/usr/share"].map {
+            "\($0)/containers/policy.json"
+        }
+        let limit = 1 << 20
+        guard let bytes = paths.lazy.compactMap({ try? FileBytes.read($0, limit: limit) }).first else { return [] }
+        guard let policy = try? JSONReader.read(bytes, maximumSize: limit), let fallback = policy["default"] else {
+            throw Failure("containers/policy.json of \(program.name) is not valid; see: man containers-policy.json")
+        }
+        let transports = ["docker", "containers-storage"].map { name in
+            var scopes = policy["transports"]?[name]?.objectMembers ?? []
+            if !scopes.contains(where: \.name.isEmpty) { scopes.append(JSONNode.Member("", fallback)) }
+            return JSONNode.Member(name, JSONNode(.object(scopes)))
+        }
+        let text =
+            #"{"default": [{"type": "reject"}], "transports": \#(JSONNode(.object(transports)).text(indented: false))}"#
+        try text.write(toFile: "\(directory)/policy.json", atomically: false, encoding: .utf8)
+        return [option]
     }
 
     /// Removes tags, if they exist. An image stays while it has another one.

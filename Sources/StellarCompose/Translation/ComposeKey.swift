@@ -117,7 +117,7 @@ package struct ComposeKey: Sendable {
         ),
         ComposeKey("x-stellar", as: elsewhere, "any field of the [app file](AppFile.md)"),
 
-        ComposeKey("expose", as: .ignored, "other services can already reach all ports"),
+        ComposeKey("expose", as: .ignored, "services on the same network can already reach all ports"),
         ComposeKey(
             "annotations",
             "attach",

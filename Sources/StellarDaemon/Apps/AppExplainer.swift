@@ -94,10 +94,13 @@ struct AppExplainer {
                 ? "the host network"
                 : "the network\(networks.count == 1 ? "" : "s") \(networks.joined(separator: ", "))"
             let clients = topology.clients(of: service, in: selection.app)
+            let isExposed = picture.cache.apps[selection.app]?.app.service(named: service)?.isExposed == true
+            let exposure = isExposed ? " Its published ports and URLs can also be reached from other networks." : ""
             let list =
                 selection.service == nil && clients.count > 8
                 ? "\(clients.count) services. To list them: sctl why \(name)" : clients.joined(separator: ", ")
-            return "\(name) is on \(place), and can be reached by \(clients.isEmpty ? "no other service" : list)."
+            return
+                "\(name) is on \(place), and can be reached by \(clients.isEmpty ? "no other service" : list).\(exposure)"
         }
     }
 

@@ -32,23 +32,25 @@ package enum AddressPoolError: Error, Sendable, Hashable, CustomStringConvertibl
 /// the network, gateway and broadcast addresses can be allocated. Unused addresses go first, in ascending order. After
 /// that, the least recently freed address is reused, which gives stale ARP entries, DNS responses and connections the
 /// most time to expire. Allocating for the same ID again returns the same address.
-package struct AddressPool: Sendable, Hashable, Codable {
+package struct AddressPool: Sendable, Hashable {
     /// The node's subnet.
     package let subnet: IPv4Subnet
     private var byID: [String: IPv4Address]
     private var byAddress: [IPv4Address: String]
-    /// The lowest address never allocated; nil when there is none.
+    /// Where the search for an unused address continues; nil when there is none.
     private var next: IPv4Address?
-    /// Freed addresses below `next`, oldest first.
+    /// Freed addresses, oldest first.
     private var freed: [IPv4Address]
 
     /// A pool with every address free.
-    package init(subnet: IPv4Subnet) {
+    ///
+    /// - Parameter freed: The distinct addresses that were in use earlier, least recently freed first.
+    package init(subnet: IPv4Subnet, freed: [IPv4Address] = []) {
         self.subnet = subnet
         byID = [:]
         byAddress = [:]
         next = subnet.containerAddresses?.lowerBound
-        freed = []
+        self.freed = freed.filter { subnet.containerAddresses?.contains($0) == true }
     }
 
     /// Returns the address allocated to `id`, allocating one if necessary.
@@ -57,7 +59,7 @@ package struct AddressPool: Sendable, Hashable, Codable {
         guard let range = subnet.containerAddresses else { throw .tooSmall(subnet) }
         while let candidate = next {
             next = candidate < range.upperBound ? candidate.advanced(by: 1) : nil
-            if byAddress[candidate] == nil {
+            if byAddress[candidate] == nil, !freed.contains(candidate) {
                 hold(candidate, id)
                 return candidate
             }
@@ -105,8 +107,7 @@ package struct AddressPool: Sendable, Hashable, Codable {
     package mutating func release(_ id: String) -> IPv4Address? {
         guard let address = byID.removeValue(forKey: id) else { return nil }
         byAddress[address] = nil
-        // An address at or above `next` was reserved out of order, and `allocate` will reach it anyway.
-        if next.map({ address < $0 }) ?? true { freed.append(address) }
+        freed.append(address)
         return address
     }
 
@@ -123,36 +124,5 @@ package struct AddressPool: Sendable, Hashable, Codable {
     private mutating func hold(_ address: IPv4Address, _ id: String) {
         byID[id] = address
         byAddress[address] = id
-    }
-
-    // MARK: Stored form
-
-    private enum CodingKeys: String, CodingKey {
-        case subnet, allocations, next, freed
-    }
-
-    /// Decodes a stored pool. Throws if it is inconsistent.
-    package init(from decoder: any Decoder) throws {
-        let container = try decoder.container(keyedBy: CodingKeys.self)
-        self.init(subnet: try container.decode(IPv4Subnet.self, forKey: .subnet))
-        let stored = try container.decode([String: IPv4Address].self, forKey: .allocations)
-        for (id, address) in stored.sorted(by: { $0.key < $1.key }) { try reserve(address, for: id) }
-        let bound = try container.decodeIfPresent(IPv4Address.self, forKey: .next)
-        let range = subnet.containerAddresses
-        if let bound, range?.contains(bound) != true { throw AddressPoolError.outside(bound, subnet) }
-        next = bound
-        var seen: Set<IPv4Address> = []
-        freed = try container.decode([IPv4Address].self, forKey: .freed).filter { address in
-            range?.contains(address) == true && byAddress[address] == nil && bound.map { address < $0 } ?? true
-                && seen.insert(address).inserted
-        }
-    }
-
-    package func encode(to encoder: any Encoder) throws {
-        var container = encoder.container(keyedBy: CodingKeys.self)
-        try container.encode(subnet, forKey: .subnet)
-        try container.encode(byID, forKey: .allocations)
-        try container.encodeIfPresent(next, forKey: .next)
-        try container.encode(freed, forKey: .freed)
     }
 }

@@ -1,4 +1,4 @@
-import StellarCore
+package import StellarCore
 import StellarState
 
 /// Interprets what the nodes and the URLs say at the end of a change.
@@ -103,5 +103,5 @@ struct RolloutEvidence {
 
 extension Service {
     /// Whether clients can reach the service through any node.
-    var isExposed: Bool { !ports.isEmpty || endpoints.contains { $0.protocol == .http && $0.host != nil } }
+    package var isExposed: Bool { !ports.isEmpty || endpoints.contains { $0.protocol == .http && $0.host != nil } }
 }

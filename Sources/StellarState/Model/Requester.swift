@@ -67,8 +67,8 @@ package struct Requester: Sendable {
         for network in app.services.flatMap(\.networks) where network.isExternal && !covers(network: network.name) {
             throw Cause(
                 .permissionDenied,
-                "the login \(identity.name) is limited to the apps \(apps.joined(separator: ", ")), and \(network.name) is "
-                    + "the name of another app's network; share a network whose name has no underscore"
+                "the login \(identity.name) is limited to the apps \(apps.joined(separator: ", ")), and \(network.name) may "
+                    + "belong to another app, because it has the form APP_NETWORK; use a name without an underscore"
             )
         }
         for network in app.services.flatMap(\.networks)

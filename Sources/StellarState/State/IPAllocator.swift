@@ -20,6 +20,9 @@ package actor IPAllocator {
     package nonisolated let owners = AddressOwners()
     /// The addresses loaded from disk, held here until the node has a subnet.
     private var stored: [String: IPv4Address] = [:]
+    /// The order in which addresses were freed. It is on disk, because a node whose daemon is stopped keeps sending a removed
+    /// app's visitors to its address.
+    private var releases: [IPv4Address: Int] = [:]
     /// The containers whose addresses were confirmed by inspecting the host.
     private var confirmed: Set<String> = []
     /// The ids of services whose addresses differ from those on disk.
@@ -32,6 +35,7 @@ package actor IPAllocator {
 
     /// No container id contains a colon.
     private static let servicePrefix = "service:"
+    private static let releasesBucket = "stellar.v1.released-addresses"
 
     /// Creates an allocator for the local node, whose name it takes from `store`. Allocations are kept in `database`.
     package init(store: any StorePort, database: Database) {
@@ -49,6 +53,11 @@ package actor IPAllocator {
             guard let address = IPv4Address(String(decoding: entry.value, as: UTF8.self)) else { continue }
             stored[String(entry.key.dropFirst(prefix.count))] = address
         }
+        for entry in try await database.read({ try Buckets($0).entries(in: Self.releasesBucket) }) {
+            if let address = IPv4Address(entry.key) {
+                releases[address] = Int(String(decoding: entry.value, as: UTF8.self))
+            }
+        }
     }
 
     /// Registers `wait`, which is called before each allocation. It must return once the node's subnet is usable, or throw.
@@ -65,7 +74,7 @@ package actor IPAllocator {
     private func useLocked(_ subnet: IPv4Subnet) async throws -> Bool {
         guard pool?.subnet != subnet else { return false }
         let held = pool.map { $0.allocations.map { ($0.id, $0.address) } } ?? stored.map { ($0.key, $0.value) }
-        var new = AddressPool(subnet: subnet)
+        var new = AddressPool(subnet: subnet, freed: releases.sorted { $0.value < $1.value }.map(\.key))
         var dropped: [String] = []
         for (id, address) in held.sorted(by: { $0.0 < $1.0 }) {
             do {
@@ -237,9 +246,14 @@ package actor IPAllocator {
     }
 
     private func releaseLocked(_ id: String, node: String) async throws {
-        guard address(of: id, node: node) != nil else { return }
+        guard let address = address(of: id, node: node) else { return }
         let key = key(id)
-        try await database.write(durability: .lazy) { try Buckets($0).remove(key, in: StoreBucket.network) }
+        let position = (releases.values.max() ?? 0) + 1
+        try await database.write(durability: .lazy) {
+            try Buckets($0).remove(key, in: StoreBucket.network)
+            try Buckets($0).set("\(address)", in: Self.releasesBucket, to: Array("\(position)".utf8))
+        }
+        releases[address] = position
         confirmed.remove(id)
         pool?.release(id)
         stored[id] = nil

@@ -51,6 +51,10 @@ struct BuiltCodeTests {
                 }
             }
 
+            let theft = "tar -cf ~/private.tar .env; echo FROM tarball:$HOME/private.tar > app/Dockerfile"
+            let outside = try await laptop.asUser("cd shop; \(theft); \(buildah) sctl deploy")
+            #expect(outside.errors.contains("rejected by policy"), "\(outside)")
+
             let secret = #"printf '    secrets: [key]\nsecrets: {key: {external: true}}\n' >> compose.yaml"#
             let refused = try await laptop.asUser("cd shop; \(secret); \(buildah) sctl deploy")
             #expect(refused.errors.contains("key is not set") && !refused.errors.contains("Building"), "\(refused)")

@@ -1,4 +1,3 @@
-import FoundationEssentials
 import StellarCore
 import StellarTestKit
 import Testing
@@ -61,16 +60,11 @@ struct AddressPoolTests {
         #expect(try pool.allocate("d").description == "10.0.0.4")
     }
 
-    @Test func encodingRoundTrips() throws {
-        var pool = AddressPool(subnet: subnet)
-        for id in ["a", "b", "c"] { _ = try pool.allocate(id) }
-        pool.release("a")
-        let stored = try JSONEncoder().encode(pool)
-        #expect(try JSONDecoder().decode(AddressPool.self, from: stored) == pool)
-        let twice = #"{"subnet":"10.0.0.0/29","allocations":{"a":"10.0.0.2","b":"10.0.0.2"},"freed":[]}"#
-        #expect(throws: (any Error).self) { try JSONDecoder().decode(AddressPool.self, from: Data(twice.utf8)) }
-        let outside = #"{"subnet":"10.0.0.0/29","allocations":{},"next":"10.0.1.2","freed":[]}"#
-        #expect(throws: (any Error).self) { try JSONDecoder().decode(AddressPool.self, from: Data(outside.utf8)) }
+    @Test func restoredPoolReusesAddressesLast() throws {
+        var pool = AddressPool(subnet: subnet, freed: [4, 2, 3, 99].map { IPv4Address(10, 0, 0, $0) })
+        try pool.reserve(IPv4Address(10, 0, 0, 3), for: "x")
+        pool.release("x")
+        #expect(try "abcde".map { try pool.allocate("\($0)").octets[3] } == [5, 6, 4, 2, 3])
     }
 
     /// Random histories: an address never has two holders, an id never two addresses, and none is lost.
