@@ -18,5 +18,5 @@ export STELLAR_SOAK=${1:-10} STELLAR_REQUIRE=${STELLAR_REQUIRE-all}
 status=0
 [ $# -gt 1 ] || for journey in installer lifecycle; do scripts/test-servers.sh $journey || status=1; done
 scripts/build.sh --build-tests
-.build/debug/stellarPackageTests.xctest --testing-library swift-testing --no-parallel --filter "${2:-^SimulationTests\.(Lease|Rollout|Healing)FaultTests|^StellarSystemTests\.LogFileTests|^IntegrationTests\.DeployedFilesTests|^IntegrationTests\.((Store|Stranger|Join|Overlay|DatabaseMove|App[A-Za-z]*)FaultTests|StreamInterruptionTests|RolloutTests|ShopTests|WordPressTests|HealthTests|HealingOnNodesTests|ProxyProtocolTests|OutageTests|ManyCommandsTests|CrashTests|HostileRequestTests|RawClientTests|ClusterTests/partitionHeals)}"
+.build/debug/stellarPackageTests.xctest --testing-library swift-testing --no-parallel --filter "${2:-^SimulationTests\.((Lease|Rollout|Healing)Fault|DeployRule)Tests|^StellarSystemTests\.LogFileTests|^IntegrationTests\.DeployedFilesTests|^IntegrationTests\.((Store|Stranger|Join|Overlay|DatabaseMove|App[A-Za-z]*)FaultTests|StreamInterruptionTests|RolloutTests|DeployOutcomeTests|ShopTests|WordPressTests|HealthTests|HealingOnNodesTests|ProxyProtocolTests|OutageTests|ManyCommandsTests|CrashTests|HostileRequestTests|RawClientTests|ClusterTests/partitionHeals)}"
 exit $status

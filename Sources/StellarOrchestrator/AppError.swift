@@ -19,7 +19,7 @@ package struct AppError: DomainError {
 
 extension AppError {
     /// Wraps any error as an `AppError`, with the status code and message that `Cause(of:)` gives it.
-    init(of error: any Error) {
+    package init(of error: any Error) {
         let cause = Cause(of: error)
         self.init(cause.code, cause.message)
         outcome = (error as? AppError)?.outcome

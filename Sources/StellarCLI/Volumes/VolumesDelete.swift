@@ -38,12 +38,13 @@ struct VolumesRename: Verb {
         abstract: "Rename a volume and keep its data.",
         usage: "sctl [global options] volumes rename <name> <new-name>",
         discussion: """
-            Stop the service first. Afterwards, change the volume's name in your file and deploy it.
+            Stop the service first. Afterwards, change the volume's name in your file, deploy it, and start the service.
 
             EXAMPLES:
               sctl stop shop.db
               sctl volumes rename shop.data shop.orders
               sctl deploy -f shop.yaml
+              sctl start shop.db
             """
     )
 

@@ -107,7 +107,7 @@ extension AppSchema {
                 """
                 How long a new replica must run before it counts as ready, up to \(text(AppDecoder.longestUpdate)). \
                 Default: `0s`, or \(text(UpdatePolicy.defaultMinHealthyTime)) if the service has neither a health \
-                check nor a TCP port.
+                check nor a TCP port. Setting it turns off the watch period at the end of a deploy.
                 """
             )
         ),
@@ -207,7 +207,7 @@ extension AppSchema {
             .duration.described(
                 """
                 The time between checks until the first success, if that is shorter than `interval`. Default: \
-                \(text(HealthCheck.defaultStartInterval)).
+                \(text(HealthCheck.defaultStartInterval)), and less in the first seconds.
                 """
             )
         ),

@@ -25,7 +25,7 @@ struct CommandLedger {
             case pending
             /// The command succeeded. The value is the version that it wrote, or nil if it wrote no revision.
             case acknowledged(AppVersion.Write?)
-            case failed(Cause)
+            case failed(AppError)
             /// The daemon crashed while it was running the command.
             case unknown
         }
@@ -60,7 +60,7 @@ struct CommandLedger {
         /// Whether this command, rather than an automatic rollback, may be the reason why `earlier` no longer applies.
         func mayHaveReplaced(_ earlier: Command) -> Bool {
             if let version, let other = earlier.version, version >= other { return version != other }
-            if case .failed(let error) = outcome, error.message.contains("was rolled back to"), case .create = kind {
+            if case .failed(let error) = outcome, error.outcome == .rolledBack, case .create = kind {
                 return mayRepeat
             }
             return endTime >= earlier.time || mayRepeat
@@ -111,7 +111,10 @@ struct CommandLedger {
             case (.create(let app), let desired?):
                 // Compare only images, because `sctl rollback` keeps the app's current replica counts.
                 if isBack { return desired.app.services.map(\.image) == app.services.map(\.image) }
-                return desired.app.services.map(Shape.init) == app.services.map(Shape.init)
+                // A stopped service stays stopped, and remembers the new count.
+                var started = desired.app
+                for (service, count) in desired.stopped { started.setReplicas(of: service, to: count) }
+                return started.services.map(Shape.init) == app.services.map(Shape.init)
             // A failed create deletes the app again if none of its replicas ever ran. So can one that runs again.
             case (.create, nil): return self.version == nil || mayRepeat
             case (.scale(let service, let replicas), let desired?):

@@ -92,7 +92,7 @@ extension ClusterSimulation {
         task(life) {
             let outcome: CommandLedger.Command.Outcome
             do { outcome = .acknowledged(try await Self.result(of: kind, app, daemon.apps)) } catch {
-                outcome = .failed(Cause(of: error))
+                outcome = .failed(AppError(of: error))
             }
             let report = Self.report(of: kind, outcome, app: app, daemon.apps.context.cache.current)
             self.ledger.end(number, outcome, at: self.time, report: report)
@@ -111,8 +111,7 @@ extension ClusterSimulation {
         guard let desired = cache.apps[app], let command = cache.versions[app]?.command else { return nil }
         switch outcome {
         case .acknowledged(command): break
-        case .failed(let error)
-        where error.message.contains("was rolled back to") || error.message.hasPrefix("the rollout of"): break
+        case .failed(let error) where error.outcome == .rolledBack || error.outcome == .paused: break
         default: return nil
         }
         return CommandLedger.RolloutReport(desired, command: command)

@@ -202,6 +202,7 @@ struct VolumeSafetyTests {
             test.run(.rename("shop.data", to: "files"))
             test.run(.start("shop"), refusal: "was renamed to shop.files")
             test.deploy(DatabaseCluster.shop { $0.volumes[0].name = "files" })
+            test.run(.start("shop"))
             test.expect(test.running, ["shop.db.0 on n0"])
             test.expect(test.writes(on: 0, to: VolumeID(app: "shop", name: "files")) > written, true)
         }
