@@ -40,7 +40,7 @@ LONG = r"Fault|Proxy|Database|Shop|Tutorial|Guide|Port|Ending|Certificate|Attack
 
 # Most tests spend their time waiting, so there are more workers than cores.
 UNIT_WORKERS = 4
-INTEGRATION_WORKERS = 6
+INTEGRATION_WORKERS = 7
 # `nice` would have no effect, because Dispatch resets the priority of its threads.
 LOW_PRIORITY = ["chrt", "--idle", "0"]
 

@@ -271,6 +271,8 @@ package final class ContainerNetwork: Sendable {
                 var session = try RouteSession()
                 let closed = try PacketForwarding.enable(record: record, in: &session)
                 try bridge.ensure(in: &session)
+                // The bridge may be older than this daemon.
+                if let link = try session.link(named: bridge.name) { try session.disableLinkLocalLearning(on: link) }
                 return closed
             }
             place.withLock { $0.closedInterfaces = closed }

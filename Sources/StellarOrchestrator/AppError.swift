@@ -4,7 +4,7 @@ package import StellarState
 package struct AppError: DomainError {
     /// The state in which a rollout that did not succeed has left the app.
     package enum Outcome: Sendable {
-        case rolledBack, paused, waitingForNode
+        case rolledBack, paused, waitingForNode, superseded
     }
 
     package var code: ErrorCode
@@ -37,7 +37,7 @@ extension AppError {
     /// - Parameter summary: describes the newer command; nil if this node does not have it yet.
     static func superseded(_ app: String, by write: AppVersion.Write, summary: String?) -> AppError {
         AppError(
-            .aborted,
+            outcome: .superseded,
             "superseded by a newer command\(summary.map { " (\($0))" } ?? "") for \(app) from \(write.origin) at "
                 + "\(WallClock.rfc3339(write.time)) (see: sctl why \(app))"
         )
@@ -46,7 +46,10 @@ extension AppError {
     static func superseded(_ app: String, by write: AppVersion.Write, in cache: AppCache) -> AppError {
         guard cache.versions[app]?.command == write else { return superseded(app, by: write, summary: nil) }
         guard let desired = cache.apps[app] else {
-            return AppError(.aborted, "app \(app) was deleted during this command, through node \(write.origin)")
+            return AppError(
+                outcome: .superseded,
+                "app \(app) was deleted during this command, through node \(write.origin)"
+            )
         }
         return superseded(app, by: write, summary: desired.commandText)
     }

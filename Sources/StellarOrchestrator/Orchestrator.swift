@@ -67,6 +67,8 @@ package protocol OrchestratorEnvironment: NodeDirectory {
     func firstConflict(with ports: [PublishedPort], on nodes: Set<String>?) async -> PortConflict?
     /// Sends a replica the GET request that the proxy would, and returns the status code; nil if there is no response.
     func httpStatus(of endpoint: Endpoint, at address: IPv4Address, within timeout: Duration) async -> Int?
+    /// Whether a replica accepts a TCP connection.
+    func canConnect(to port: UInt16, at address: IPv4Address, within timeout: Duration) async -> Bool
     /// Makes all nodes route to the app's current replicas.
     ///
     /// - Parameter includingStoppedDaemons: whether to count machines that are up while their daemon restarts.

@@ -63,6 +63,9 @@ extension SimulatedEnvironment: OrchestratorEnvironment {
         return containers.first(where: \.isRunning).map { $0.service.process.args.contains("http-500") ? 500 : 200 }
     }
 
+    /// Every port is open, except 1.
+    func canConnect(to port: UInt16, at address: IPv4Address, within timeout: Duration) -> Bool { port != 1 }
+
     /// There is no firewall to update, so a node confirms by responding.
     func confirmRoutes(of desired: DesiredApp, includingStoppedDaemons: Bool) async -> [String: Cause] {
         let peers = nodes().filter(\.isReachable)

@@ -323,7 +323,9 @@ struct AccessAttackTests {
             let files = away.map { "\($0.dataDirectory)/gossip-keys.json" }
             let old = try String(contentsOfFile: files[0], encoding: .utf8)
             try await first.sctl("cluster", "keys", "rotate")
-            try await first.sctl("cluster", "status", "--wait")
+            try await eventually("all nodes have the record") {
+                try await first.run("cluster", "status").output.ranges(of: "converged").count == 4 ? true : nil
+            }
             for node in away { try await node.remembers(cluster.nodes.filter { $0 !== node }) }
             for node in away { await node.stop() }
             for file in files { try old.write(toFile: file, atomically: false, encoding: .utf8) }

@@ -222,7 +222,9 @@ struct DashboardTests {
             "thief.yaml",
             Self.app(version: 1, isReady: true).replacing("shop.test", with: "dashboard.test")
         )
-        #expect(try await node.run("deploy", "-f", thief).errors.contains("which the published dashboard needs"))
+        #expect(
+            try await node.run("deploy", "--yes", "-f", thief).errors.contains("which the published dashboard needs")
+        )
 
         let login = try node.file("bob.login", await node.sctl("cluster", "access", "grant", "bob", "--role", "view"))
         let script = "sctl login \(login) >&2; sctl --context $(sctl context list -o name) dashboard --link"

@@ -60,6 +60,36 @@ struct DeployOutcomeTests {
         }
     }
 
+    @Test func removalThatBreaksAnotherServiceRollsBack() async throws {
+        try await StellarCluster.with(1, containerd: .shared) { cluster in
+            let image = try await cluster.push("busybox", .busybox())
+            let node = cluster.nodes[0]
+            try await node.start()
+            _ = try node.file("httpd.conf", "P:/:http://api/\n")
+            func deploy(backend: String) async throws -> ChildProcess.Result {
+                let text = """
+                    name: shop
+                    services:
+                      web:
+                        image: \(image)
+                        command: httpd -f -c /httpd.conf
+                        volumes: ["./httpd.conf:/httpd.conf:ro"]
+                        x-ports: ["shop.test:80/http"]
+                      \(backend):
+                        image: \(image)
+                        command: sh -c 'echo hello > /tmp/index.html; exec httpd -f -h /tmp'
+                        stop_grace_period: 1ms
+                    """
+                return try await node.run("deploy", "-f", node.file("compose.yaml", text))
+            }
+            let first = try await deploy(backend: "api")
+            try #require(first.status == 0, "\(first)")
+            let renamed = try await deploy(backend: "backend")
+            #expect(renamed.status == 9 && renamed.errors.contains("rolled back"), "\(renamed)")
+            #expect(try await node.request("http://shop.test") == "hello")
+        }
+    }
+
     /// Every other round is a first deploy. Without a watch period, only the nodes' confirmations delay the exit.
     @Test func newVersionServesThroughEveryNodeAtOnce() async throws {
         try await StellarCluster.with(3, containerd: .shared) { cluster in

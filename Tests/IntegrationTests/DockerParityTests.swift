@@ -23,6 +23,8 @@ struct DockerParityTests {
         let documented = Dictionary(uniqueKeysWithValues: rows.map { (String($0.1), $0.3 == "yes") })
         let documentedForDocker = Dictionary(uniqueKeysWithValues: rows.map { (String($0.1), $0.2 == "yes") })
         try await StellarCluster.with(3, containerd: .shared) { cluster in
+            // The root of a user namespace must be able to reach its files.
+            try await ChildProcess.check("chmod", ["a+x", cluster.directory])
             var builder = try await ShopImages().plainPython()
             let probe = ImageBuilder.Entry("probe.py", .copy("\(Self.directory)/probe.py"))
             builder.layers.append(try await StandInImages.programs(["/usr/bin/redis-server"]) + [probe])

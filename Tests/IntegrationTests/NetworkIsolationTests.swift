@@ -55,15 +55,7 @@ struct NetworkIsolationTests {
             try await deploy("next", on: far, image: image, networks: #""own""#)
             #expect(try await far.address(of: "next.main.0") != cache)
 
-            // It is reused once all others have been. Erasing the history has the same effect.
-            await far.stop()
-            let erase = "import sqlite3, sys; sqlite3.connect(sys.argv[1]).executescript(sys.argv[2])"
-            let statement = "DELETE FROM buckets WHERE bucket = 'stellar.v1.released-addresses'"
-            _ = try await ChildProcess.check(
-                "/usr/bin/python3",
-                ["-c", erase, "\(far.dataDirectory)/stellar.db", statement]
-            )
-            try await far.start()
+            try await far.restartWithoutAddressHistory()
             try await deploy("bank", on: far, image: image, networks: #""own""#)
             try #require(try await far.address(of: "bank.main.0") == cache)
             try await eventually("bank serves") {
@@ -121,5 +113,19 @@ struct NetworkIsolationTests {
                 "ping -c 1 -W 30 db > /dev/null && psql -Atqc 'insert into t values (2); select count(*) from t'"
             #expect(try await near.sctl("run", "--rm", "bank.web", "--", "sh", "-c", script) == "2\n")
         }
+    }
+}
+
+extension StellarCluster.Node {
+    /// Makes the next container get the lowest free address. Otherwise an address is reused only after all others.
+    func restartWithoutAddressHistory() async throws {
+        await stop()
+        let erase = "import sqlite3, sys; sqlite3.connect(sys.argv[1]).executescript(sys.argv[2])"
+        let statement = "DELETE FROM buckets WHERE bucket = 'stellar.v1.released-addresses'"
+        _ = try await ChildProcess.check(
+            "/usr/bin/python3",
+            ["-c", erase, "\(dataDirectory)/stellar.db", statement]
+        )
+        try await start()
     }
 }

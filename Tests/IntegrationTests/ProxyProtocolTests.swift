@@ -307,10 +307,10 @@ struct ProxyProtocolTests {
             }
             let app = shellApp("web", image, "exec /webapp serve 8080", #", "endpoints": ["web.test:8080/https"]"#)
             let deploy = try await node.run("deploy", "-f", node.file("web.json", app))
-            #expect(deploy.status == 9 && deploy.errors.contains("no node is running the proxy"), "\(deploy)")
+            #expect(deploy.status == 10 && deploy.errors.contains("the proxy is not running"), "\(deploy)")
             try await says("apt install caddy")
             try await ChildProcess.check("chmod", ["+x", node.file("caddy", "#!/bin/sh\necho v2.5.0\n")])
-            try await node.sctl("apps", "scale", "web", "2")
+            #expect(try await node.run("apps", "scale", "web", "2").status == 10)
             try await says("2.5.0 is too old")
         }
     }

@@ -109,8 +109,8 @@ struct SecretsTests {
             try await home.sctl("secrets", "generate", "late.pw")
             #expect(try await home.sctl("exec", "late", "--", "cat", "/run/secrets/pw").count == 32)
 
-            let warnings = try await home.run("rollback", "shop").errors
-            #expect(warnings.contains("secret pw is rolled back to its earlier value"))
+            // Only a secret has changed, and a rollback keeps those.
+            #expect(try await home.run("rollback", "shop").errors.contains("no earlier version"))
             for app in ["shop", "late"] { try await home.sctl("rm", app) }
             #expect(try FileManager.default.contentsOfDirectory(atPath: "\(home.stateDirectory)/secrets") == [])
         }

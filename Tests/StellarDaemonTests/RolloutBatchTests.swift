@@ -192,7 +192,7 @@ import Testing
         #expect(gate.verdict(replicas, now: deadline - .seconds(1)) == .wait([id]))
         _ = gate.verdict(replicas, now: deadline)
         switch gate.verdict(replicas, now: deadline) {
-        case .passed: #expect(goesOn)
+        case .passed: #expect(goesOn && gate.ignoredFailure?.id == id)
         case .failed(let failed, _): #expect(!goesOn && failed == id)
         case .wait: Issue.record("it still waits")
         }

@@ -50,7 +50,11 @@ import Testing
             let deploy = AppCommand.deploy(.sample("demo", [.sample("web")]), keepingScaleOf: ["web"])
             let stopped = await apps.commands.latest("demo")
             #expect(deploy.spec(given: stopped)?.services[0].replicas == 0 && deploy.notes(given: stopped).count == 1)
-            try await apps.commands.run(deploy) { _ in }
+            let log = ProgressLog()
+            try await apps.commands.run(deploy, log.report)
+            #expect(
+                log.all.compactMap(\.finding) == [.warning("demo.web stays stopped; to start it: sctl start demo.web")]
+            )
             #expect(nodes.running.values.joined().isEmpty)
             try await apps.commands.run(.start("demo")) { _ in }
             #expect(nodes.running.values.joined().count == 3)

@@ -20,6 +20,8 @@ private struct FuzzedFiles: ProjectFiles {
 
 @Sendable func fuzzCompose(_ input: [UInt8]) {
     let parts = input.split(separator: 0, omittingEmptySubsequences: false)
+    let dockerfile = Dockerfile(String(decoding: input, as: UTF8.self), arguments: ["A=$A"])
+    _ = (dockerfile.sources, dockerfile.withArgumentLabels)
     let files = FuzzedFiles(contents: Dictionary(uniqueKeysWithValues: zip(FuzzedFiles.paths, parts)))
     let project = ComposeLoader(workingDirectory: "/p", environment: ["HOME": "/h", "E": ""], files: files).load()
     let hasError = project.diagnostics.contains { $0.severity == .error }

@@ -189,8 +189,11 @@ public nonisolated struct ApplicationResult: Sendable {
     /// The rollout waits to be resumed or undone.
     case paused // = 3
 
-    /// The change is saved, but a changed service has no replica on a reachable node.
+    /// The change is saved, but a changed service has no replica on a reachable node, or a node cannot route to it.
     case waitingForNode // = 4
+
+    /// A newer command replaced this one before it had finished.
+    case superseded // = 5
     case UNRECOGNIZED(Int)
 
     public init() {
@@ -204,6 +207,7 @@ public nonisolated struct ApplicationResult: Sendable {
       case 2: self = .rolledBack
       case 3: self = .paused
       case 4: self = .waitingForNode
+      case 5: self = .superseded
       default: self = .UNRECOGNIZED(rawValue)
       }
     }
@@ -215,6 +219,7 @@ public nonisolated struct ApplicationResult: Sendable {
       case .rolledBack: return 2
       case .paused: return 3
       case .waitingForNode: return 4
+      case .superseded: return 5
       case .UNRECOGNIZED(let i): return i
       }
     }
@@ -226,6 +231,7 @@ public nonisolated struct ApplicationResult: Sendable {
       .rolledBack,
       .paused,
       .waitingForNode,
+      .superseded,
     ]
 
   }
@@ -1101,7 +1107,7 @@ nonisolated extension ApplicationResult: SwiftProtobuf.Message, SwiftProtobuf._M
 }
 
 nonisolated extension ApplicationResult.Outcome: SwiftProtobuf._ProtoNameProviding {
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{2}\0FAILED\0\u{1}SUCCEEDED\0\u{1}ROLLED_BACK\0\u{1}PAUSED\0\u{1}WAITING_FOR_NODE\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{2}\0FAILED\0\u{1}SUCCEEDED\0\u{1}ROLLED_BACK\0\u{1}PAUSED\0\u{1}WAITING_FOR_NODE\0\u{1}SUPERSEDED\0")
 }
 
 nonisolated extension ApplicationResult.URL: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {

@@ -50,6 +50,7 @@ extension ApplicationResult: JSONMessage {
         case .succeeded: "succeeded"
         case .rolledBack: "rolled_back"
         case .paused: "paused"
+        case .superseded: "superseded"
         case .waitingForNode: "waiting_for_node"
         case .failed, .UNRECOGNIZED: "failed"
         }

@@ -156,8 +156,11 @@ struct AppDocument {
         let errors = describe(files.errors + secrets.errors)
         guard errors.isEmpty else { throw Failure(errors, status: .badAppFile) }
         let builds = try ServiceBuilds(resolving: &spec.app, in: directory, reader: reader, isEnabled: buildsImages)
-        if recordsOptions {
-            spec.app.labels[DeployWarnings.optionsLabel] = options.map(\.shellQuoted).joined(separator: " ")
+        // An exported app keeps the options of the version that it came from.
+        if recordsOptions, spec.app.labels[DeployWarnings.optionsLabel] == nil {
+            spec.app.labels[DeployWarnings.optionsLabel] = options.map {
+                $0.contains(where: \.isWhitespace) ? $0.shellQuoted : $0
+            }.joined(separator: " ")
         }
         var request = ApplicationCreateRequest(spec)
         request.files = files.uploads

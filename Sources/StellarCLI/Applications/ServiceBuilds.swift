@@ -13,8 +13,17 @@ struct ServiceBuilds {
         var settings: ImageBuild
         /// The name that Docker Compose gives the image, by which other Dockerfiles can use it.
         var localName: String
+        /// nil for a remote context.
+        var dockerfile: (path: String, contents: Dockerfile)?
         /// The images that the Dockerfile uses, in the form of ``localName``.
         var bases: Set<String>
+
+        /// The names by which the Dockerfile uses another build's image. Stellar's names have hyphens for Compose's underscores.
+        func names(for other: Build) -> Set<String> {
+            bases.filter {
+                image != other.image && ($0 == other.localName || $0.replacing("_", with: "-") == other.localName)
+            }
+        }
     }
 
     private static let defaultFiles = ["Dockerfile", "dockerfile", "Containerfile"]
@@ -49,13 +58,15 @@ struct ServiceBuilds {
                 let isUnnamed = ImageReference(service.image)?.isPushed == true
                 let local =
                     isUnnamed ? "\(app.name)-\(service.name):latest" : Self.shortName(of: service.image) ?? image
+                let dockerfile = Self.dockerfile(of: settings, reader: reader)
                 builds.append(
                     Build(
                         service: name,
                         image: image,
                         settings: settings,
                         localName: local,
-                        bases: Self.bases(in: settings, reader: reader)
+                        dockerfile: dockerfile,
+                        bases: Set(dockerfile?.contents.sources.compactMap(Self.shortName) ?? [])
                     )
                 )
             }
@@ -64,7 +75,7 @@ struct ServiceBuilds {
         var waiting = exchange(&builds, with: [])
         while !waiting.isEmpty {
             let next = waiting.firstIndex { build in
-                !waiting.contains { $0.image != build.image && build.bases.contains($0.localName) }
+                !waiting.contains { !build.names(for: $0).isEmpty }
             }
             builds.append(waiting.remove(at: next ?? 0))
         }
@@ -77,37 +88,16 @@ struct ServiceBuilds {
         }
     }
 
-    private static func bases(in settings: ImageBuild, reader: ProjectReader) -> Set<String> {
+    private static func dockerfile(
+        of settings: ImageBuild,
+        reader: ProjectReader
+    ) -> (path: String, contents: Dockerfile)? {
         let paths = settings.dockerfile.map { [$0] } ?? defaultFiles.map { "\(settings.context)/\($0)" }
-        let bytes =
-            paths.lazy.filter(\.isAbsolutePath).compactMap { try? reader.read($0, limit: AppFile.maximumSize) }.first
-            ?? []
-        func split(_ assignment: some StringProtocol) -> (name: String, value: String) {
-            (
-                String(assignment.prefix { $0 != "=" }),
-                String(assignment.drop { $0 != "=" }.dropFirst().filter { !"\"'".contains($0) })
-            )
+        for path in paths where path.isAbsolutePath {
+            guard let bytes = try? reader.read(path, limit: AppFile.maximumSize) else { continue }
+            return (path, Dockerfile(String(decoding: bytes, as: UTF8.self), arguments: settings.args))
         }
-        var variables = Dictionary(settings.args.map { split($0) }) { $1 }
-        var names: [String] = []
-        for line in String(decoding: bytes, as: UTF8.self).split(whereSeparator: \.isNewline) {
-            let words = line.split { $0.isWhitespace || $0 == "," }.map { word in
-                guard word.contains("$") else { return String(word) }
-                return String(word).replacing(/\$\{?(\w+)(?::-([^}]*))?\}?/) {
-                    variables[String($0.1)] ?? String($0.2 ?? "")
-                }
-            }
-            switch words.first?.uppercased() {
-            case "ARG":
-                variables.merge(words.dropFirst().map { split($0) }.filter { (1...255).contains($0.value.count) }) {
-                    given,
-                    _ in given
-                }
-            case "FROM": names += words.dropFirst().filter { !$0.hasPrefix("--") }.prefix(1)
-            default: names += words.map { split($0) }.filter { ["--from", "from"].contains($0.name) }.map(\.value)
-            }
-        }
-        return Set(names.compactMap(shortName))
+        return nil
     }
 
     /// Checks the paths that the builder will read, and makes a local context absolute.
@@ -159,11 +149,13 @@ extension Verb {
         defer { tool.untag(tags) }
         for (build, tag) in zip(builds, tags) {
             console.note("Building \(build.image) for \(platform)".singleLine)
-            let isBase = builds.contains { $0.image != build.image && $0.bases.contains(build.localName) }
             // For Buildah and Podman, a short name and its full form are different names.
-            let names =
-                isBase ? [build.localName, ImageReference(build.localName)?.description].compactMap(\.self) : []
-            try tool.build(build.settings, tags: [build.image, tag] + names, platform: platform)
+            let names = Set(builds.flatMap { $0.names(for: build) }).flatMap {
+                [$0, ImageReference($0)?.description ?? $0]
+            }
+            // Only Docker's default builder sees local images.
+            if !names.isEmpty { unsetenv("BUILDX_BUILDER") }
+            try tool.build(build, tags: [build.image, tag] + names, platform: platform)
         }
         for (build, tag) in zip(builds, tags) {
             console.note(try await push(try tool.export(tag), as: build.image, app: app, progress: progress).summary)

@@ -1,4 +1,5 @@
 import StellarAPI
+import StellarCompose
 import StellarCore
 import StellarPlatform
 
@@ -41,9 +42,8 @@ struct ImageTool {
     }
 
     /// Builds an image. The tool's output goes to stderr.
-    ///
-    /// - Parameter build: has absolute paths, unless its context is a URL.
-    func build(_ build: ImageBuild, tags: [String], platform: String) throws {
+    func build(_ service: ServiceBuilds.Build, tags: [String], platform: String) throws {
+        let build = service.settings
         var arguments = ["build", "--platform=\(platform)"] + tags.map { "--tag=\($0)" }
         // The OCI format, which is the default of Podman and Buildah, drops HEALTHCHECK.
         if !program.name.hasSuffix("docker") {
@@ -54,17 +54,35 @@ struct ImageTool {
             // Some buildx drivers otherwise leave the image in their cache. The legacy builder rejects this flag.
             arguments.append("--load")
         }
-        if let file = build.dockerfile { arguments.append("--file=\(file)") }
         if let target = build.target { arguments.append("--target=\(target)") }
         arguments += build.args.map { "--build-arg=\($0)" }
         // Docker's attestations differ in every build, so an unchanged image would get a new digest.
         setenv("BUILDX_NO_DEFAULT_ATTESTATIONS", "1", 1)
         let isBuilt = try withTemporaryDirectory { directory in
-            try program.run(arguments + policyOptions(in: directory) + ["--", build.context])
+            try program.run(
+                arguments + fileOptions(for: service, in: directory) + policyOptions(in: directory) + [
+                    "--", build.context,
+                ]
+            )
         }
         guard isBuilt else {
             throw Failure("\(program.name) could not build \(build.context); nothing was deployed")
         }
+    }
+
+    /// Selects the Dockerfile, and keeps the cache of Podman and Buildah from using old values of build arguments.
+    private func fileOptions(for build: ServiceBuilds.Build, in directory: String) throws -> [String] {
+        let plain = build.settings.dockerfile.map { ["--file=\($0)"] } ?? []
+        guard !program.name.hasSuffix("docker"), build.dockerfile?.contents.hasArguments ?? !build.settings.args.isEmpty
+        else { return plain }
+        guard let (path, contents) = build.dockerfile, let text = contents.withArgumentLabels else {
+            return plain + ["--no-cache"]
+        }
+        try text.write(toFile: "\(directory)/Dockerfile", atomically: false, encoding: .utf8)
+        let ignored = ["\(path).containerignore", "\(path).dockerignore"].filter { (path: String) in
+            access(path, F_OK) == 0
+        }.prefix(1)
+        return ["--file=\(directory)/Dockerfile"] + ignored.map { "--ignorefile=\($0)" }
     }
 
     /// Podman and Buildah accept any file as a base image, as in `FROM tarball:/backup.tar`. This returns the options for a copy

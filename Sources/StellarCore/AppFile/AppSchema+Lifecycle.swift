@@ -107,7 +107,7 @@ extension AppSchema {
                 """
                 How long a new replica must run before it counts as ready, up to \(text(AppDecoder.longestUpdate)). \
                 Default: `0s`, or \(text(UpdatePolicy.defaultMinHealthyTime)) if the service has neither a health \
-                check nor a TCP port. Setting it turns off the watch period at the end of a deploy.
+                check nor a TCP port. A value below 5s also turns off the watch period at the end of a deploy.
                 """
             )
         ),

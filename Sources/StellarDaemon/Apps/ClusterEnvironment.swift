@@ -34,11 +34,15 @@ struct ClusterEnvironment: OrchestratorEnvironment {
         let replica = ProxyTarget(address: address, port: endpoint.port)
         let response = await URLCheck.response(
             of: replica,
-            host: endpoint.host ?? "",
+            host: (endpoint.host ?? "").replacing("*", with: "stellar-check"),
             options: endpoint.http ?? .init(),
             within: timeout
         )
         return if case .status(let code) = response { code } else { nil }
+    }
+
+    func canConnect(to port: UInt16, at address: IPv4Address, within timeout: Duration) async -> Bool {
+        (try? await ProxyTarget(address: address, port: port).connect(within: timeout)) != nil
     }
 
     func confirmRoutes(of desired: DesiredApp, includingStoppedDaemons: Bool) async -> [String: Cause] {

@@ -60,6 +60,7 @@ struct DeployOutcome {
             case .rolledBack: .rolledBack
             case .paused: .paused
             case .waitingForNode: .waitingForNode
+            case .superseded: .superseded
             case nil: .failed
             }
     }

@@ -148,8 +148,11 @@ actor NodeProxy {
         if let unwritten {
             throw Cause(.failedPrecondition, "the proxy's list of replicas is out of date: \(unwritten)")
         }
-        guard loaded == checked.apps || refused != nil else {
-            throw Cause(.unavailable, "the proxy is still loading its configuration")
+        if let refused {
+            throw Cause(.failedPrecondition, "the proxy still uses its previous configuration: \(refused.reason)")
+        }
+        guard loaded == checked.apps, await admin.isConfigured() else {
+            throw Cause(.unavailable, "the proxy does not respond")
         }
     }
 

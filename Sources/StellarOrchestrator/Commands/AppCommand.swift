@@ -114,14 +114,17 @@ package enum AppCommand: Sendable, Hashable, Codable {
         }
     }
 
-    /// Notes for the user about services that stay stopped, or that keep a count set with `sctl scale` because the app file
-    /// omits `replicas`.
+    /// A warning for each service that the app file wants to run, but that stays stopped.
+    func warnings(given current: DesiredApp) -> [String] {
+        (spec(given: nil)?.services ?? []).filter { $0.replicas > 0 && current.stopped[$0.name] != nil }.map {
+            "\(app).\($0.name) stays stopped; to start it: \(current.commandToStart($0.name))"
+        }
+    }
+
+    /// Notes for the user about services that keep a count set with `sctl scale`, because the app file omits `replicas`.
     package func notes(given current: DesiredApp?) -> [String] {
-        zip(spec(given: nil)?.services ?? [], spec(given: current)?.services ?? []).compactMap { given, kept in
+        zip(spec(given: nil)?.services ?? [], startedSpec(given: current)?.services ?? []).compactMap { given, kept in
             guard given.replicas != kept.replicas else { return nil }
-            if let current, current.stopped[kept.name] != nil {
-                return "\(app).\(kept.name) stays stopped; to start it: \(current.commandToStart(kept.name))"
-            }
             return
                 "\(app).\(kept.name) stays scaled to \(kept.replicas); to change that, set \"replicas\" in the app file"
         }

@@ -246,6 +246,9 @@ package struct CommandRunner: Sendable {
     ) async throws -> (write: AppVersion.Write?, started: Started?) {
         try await pending.publishing(record) {
             let (previous, desired, records) = try await scheduleAndCommit(record, progress)
+            for warning in record.command.warnings(given: desired) {
+                progress(SlotProgress(.warning(warning), app: records.app))
+            }
             // Send the new revision to the nodes, unless the command started or changed a rollout. In that case the rollout
             // controller sends each batch.
             let hasSpec = record.command.spec(given: previous) != nil

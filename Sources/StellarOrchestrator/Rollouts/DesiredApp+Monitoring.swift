@@ -24,21 +24,23 @@ extension DesiredApp {
             let specification = SpecificationHash(of: service)
             let slots = assignment.entries.filter { id, _ in id.service == service.name && !old.contains(id) }
             let isWatched =
-                rollbackReason.isEmpty && service.update.minHealthyTime == nil && changesContainers(of: service.name)
-            // Once all replicas of a service have started, their watch period overlaps with that of its dependents.
+                rollbackReason.isEmpty && service.isWatched && changesContainers(of: service.name)
             let isAwaited = app.services.contains { other in
                 (rollout?.stages[other.name] != nil || rollout?.isChanging(other.name) == true)
                     && app.dependencies(of: other.name).contains(service.name)
             }
-            var service = service
-            if isWatched, isAwaited, slots.count >= service.replicas { service.update.minHealthyTime = .zero }
+            // A service that stops first, such as a database, is down while it starts. Its dependents would fail.
+            let isHurried =
+                isWatched && isAwaited && slots.count >= service.replicas && service.startsFirst
+                && service.update.minHealthyTime == nil
             return slots.map {
                 RolloutGate.Replica(
                     id: $0.slot,
                     node: $0.node,
                     service: service,
                     specification: specification,
-                    isWatched: isWatched
+                    isWatched: isWatched,
+                    isHurried: isHurried
                 )
             }
         }
@@ -63,7 +65,7 @@ extension DesiredApp {
                 node: node,
                 service: service,
                 specification: hash,
-                isWatched: service.update.minHealthyTime == nil
+                isWatched: areWatched && service.isWatched
             )
         }
     }
@@ -85,4 +87,9 @@ extension RolloutGate.Replica {
         // Only a running replica reports its health.
         return status.state == .known(.running) || service.effectiveCheck(imageCheck: nil) == nil
     }
+}
+
+extension Service {
+    /// Only a `min_healthy_time` below the default turns the watch period off.
+    fileprivate var isWatched: Bool { update.minHealthyTime.map { $0 >= UpdatePolicy.defaultMinHealthyTime } ?? true }
 }

@@ -68,10 +68,11 @@ extension DesiredApp {
         if rollbackReason.isEmpty, previous.rollbackReason.isEmpty, previous.rollout?.isFirstDeploy == false {
             return true
         }
+        if rollbackReason.isEmpty, mayCutOff(previous.app) { return true }
         return app.services.contains { new in
             guard new.job == nil, new.replicas > 0 else { return false }
             guard let old = previous.app.service(named: new.name) else { return true }
-            return rollbackReason.isEmpty && (old.networks != new.networks || old.endpoints != new.endpoints)
+            return rollbackReason.isEmpty && (old.endpoints != new.endpoints || old.ports != new.ports)
         }
     }
 
@@ -93,6 +94,25 @@ extension DesiredApp {
         var next = self
         for (id, _) in assignment.entries where app.service(named: id.service) == nil { next.assignment[id] = nil }
         return next
+    }
+
+    /// This state without what only the previous revision has; nil if there is nothing of the kind. The app may turn out to need it.
+    var retired: DesiredApp? {
+        guard let rollout, canRollBack, !rollout.isRetired, rollout.former.contains(where: { mayCutOff($0.app) }) else {
+            return nil
+        }
+        var next = withoutRemovedServices
+        next.rollout?.release(rollout.slots)
+        next.rollout?.isRetired = true
+        return next
+    }
+
+    /// Whether this revision removes a service of `old`, or changes how other services reach one.
+    private func mayCutOff(_ old: App) -> Bool {
+        old.services.contains { old in
+            let new = app.service(named: old.name)
+            return old.job == nil && old.replicas > 0 && (old.networks != new?.networks || old.aliases != new?.aliases)
+        }
     }
 
     /// The state after the rollout has succeeded.

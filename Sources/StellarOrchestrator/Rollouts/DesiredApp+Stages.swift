@@ -101,6 +101,12 @@ extension DesiredApp {
         func hasStarted(_ status: ReplicaStatus?) -> Bool {
             status?.state == .known(.running) || status?.state == .known(.stopped) && status?.isOver == true
         }
+        // An unchanged service whose node is away does not hold up the others.
+        if statuses.isEmpty, rollout?.former.first?.app.service(named: name)?.replicas ?? 0 > 0,
+            !changesContainers(of: name)
+        {
+            return true
+        }
         guard statuses.contains(where: hasStarted) else { return replicas.isEmpty }
         return condition != .healthy
             || statuses.allSatisfy { hasStarted($0) && $0?.health ?? .known(.healthy) == .known(.healthy) }

@@ -2,62 +2,98 @@ import StellarCore
 import StellarState
 import StellarSystem
 
-/// Requests the HTTP endpoints of new replicas before the old ones stop. Many servers open their port although the app is broken.
+/// Tries the HTTP endpoints and published ports of new replicas, because a replica can be ready although its app is broken.
+///
+/// Each replica is tried before the old one stops, and again after its watch period.
 struct EndpointCheck {
-    /// The timeout for the revision that is already serving.
-    private static let oldTimeout = Duration.seconds(3)
+    private typealias Failure = (route: Route, status: Int?)
+
+    /// A way for clients to reach a service.
+    fileprivate enum Route: Hashable {
+        case http(Endpoint)
+        case port(PublishedPort)
+
+        /// The key in ``DesiredApp/failingRoutes``. It stays the same if the route moves to another service or container port.
+        var name: String {
+            switch self {
+            case .http(let endpoint): (endpoint.host ?? "").lowercased() + (endpoint.http?.path ?? "")
+            case .port(let port): "published port \(port.ports.lowerBound)"
+            }
+        }
+
+        var containerPort: UInt16 {
+            switch self {
+            case .http(let endpoint): endpoint.port
+            case .port(let port): port.containerPort
+            }
+        }
+    }
+
+    private struct Pass: Equatable {
+        var pid: UInt32
+        var isAfterWatch: Bool
+    }
+
+    /// The timeout for connections, and for requests to the revision that is already serving.
+    private static let shortTimeout = Duration.seconds(3)
 
     /// How long an app may keep answering with a server error, or not at all. Some errors mean "try again" (RFC 9110, 15.6).
     static func grace(after status: Int?) -> Duration { .seconds((502...504).contains(status ?? 503) ? 30 : 3) }
 
     private let context: OrchestratorContext
-    /// The process of each replica that has answered.
-    private var passed: [ContainerID: UInt32] = [:]
+    private var passes: [ContainerID: Pass] = [:]
     private var firstRequests: [ContainerID: ContinuousClock.Instant] = [:]
 
     init(context: OrchestratorContext) { self.context = context }
 
-    /// The routes of an app that its running replicas do not answer properly, and those of services that are down and that
-    /// `next` leaves alone.
-    func failingRoutes(of desired: DesiredApp, before next: DesiredApp) async -> Set<String> {
-        // The replicas of an unfinished rollout may be the broken ones.
-        guard desired.rollout == nil else { return desired.failingRoutes }
+    /// The routes that must not count against `next`, because they do not work in `current` either.
+    func failingRoutes(of current: DesiredApp, before next: DesiredApp) async -> Set<String> {
         let available = await context.nodes().availableIDs
-        var routes: Set<String> = []
-        for service in desired.services where !service.checkedEndpoints.isEmpty {
-            let replicas = desired.assignment.entries.filter {
+        // Many files publish ports that nothing listens on, so only a port that works now has to keep working.
+        var names = Set(next.services.flatMap(\.portRoutes).map(\.name))
+        // The replicas of an unfinished rollout may be the broken ones.
+        guard current.rollout == nil else {
+            return names.subtracting(current.services.flatMap(\.portRoutes).map(\.name)).union(current.failingRoutes)
+        }
+        for service in current.services where !service.routes.isEmpty {
+            let replicas = current.assignment.entries.filter {
                 $0.slot.service == service.name && available.contains($0.node)
             }
             let running = replicas.compactMap { context.store.status(of: $0.slot, on: $0.node)?.replica }
-            guard let address = running.first(where: \.isServing)?.address else {
-                if !next.changesContainers(of: service.name) { routes.formUnion(service.checkedEndpoints.map(\.route)) }
-                continue
+            var failed: [Failure] = service.routes.map { ($0, nil) }
+            if let address = running.first(where: \.isServing)?.address {
+                // Twice, so that a single error does not excuse a broken new version.
+                for _ in 0..<2 {
+                    failed = await failures(of: failed.map(\.route), at: address, within: Self.shortTimeout)
+                }
             }
-            routes.formUnion(
-                await failures(of: service.checkedEndpoints, at: address, within: Self.oldTimeout).map(\.route)
-            )
+            names.subtract(Set(service.portRoutes).subtracting(failed.map(\.route)).map(\.name))
+            let isChanging = next.changesContainers(of: service.name)
+            names.formUnion(failed.filter { $0.status != nil || !isChanging }.map(\.route.name))
         }
-        return routes
+        return names
     }
 
-    /// Requests the endpoints of the ready `replicas` that have not answered yet.
-    mutating func verdict(_ replicas: [RolloutGate.Replica], ignoring ignored: Set<String>) async -> RolloutGate.Verdict
-    {
+    /// Tries those of the ready `replicas` that are due.
+    ///
+    /// - Parameter watched: the replicas whose watch period has not ended.
+    mutating func verdict(
+        _ replicas: [RolloutGate.Replica],
+        watched: Set<ContainerID>,
+        ignoring ignored: Set<String>
+    ) async -> RolloutGate.Verdict {
         for replica in replicas where replica.service.update.onFailure != .proceed {
-            let endpoints = replica.service.checkedEndpoints.filter { !ignored.contains($0.route) }
-            guard !endpoints.isEmpty, let process = replica.status?.replica, passed[replica.id] != process.pid else {
-                continue
-            }
+            guard let process = replica.status?.replica else { continue }
+            let pass = Pass(pid: process.pid, isAfterWatch: !watched.contains(replica.id))
+            guard passes[replica.id] != pass else { continue }
             let start = firstRequests[replica.id] ?? context.clock.now
             firstRequests[replica.id] = start
+            let routes = replica.service.routes.filter { !ignored.contains($0.name) }
             guard
-                let (route, status) = await failures(
-                    of: endpoints,
-                    at: process.address,
-                    within: URLReport.responseTimeout
-                ).first
+                let (route, status) = await failures(of: routes, at: process.address, within: URLReport.responseTimeout)
+                    .first
             else {
-                passed[replica.id] = process.pid
+                passes[replica.id] = pass
                 firstRequests[replica.id] = nil
                 continue
             }
@@ -66,40 +102,47 @@ struct EndpointCheck {
             else {
                 return .wait([replica.id])
             }
-            let problem = status.map { "responded with status \($0)" } ?? "did not respond"
-            return .failed(replica.id, "\(route) \(problem)")
+            let problem =
+                status.map { "responded with status \($0)" }
+                ?? "got no response from port \(route.containerPort) of the container"
+            let advice =
+                passes[replica.id] == nil
+                ? " (if it needs more time to start, make its health check wait for that)" : ""
+            return .failed(replica.id, "\(route.name) \(problem)\(advice)")
         }
         return .passed
     }
 
-    private func failures(
-        of endpoints: [Endpoint],
-        at address: IPv4Address,
-        within timeout: Duration
-    ) async -> [(route: String, status: Int?)] {
-        await withTaskGroup(of: (route: String, status: Int?).self) { [context] group in
-            for endpoint in endpoints {
+    private func failures(of routes: [Route], at address: IPv4Address, within timeout: Duration) async -> [Failure] {
+        await withTaskGroup(of: Failure?.self) { [environment = context.environment] group in
+            for route in routes {
                 group.addTask {
-                    (endpoint.route, await context.environment.httpStatus(of: endpoint, at: address, within: timeout))
+                    guard case .http(let endpoint) = route else {
+                        return await environment.canConnect(
+                            to: route.containerPort,
+                            at: address,
+                            within: Self.shortTimeout
+                        ) ? nil : (route, nil)
+                    }
+                    let status = await environment.httpStatus(of: endpoint, at: address, within: timeout)
+                    return status ?? 500 < 500 ? nil : (route, status)
                 }
             }
-            let all: [(route: String, status: Int?)] = await group.reduce(into: []) { $0.append($1) }
-            return all.filter { $0.status ?? 500 >= 500 }.sorted { $0.route < $1.route }
+            var all: [Failure] = []
+            for await case let failure? in group { all.append(failure) }
+            return all.sorted { $0.route.name < $1.route.name }
         }
     }
 }
 
-extension Endpoint {
-    fileprivate var route: String { (host ?? "").lowercased() + (http?.path ?? "") }
-}
-
 extension Service {
-    /// The first endpoints that have a concrete host name and speak HTTP/1.1. A health check of type `none` turns requests off.
-    fileprivate var checkedEndpoints: [Endpoint] {
+    fileprivate var portRoutes: [EndpointCheck.Route] { routes.filter { if case .port = $0 { true } else { false } } }
+
+    /// The first HTTP/1.1 endpoints and TCP ports. A health check of type `none` turns the requests off.
+    fileprivate var routes: [EndpointCheck.Route] {
         guard healthCheck?.probe != HealthCheck.Probe.none else { return [] }
-        return Array(
-            endpoints.filter { $0.protocol == .http && $0.host?.hasPrefix("*.") == false && $0.http?.upstream != .h2c }
-                .prefix(16)
-        )
+        let http = endpoints.filter { $0.protocol == .http && $0.host != nil && $0.http?.upstream != .h2c }
+        return http.prefix(16).map(EndpointCheck.Route.http)
+            + ports.filter { $0.transport == .tcp }.prefix(16).map(EndpointCheck.Route.port)
     }
 }

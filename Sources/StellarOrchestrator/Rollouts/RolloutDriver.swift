@@ -136,7 +136,7 @@ struct RolloutDriver {
             let isReachable = await context.nodes().availableIDs.isSuperset(of: desired.assignment.entries.map(\.node))
             let state =
                 isReachable
-                ? "which is still running"
+                ? "which is running"
                 : "but some of its nodes are unreachable and have not received the rollback yet"
             return AppError(
                 outcome: .rolledBack,
@@ -182,20 +182,24 @@ struct RolloutDriver {
         let goal: RolloutMonitor.Goal = !isLast ? .nextBatch : desired.rollbackReason.isEmpty ? .serving : .routed
         switch try await monitor.check(awaited, of: desired, until: goal, alarm) {
         case .pending: break
-        case .passed where isLast: try await write(after: version) { _ in desired.finished }
+        case .passed where isLast: try await write(after: version) { _ in desired.retired ?? desired.finished }
         case .passed:
             try await write(after: version) { input in
                 do { return try desired.nextBatch(input) } catch { return desired.paused(because: "\(error)") }
             }
-        case .absent(let services, let reason):
-            var paused = desired.paused(because: reason)
-            paused.rollout?.absentServices = services
-            // This is not a final outcome, even if a user is told about it.
-            try await context.writer.writeStatus(paused, after: version, isWatched: false)
+        case .absent(let services): try await pause(desired, version, forNodesOf: services)
         case .failed(let id, let reason):
             guard await !postpone(id, among: replicas) else { return }
             try await abort(desired, version, monitor.report(failed: id, in: desired, reason))
         }
+    }
+
+    /// Pauses the rollout until one of `services` has a replica on a reachable node.
+    private func pause(_ desired: DesiredApp, _ version: AppVersion, forNodesOf services: Set<String>) async throws {
+        var paused = desired.paused(because: desired.absence(of: services.min() ?? "", among: await context.nodes()))
+        paused.rollout?.absentServices = services
+        // This is not a final outcome, even if a user is told about it.
+        try await context.writer.writeStatus(paused, after: version, isWatched: false)
     }
 
     /// Starts, finishes or fails the steps of the staged services, and ends the stages that have nothing left to wait for.
@@ -249,7 +253,11 @@ struct RolloutDriver {
                 replicas != .passed || desired.outdatedReplicas.contains { rollout.stages[$0.service] == nil }
             if isRolling || planner.isBusy(desired) { lastStageProgress = now }
             guard !isRolling else { return false }
-            if let stuck = desired.blockingStage,
+            let needed = Set(updated.map(\.id.service)).filter(desired.changesContainers).union(rollout.stages.keys)
+            let absent = needed.filter { desired.isAbsent($0, available: available) }
+            if desired.canRollBack, !absent.isEmpty, rollout.stages.values.allSatisfy({ $0.run == nil }) {
+                try await pause(desired, version, forNodesOf: absent)
+            } else if let stuck = desired.blockingStage,
                 let limit = desired.app.service(named: stuck)?.update.progressDeadline,
                 now - lastStageProgress >= limit
             {

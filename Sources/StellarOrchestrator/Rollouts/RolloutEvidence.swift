@@ -48,11 +48,7 @@ struct RolloutEvidence {
         urls = reports.filter { !skipped.contains($0.service) }
     }
 
-    func absence(of service: String) -> String {
-        let home = desired.nodes(of: service).min() ?? ""
-        return
-            "\(app).\(service) has no replica on a reachable node: \((nodes.first { $0.id == home } ?? .unknown(home)).standing)"
-    }
+    private func absence(of service: String) -> String { desired.absence(of: service, among: nodes) }
 
     /// The error of a change that is complete once a node recovers.
     var nodeProblem: AppError? {
@@ -104,4 +100,12 @@ struct RolloutEvidence {
 extension Service {
     /// Whether clients can reach the service through any node.
     package var isExposed: Bool { !ports.isEmpty || endpoints.contains { $0.protocol == .http && $0.host != nil } }
+}
+
+extension DesiredApp {
+    func absence(of service: String, among views: [NodeView]) -> String {
+        let home = nodes(of: service).min() ?? ""
+        let standing = (views.first { $0.id == home } ?? .unknown(home)).standing
+        return "\(app.name).\(service) has no replica on a reachable node: \(standing)"
+    }
 }

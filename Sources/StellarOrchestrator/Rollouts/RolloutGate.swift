@@ -18,6 +18,8 @@ struct RolloutGate: Sendable {
         var status: ReplicaStatus?
         /// Whether the command must not succeed until the replica has kept working for the default `min_healthy_time`.
         var isWatched = false
+        /// Whether the services that depend on it may go ahead early, so that their watch periods overlap with its own.
+        var isHurried = false
     }
 
     /// The process of a replica.
@@ -42,6 +44,9 @@ struct RolloutGate: Sendable {
         case failed(String)
     }
 
+    /// How long a hurried replica without a check must run. A wrong command or setting usually fails within this time.
+    private static let hurriedAge = Duration.milliseconds(400)
+
     private var runs: [ContainerID: Run] = [:]
     private var working = 0
     /// Replicas that missed their `progress_deadline` but do not block the rollout, because their service has `on_failure:
@@ -52,6 +57,8 @@ struct RolloutGate: Sendable {
     /// The earliest time at which a pending replica reaches `min_healthy_time`. Each verdict updates
     /// it, so that the driver knows when to check again.
     private(set) var nextReady: Instant?
+    /// The last failure of a replica with `on_failure: continue`.
+    private(set) var ignoredFailure: (id: ContainerID, reason: String)?
 
     init(now: Instant) {
         lastProgress = now
@@ -70,6 +77,7 @@ struct RolloutGate: Sendable {
             case .pending: pending.append(replica)
             case .failed(let reason):
                 guard replica.service.update.onFailure == .proceed else { return .failed(replica.id, reason) }
+                ignoredFailure = (replica.id, reason)
                 working += 1
             }
         }
@@ -82,6 +90,7 @@ struct RolloutGate: Sendable {
             let limit = GoDuration.format(replica.service.update.progressDeadline)
             guard replica.service.update.onFailure != .proceed else {
                 overdue.insert(replica.id)
+                ignoredFailure = (replica.id, "not ready within \(limit)")
                 continue
             }
             let last =
@@ -139,7 +148,8 @@ struct RolloutGate: Sendable {
         case .known(.starting), .unknown: return .pending
         case .known(.healthy), nil:
             if runs[replica.id]?.firstHealthy == nil { runs[replica.id]?.firstHealthy = now }
-            let ready = (runs[replica.id]?.firstSeen ?? now) + status.minimumAge(for: replica.service)
+            let age = status.minimumAge(for: replica.service)
+            let ready = (runs[replica.id]?.firstSeen ?? now) + (replica.isHurried ? min(age, Self.hurriedAge) : age)
             if ready <= now { return .ready }
             nextReady = min(nextReady ?? ready, ready)
             return .pending

@@ -28,17 +28,13 @@ struct RolloutMonitor {
         /// The id is that of a run if the failure concerns the whole service.
         case failed(ContainerID, String)
         /// These changed services have no replica on a reachable node, and could still be rolled back.
-        case absent(Set<String>, reason: String)
+        case absent(Set<String>)
     }
 
     /// How often to check for failed nodes and deadlines while no replica status changes.
     static let period = Duration.seconds(1)
     /// The pause before a request to a replica or a node is repeated.
     private static let retryDelay = Duration.milliseconds(250)
-    /// How long to wait for a node that does not respond. A daemon restarts well within this time.
-    private static let silenceTimeout = NodeView.leaveGrace
-    /// How long to wait for a node that responds with an error.
-    private static let errorTimeout = Duration.seconds(5)
 
     /// A problem that a rollback would not fix. The change stays, but its command must fail.
     private(set) var problem: AppError?
@@ -47,8 +43,8 @@ struct RolloutMonitor {
     private let progress: ProgressHandler
     private var gate: RolloutGate
     private var endpoints: EndpointCheck
-    /// When the wait for each node began.
-    private var awaitedNodes: [String: ContinuousClock.Instant] = [:]
+    private var routeWait = NodeWait()
+    private var statusWait = NodeWait()
     /// The placement of the replicas whose statuses were fetched from their nodes after the watch period.
     private var refreshed: [ContainerID: String] = [:]
     private var firstURLRequest: ContinuousClock.Instant?
@@ -100,13 +96,16 @@ struct RolloutMonitor {
             return await wait(for: alarm, until: gate.nextReady)
         }
 
+        let watched = Set(replicas.filter { gate.watchEnd(of: [$0], now: now) != nil }.map(\.id))
         let responses =
             desired.canRollBack && goal != .ready
-            ? await endpoints.verdict(replicas, ignoring: desired.failingRoutes) : .passed
+            ? await endpoints.verdict(replicas, watched: watched, ignoring: desired.failingRoutes) : .passed
         try Task.checkCancellation()
         if case .failed(let id, let reason) = responses { return .failed(id, reason) }
         if case .wait(let ids) = responses {
-            for id in ids { report(waiting: id, in: desired, "waiting for an HTTP response without a server error") }
+            for id in ids {
+                report(waiting: id, in: desired, "waiting for it to answer on its URLs and published ports")
+            }
             return try await retry()
         }
         await reportReady(changed)
@@ -139,16 +138,23 @@ struct RolloutMonitor {
         let clients = desired.assignment.entries.filter { entry in
             old.keys.contains { $0.service != entry.slot.service }
         }
-        let stale = await context.environment.confirmRoutes(of: desired, includingStoppedDaemons: true).filter {
+        let stale = await confirmRoutes(of: desired, includingStoppedDaemons: true).filter {
             node,
             _ in
             old.values.contains(where: \.isExposed) || clients.contains { $0.node == node }
         }
-        for node in stale.filter(\.value.isOutage).keys.sorted() where awaitedNodes[node] == nil {
-            let message = "kept for up to \(GoDuration.format(Self.silenceTimeout)), because \(node) still routes to it"
+        for node in stale.filter(\.value.isOutage).keys.sorted() where routeWait.starts[node] == nil {
+            let message =
+                "kept for up to \(GoDuration.format(NodeWait.silenceTimeout)), because \(node) still routes to it"
             progress(SlotProgress(id: first, node: desired.assignment[first] ?? "", state: .running, message: message))
         }
-        return shouldWait(for: stale)
+        if routeWait.continues(for: stale, now: context.clock.now) { return true }
+        for node in stale.filter(\.value.isOutage).keys.sorted() {
+            let warning =
+                "\(node) missed this deploy; requests to \(first.app) through that node may fail until its daemon responds"
+            progress(SlotProgress(.warning(warning), app: first.app))
+        }
+        return false
     }
 
     /// Fetches the statuses of replicas from their nodes. Returns false if that must be repeated.
@@ -159,18 +165,19 @@ struct RolloutMonitor {
         let silent = replicas.filter { outcome.unreachable.contains($0.id) }.map {
             ($0.node, Cause(.unavailable, "no response"))
         }
-        if shouldWait(for: Dictionary(silent) { first, _ in first }) { return false }
+        if statusWait.continues(for: Dictionary(silent) { first, _ in first }, now: context.clock.now) { return false }
         for replica in replicas { refreshed[replica.id] = replica.node }
         return true
     }
 
-    /// Whether any of the nodes with these errors still has time to recover.
-    private mutating func shouldWait(for errors: [String: Cause]) -> Bool {
-        let now = context.clock.now
-        awaitedNodes.merge(errors.mapValues { _ in now }) { first, _ in first }
-        return errors.contains {
-            now - (awaitedNodes[$0] ?? now) < ($1.isOutage ? Self.silenceTimeout : Self.errorTimeout)
-        }
+    private mutating func confirmRoutes(of desired: DesiredApp, includingStoppedDaemons: Bool) async -> [String: Cause]
+    {
+        let errors = await context.environment.confirmRoutes(
+            of: desired,
+            includingStoppedDaemons: includingStoppedDaemons
+        )
+        for node in await context.nodes().availableIDs where errors[node] == nil { routeWait.starts[node] = nil }
+        return errors
     }
 
     /// The last steps, for replicas that are ready and have been watched.
@@ -180,7 +187,7 @@ struct RolloutMonitor {
         ready: [RolloutGate.Replica],
         checksURLs: Bool
     ) async throws -> Verdict {
-        let unconfirmed = await context.environment.confirmRoutes(of: desired, includingStoppedDaemons: false)
+        let unconfirmed = await confirmRoutes(of: desired, includingStoppedDaemons: false)
         var evidence = RolloutEvidence(
             desired: desired,
             changed: Set(changed.map(\.id.service)).filter(desired.changesContainers),
@@ -188,16 +195,19 @@ struct RolloutMonitor {
             unconfirmed: unconfirmed
         )
         // A node may have left or returned during the requests.
-        guard await reachable(changed).map(\.id) == ready.map(\.id), !shouldWait(for: evidence.unrouted) else {
+        guard await reachable(changed).map(\.id) == ready.map(\.id),
+            !routeWait.continues(for: evidence.unrouted, now: context.clock.now)
+        else {
             return try await retry()
         }
-        if desired.canRollBack, let first = evidence.untested.min() {
-            return .absent(evidence.untested, reason: evidence.absence(of: first))
-        }
+        if desired.canRollBack, !evidence.untested.isEmpty { return .absent(evidence.untested) }
 
         let start = firstURLRequest ?? context.clock.now
         firstURLRequest = start
-        if checksURLs { evidence.add(await context.environment.checkURLs(of: desired)) }
+        // The requests go through this node's proxy.
+        if checksURLs, unconfirmed[context.node.id] == nil {
+            evidence.add(await context.environment.checkURLs(of: desired))
+        }
         try Task.checkCancellation()
         guard await readiness(of: reachable(changed)) == .passed else { return .pending }
         let failure = evidence.urlFailure
@@ -209,6 +219,14 @@ struct RolloutMonitor {
             progress(SlotProgress(id: failure.id, state: .failed, message: failure.reason))
         }
         problem = failure.map { AppError(.aborted, $0.reason) } ?? evidence.nodeProblem
+        if let (id, reason) = gate.ignoredFailure {
+            _ = await report(failed: id, in: desired, reason)
+            problem = AppError(
+                .aborted,
+                "\(id) failed: \(reason). The deploy went on, because its failure action is continue"
+            )
+        }
+        firstURLRequest = nil
         for finding in evidence.findings { progress(SlotProgress(finding, app: desired.app.name)) }
         return .passed
     }
@@ -248,6 +266,22 @@ struct RolloutMonitor {
     }
 }
 
+/// Limits the time that each node gets to recover from errors.
+private struct NodeWait {
+    /// For a node that does not respond. A daemon restarts well within this time.
+    static let silenceTimeout = NodeView.leaveGrace
+    /// For a node that responds with an error.
+    private static let errorTimeout = Duration.seconds(5)
+
+    var starts: [String: ContinuousClock.Instant] = [:]
+
+    /// Whether any of the nodes with these errors has time left.
+    mutating func continues(for errors: [String: Cause], now: ContinuousClock.Instant) -> Bool {
+        starts.merge(errors.mapValues { _ in now }) { first, _ in first }
+        return errors.contains { now - (starts[$0] ?? now) < ($1.isOutage ? Self.silenceTimeout : Self.errorTimeout) }
+    }
+}
+
 extension RolloutMonitor {
     /// Waits for a change that has nothing to roll back to. A replica that fails stays in place.
     ///
@@ -282,7 +316,8 @@ extension RolloutMonitor {
                 switch try await check(replicas, of: desired, until: goal, alarm) {
                 case .pending: continue
                 case .failed(let id, let reason): return await report(failed: id, in: desired, reason)
-                case .absent(_, let reason): throw AppError(outcome: .waitingForNode, reason)
+                case .absent:
+                    throw AppError(outcome: .waitingForNode, "\(app) is waiting for a node; see: sctl why \(app)")
                 case .passed:
                     if let problem { throw problem }
                     return nil

@@ -47,13 +47,12 @@ package struct URLReport: Sendable, Hashable {
     var failure: String? {
         switch response {
         case .status(let status) where status >= 500 && !wasFailing:
-            "\(url) responded with status \(status). Check the app's log: sctl logs \(service)"
+            "\(url) responded with status \(status) (see: sctl logs \(service))"
         case .proxyError(let status, let type):
             "the proxy cannot reach \(service) for \(url) (status \(status), \(type)). "
-                + "Check that it listens on 0.0.0.0 and on the endpoint's port: sctl logs \(service)"
+                + "Check that it listens on 0.0.0.0 and on the endpoint's port (see: sctl logs \(service))"
         case .timedOut:
-            "\(url) did not respond within \(GoDuration.format(Self.responseTimeout)). "
-                + "Check the app's log: sctl logs \(service)"
+            "\(url) did not respond within \(GoDuration.format(Self.responseTimeout)) (see: sctl logs \(service))"
         case .status, .failed, nil: nil
         }
     }

@@ -39,7 +39,7 @@ package struct DesiredApp: StoredValue {
     package var rollbackReason = ""
     /// The replica whose failure paused or rolled back the latest deploy. For a step, it is a run of its service.
     package var failedReplica: ContainerID?
-    /// The host names and paths that were already failing before the latest deploy. They do not count against it.
+    /// The URLs and published ports that did not work before the latest deploy. They do not count against it.
     package var failingRoutes: Set<String> = []
     /// Whether the latest command was `sctl apps rollout undo`, for which a rollback counts as success.
     package var isRollbackRequested = false

@@ -64,6 +64,8 @@ package struct Rollout: Sendable, Hashable, Codable {
     package var reason = ""
     /// The changed services that have no replica on a reachable node. The rollout is paused, and resumes by itself when one has.
     package var absentServices: Set<String> = []
+    /// Whether the services, networks and aliases that only ``former`` has are gone. The rollout can still roll back.
+    package var isRetired = false
 
     package init(former: [OldRevision]) { self.former = former }
 

@@ -20,7 +20,9 @@ struct NetworkMember: Sendable, Hashable, Codable {
 }
 
 extension NetworkTopology {
-    package init(_ cache: AppCache) { self.init(revisions: cache.apps.values.map(\.specs)) }
+    package init(_ cache: AppCache) {
+        self.init(revisions: cache.apps.values.map { $0.rollout?.isRetired == true ? [$0.app] : $0.specs })
+    }
 }
 
 /// Tracks which containers of the cluster are on which networks, and passes that to this node's firewall and nameserver.

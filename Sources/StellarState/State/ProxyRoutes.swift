@@ -60,7 +60,7 @@ package struct ProxyRoutes: Sendable, Hashable {
     package init(_ apps: some Collection<DesiredApp>, replicas: [String: [Replica]] = [:]) {
         for desired in apps.sorted(by: DesiredApp.isOlder) {
             let app = desired.app.name
-            // While a service is being renamed, the route keeps its old settings, unless the new ones restrict access.
+            // While a service is being renamed, the route keeps its old settings, unless only the new ones restrict access.
             for service in desired.removedServices + desired.services {
                 let id = "\(app).\(service.name)"
                 let former = desired.oldSpecs(of: service.name)
@@ -75,7 +75,9 @@ package struct ProxyRoutes: Sendable, Hashable {
                     let options = endpoint.http ?? .init()
                     let place = Place(host: host, path: options.path)
                     routes[place, default: Route(app: app, services: [], options: options)].services.append(id)
-                    if options.restrictsAccess { routes[place]?.options = options }
+                    if options.restrictsAccess, routes[place]?.options.restrictsAccess == false {
+                        routes[place]?.options = options
+                    }
                     let formerPorts = former.compactMapValues { $0.port(for: endpoint) }
                     sources[place, default: []].append(
                         Source(service: id, port: endpoint.port, formerPorts: formerPorts)

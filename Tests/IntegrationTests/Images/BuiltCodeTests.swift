@@ -40,9 +40,12 @@ struct BuiltCodeTests {
             let docker = "STELLAR_BUILDER=docker DOCKER_HOST=\(laptop.dockerHost)"
             let buildah = "STELLAR_BUILDER=buildah BUILDAH_ISOLATION=chroot CONTAINERS_STORAGE_CONF=~/storage.conf"
             try await laptop.withDocker {
-                for (version, builder) in [buildah, buildah, docker, docker, "\(docker) DOCKER_BUILDKIT=0"].enumerated()
-                {
-                    let isFromShell = version % 2 == 1
+                let rounds = [
+                    (buildah, 1), (buildah, 1), (buildah, 2), (docker, 3), (docker, 4),
+                    ("\(docker) DOCKER_BUILDKIT=0", 5),
+                ]
+                for (round, (builder, version)) in rounds.enumerated() {
+                    let isFromShell = round % 2 == 1
                     let deploy = "\(isFromShell ? "NAME=shell" : "") \(builder) sctl deploy"
                     let result = try await laptop.asUser(
                         "cd shop; echo \(version) > base/version; \(deploy); curl -sm 20 --noproxy '*' \(node.address):8080"

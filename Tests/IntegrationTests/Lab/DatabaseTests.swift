@@ -41,6 +41,7 @@ struct DatabaseTests {
         try await node.sctl("apps", "stop", "shop.db")
         try await node.sctl("volumes", "rename", old, "shop.data")
         try await node.sctl("apps", "create", "-f", lab.file(volume))
+        try await node.sctl("apps", "start", "shop.db")
         let home = try await lab.verify("after naming the image's volume")
 
         let renamed = volume.replacing("data:", with: "pg:")

@@ -73,8 +73,7 @@ struct HostNetworkTests {
             let address = try await node.address(of: "web.main.0")
             let mac = try await node.exec("web.main.0", "cat", "/sys/class/net/eth0/address").output.dropLast()
             try await node.sctl("apps", "delete", "web")
-            await node.stop()
-            try await node.start()
+            try await node.restartWithoutAddressHistory()
             try await node.create("web", image, replicas: 1)
             try #require(try await node.address(of: "web.main.0") == address)
             // Permanent, so that the test does not depend on when the entry expires.

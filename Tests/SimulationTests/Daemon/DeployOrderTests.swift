@@ -114,7 +114,7 @@ struct DeployOrderTests {
         try await DatabaseCluster.with(app(port: 80)) { test in
             let before = test.running
             for host in test.cluster.hosts { host.unhealthy = ["db"] }
-            test.deploy(app(port: 81), refusal: "previous version, which is still running")
+            test.deploy(app(port: 81), refusal: "previous version, which is running")
             test.expect(test.running, before)
             test.expect(test.cluster.lives[0]?.daemon?.reconciler.cache.current.apps["shop"]?.app, app(port: 80))
         }
@@ -167,7 +167,7 @@ struct DeployOrderTests {
         try await DatabaseCluster.with(app(checking: "true")) { test in
             for host in test.cluster.hosts { host.unhealthy = ["db"] }
             let before = test.running
-            test.deploy(app(checking: "false"), refusal: "previous version, which is still running")
+            test.deploy(app(checking: "false"), refusal: "previous version, which is running")
             test.expect(test.running, before)
         }
     }

@@ -29,7 +29,7 @@ struct DeployRuleTests {
     }
 
     enum Fault: CaseIterable {
-        case none, nodeOffBefore, nodeOffDuring, driverOffDuring
+        case none, nodeOffBefore, nodeOffDuring, driverOffDuring, daemonCrash, linkCut
     }
 
     private static func service(
@@ -45,12 +45,13 @@ struct DeployRuleTests {
         try AppFile.parse(#"{"name": "shop", "services": [\#(services.joined(separator: ", "))]}"#)
     }
 
-    /// Each run of 80 seeds has every combination, and the first 20 have every pair. The seed also decides the timing.
-    @Test(arguments: 0..<Soak.either(20, long: 5040))
+    /// Each run of 120 seeds has every combination. The seed also decides the timing.
+    @Test(arguments: 0..<(Soak.minutes.map { $0 * 504 } ?? 20))
     func outcomeIsTrue(seed: Int) async throws {
         let (change, version) = (Change.allCases[seed % 4], Version.allCases[seed / 4 % 5])
-        let fault = Fault.allCases[(seed + seed / 4 % 5 + seed / 20) % 4]
-        let fields = change == .updateWithVolume ? #", "volumes": ["data:/data"]"# : #", "replicas": \#(1 + seed % 3)"#
+        let fault = Fault.allCases[(seed % 4 + seed / 4 % 5 + seed / 20) % 6]
+        let fields =
+            change == .updateWithVolume ? #", "volumes": ["data:/data"]"# : #", "replicas": \#(1 + seed % 7 % 3)"#
         let old = Self.service("web", #""1""#, fields)
         let new =
             switch change {
@@ -81,6 +82,8 @@ struct DeployRuleTests {
             let hadGap = cluster.run(within: moment, every: .milliseconds(50)) { !cluster.versions.contains("1") }
             let victim = fault == .driverOffDuring ? 0 : 1
             if fault == .nodeOffDuring || fault == .driverOffDuring { cluster.powerOff(victim) }
+            if fault == .daemonCrash { cluster.crash(victim) }
+            if fault == .linkCut { cluster.cutOff(victim) }
             cluster.run(for: .seconds(40))
             cluster.reconnect()
             cluster.restart(victim)
@@ -138,6 +141,39 @@ struct DeployRuleTests {
             return cluster.versions
         }
         #expect(found == ["2", "http-500"])
+    }
+
+    @Test(arguments: ClusterSimulation.seeds, ["1", "2"])
+    func absentDependencyMattersOnlyIfItChanges(seed: UInt64, database: String) async throws {
+        @Sendable func app(web: String, database: String) throws -> App {
+            try Self.app(
+                Self.service("db", "\"db\(database)\"", host: "db.test", #", "volumes": ["data:/data"]"#),
+                Self.service("web", "\"\(web)\"", #", "depends_on": ["db"]"#).replacing("n1", with: "n0")
+            )
+        }
+        let found = try await ClusterSimulation.with(seed) { cluster in
+            cluster.command { try await $0.create(app(web: "1", database: "1")) { _ in } }
+            cluster.powerOff(1)
+            cluster.run(for: .seconds(20))
+            cluster.command { _ = try? await $0.create(app(web: "2", database: database)) { _ in } }
+            let waiting = cluster.rollout
+            cluster.reconnect()
+            cluster.restart(1)
+            cluster.run(for: .seconds(120))
+            return (waiting, cluster.versions)
+        }
+        #expect(found == (database == "1" ? nil : .paused, ["2", "db\(database)"]))
+    }
+
+    @Test(arguments: [(#""8080:1""#, "1"), (#""8080:80", "8081:1""#, "2")])
+    func publishedPortThatWorksMustKeepWorking(ports: String, expected: String) async throws {
+        let found = try await ClusterSimulation.with(1) { cluster in
+            let check = #""health_check": {"command": ["check"]}"#
+            try cluster.deploy("1", #"\#(check), "ports": ["8080:80"]"#, replicas: 1)
+            try cluster.deploy("2", #"\#(check), "ports": [\#(ports)]"#, replicas: 1, seconds: 60)
+            return cluster.versions
+        }
+        #expect(found == [expected])
     }
 
     @Test(arguments: ClusterSimulation.seeds) func stoppedServiceStaysStopped(seed: UInt64) async throws {
