@@ -15,6 +15,7 @@ struct ClusterEnvironment: OrchestratorEnvironment {
     var network: NodeNetwork
     var proxy: NodeProxy
     var routes: RouteConfirmation
+    var urls: URLCheck
     /// Names the process that is listening on a port of this host.
     var portHolder: @Sendable (PublishedPort) -> String?
 
@@ -58,7 +59,7 @@ struct ClusterEnvironment: OrchestratorEnvironment {
     }
 
     func checkURLs(of desired: DesiredApp) async -> [URLReport] {
-        await URLCheck(proxy: proxy, cluster: cluster).reports(for: desired)
+        await urls.reports(for: desired)
     }
 
     func firstConflict(with ports: [PublishedPort], on names: Set<String>?) async -> PortConflict? {

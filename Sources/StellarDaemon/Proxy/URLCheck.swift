@@ -18,6 +18,8 @@ struct URLCheck: Sendable {
 
     var proxy: NodeProxy
     var cluster: ClusterOperations
+    /// The addresses of this host's interfaces.
+    var localAddresses: [IPv4Address]
 
     /// One report for each host and path that the proxy serves for the app, except for services without replicas.
     func reports(for desired: DesiredApp) async -> [URLReport] {
@@ -140,7 +142,7 @@ struct URLCheck: Sendable {
         // Behind a CDN or load balancer, the name is not meant to point to a node.
         guard proxy.settings.trustedProxies.isEmpty else { return nil }
         let nodes = await cluster.nodes().map { String($0.address.prefix { $0 != ":" }) }
-        return addresses.isDisjoint(with: nodes + AddressDetection.candidates().map(\.address.description))
+        return addresses.isDisjoint(with: nodes + localAddresses.map(\.description))
             ? .elsewhere(Array(addresses.sorted().prefix(4))) : nil
     }
 

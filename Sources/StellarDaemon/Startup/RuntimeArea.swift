@@ -175,6 +175,11 @@ struct RuntimeArea: Sendable {
                 network: network.nodeNetwork,
                 proxy: traffic.proxy,
                 routes: traffic.routeConfirmation,
+                urls: URLCheck(
+                    proxy: traffic.proxy,
+                    cluster: traffic.cluster,
+                    localAddresses: AddressDetection.candidates().map(\.address)
+                ),
                 portHolder: network.portHolder
             ),
             events: EventLog(HostFiles(dataDirectory: context.configuration.dataDirectory).events),

@@ -4,7 +4,7 @@ import StellarSystem
 
 /// Decides whether a change works. Every command that starts replicas goes through these steps:
 ///
-///     ready ─▶ answers HTTP ─▶ routed ─▶ (next batch …) ─▶ watched ─▶ confirmed by all nodes ─▶ URLs work
+///     ready ─▶ answers ─▶ routed ─▶ (next batch …) ─▶ watched ─▶ confirmed by all nodes ─▶ URLs work
 ///
 /// A step passes only on evidence, has a deadline, and keeps checking the steps before it. ``RolloutDriver`` turns the verdicts
 /// into batches and rollbacks. A change with nothing to roll back to, such as a new app, only waits for the last verdict.
@@ -138,9 +138,7 @@ struct RolloutMonitor {
         let clients = desired.assignment.entries.filter { entry in
             old.keys.contains { $0.service != entry.slot.service }
         }
-        let stale = await confirmRoutes(of: desired, includingStoppedDaemons: true).filter {
-            node,
-            _ in
+        let stale = await confirmRoutes(of: desired, includingStoppedDaemons: true).filter { node, _ in
             old.values.contains(where: \.isExposed) || clients.contains { $0.node == node }
         }
         for node in stale.filter(\.value.isOutage).keys.sorted() where routeWait.starts[node] == nil {
@@ -149,9 +147,9 @@ struct RolloutMonitor {
             progress(SlotProgress(id: first, node: desired.assignment[first] ?? "", state: .running, message: message))
         }
         if routeWait.continues(for: stale, now: context.clock.now) { return true }
-        for node in stale.filter(\.value.isOutage).keys.sorted() {
+        for node in routeWait.starts.keys.sorted() {
             let warning =
-                "\(node) missed this deploy; requests to \(first.app) through that node may fail until its daemon responds"
+                "\(node) missed this deploy; requests to \(first.app) through that node may fail until it recovers"
             progress(SlotProgress(.warning(warning), app: first.app))
         }
         return false
