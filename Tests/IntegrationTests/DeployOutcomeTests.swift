@@ -65,15 +65,16 @@ struct DeployOutcomeTests {
             let image = try await cluster.push("busybox", .busybox())
             let node = cluster.nodes[0]
             try await node.start()
-            _ = try node.file("httpd.conf", "P:/:http://api/\n")
+            let script = #"printf 'GET / HTTP/1.0\r\n\r\n' | nc -w 2 api 80 || printf 'Status: 500 Error\n\n'"#
+            try await ChildProcess.check("chmod", ["+x", node.file("proxy", "#!/bin/sh\n\(script)\n")])
             func deploy(backend: String) async throws -> ChildProcess.Result {
                 let text = """
                     name: shop
                     services:
                       web:
                         image: \(image)
-                        command: httpd -f -c /httpd.conf
-                        volumes: ["./httpd.conf:/httpd.conf:ro"]
+                        command: httpd -f -h /site
+                        volumes: ["./proxy:/site/cgi-bin/index.cgi:ro"]
                         x-ports: ["shop.test:80/http"]
                       \(backend):
                         image: \(image)

@@ -32,7 +32,9 @@ struct PortTests {
             }
             for node in [replica, other] { try await node.reads("127.0.0.1:8080", "mesh.page.0") }
             // A container can reach itself through its own host's published port.
-            #expect(try await replica.read("\(replica.address):8080", from: "mesh.page.0") == "mesh.page.0")
+            let namespace = "--net=\(replica.stateDirectory)/ns/mesh.page.0/net"
+            let own = try await replica.inside("nsenter", namespace, "curl", "-sSm", "5", "\(replica.address):8080")
+            #expect(own.output == "mesh.page.0\n", "\(own)")
             // The host's services on 127.0.0.1 are not exposed.
             #expect(try await replica.routesLoopback() == "1")
             let local = try await replica.inside("sh", "-c", Self.guardCheck)
@@ -226,14 +228,6 @@ extension StellarCluster.Node {
     fileprivate func read(_ place: String) async throws -> String? {
         let response = try await inside("curl", "-s", "-m", "5", "http://\(place)")
         return response.status == 0 ? String(response.output.filter { !$0.isNewline }) : nil
-    }
-
-    /// Fetches a page from inside a container. Avoids wget, which crashes in Debian's static busybox.
-    fileprivate func read(_ place: String, from container: String) async throws -> String? {
-        let address = place.replacing(":", with: " ")
-        let request = #"printf 'GET / HTTP/1.0\r\n\r\n' | nc -w 5 \#(address)"#
-        let response = try await exec(container, "sh", "-c", request)
-        return response.output.split(whereSeparator: \.isNewline).last.map(String.init)
     }
 
     fileprivate func routesLoopback() async throws -> String {
