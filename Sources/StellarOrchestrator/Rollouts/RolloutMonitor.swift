@@ -185,7 +185,12 @@ struct RolloutMonitor {
         ready: [RolloutGate.Replica],
         checksURLs: Bool
     ) async throws -> Verdict {
-        let unconfirmed = await confirmRoutes(of: desired, includingStoppedDaemons: false)
+        // `apps create` and `scale` skip this for an app without URLs or published ports. A connection from another
+        // container waits until the service address has a replica.
+        let asksNodes =
+            desired.rollout != nil || changed.contains(where: \.isWatched)
+            || desired.services.contains(where: \.isExposed)
+        let unconfirmed = asksNodes ? await confirmRoutes(of: desired, includingStoppedDaemons: false) : [:]
         var evidence = RolloutEvidence(
             desired: desired,
             changed: Set(changed.map(\.id.service)).filter(desired.changesContainers),
