@@ -43,7 +43,7 @@ throughput() { in_client iperf3 -c "$server" -t 2 -f m | awk '/receiver/ {printf
 # A running daemon would restore the rules.
 kill "$stellar_pid"
 wait "$stellar_pid" || true
-for family in ip bridge; do inside nft list table $family stellar-stellar0; done > "$work/rules"
+for family in ip inet bridge; do inside nft list table $family stellar-stellar0; done > "$work/rules"
 filtered=() open=()
 for ((round = 0; round < rounds; round++)); do
     filtered+=("$(throughput)")

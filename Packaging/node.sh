@@ -316,7 +316,7 @@ remove_network() {
             for action in -F -X; do printf '%s\n' "$rules" | sed -n "s/^-N \(STELLAR-$bridge.*\)/$action \1/p"; done
         } | xargs -r -L 1 iptables -w -t $table
     done
-    for family in ip bridge; do nft delete table $family "stellar-$bridge" 2> /dev/null || true; done
+    for family in ip inet bridge; do nft delete table $family "stellar-$bridge" 2> /dev/null || true; done
     for link in "$bridge" "vx-$bridge" "wg-$bridge"; do ip link delete "$link" 2> /dev/null || true; done
     ip route flush proto 83 2> /dev/null || true
 }

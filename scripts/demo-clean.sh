@@ -85,7 +85,7 @@ delete_network() {
             iptables -t "$table" -X "$chain"
         done
     done
-    for table in ip bridge; do nft delete table "$table" "stellar-$bridge" 2> /dev/null; done
+    for table in ip inet bridge; do nft delete table "$table" "stellar-$bridge" 2> /dev/null; done
     ip link delete "vx-$bridge" 2> /dev/null
     [ ! -e "$demo/host/bridge" ] || ! ip link show "$bridge" > /dev/null 2>&1 || ip link delete "$bridge"
     # iptables never deletes a table, even an empty one. Delete the empty tables that did not exist before the demo.
