@@ -29,6 +29,7 @@ class Job:
     passed: list = field(default_factory=list)
     failed: list = field(default_factory=list)
     skipped: list = field(default_factory=list)
+    reasons: list = field(default_factory=list)
     seconds: float = 0
     cpu_seconds: float = 0
 
@@ -47,6 +48,7 @@ class Job:
                 skipped.add(test)
             elif payload["kind"] == "issueRecorded" and not payload["issue"]["isKnown"]:
                 failed.add(test)
+                self.reasons += [message["text"][:600] for message in payload["messages"][:1]]
         self.passed = sorted(tests & ended - failed)
         self.skipped = sorted(tests & skipped)
         self.failed = sorted(failed) + [f"{test} did not finish" for test in sorted(tests - ended - skipped - failed)]
@@ -147,7 +149,8 @@ class Runner:
         passed = [test for job in self.jobs for test in job.passed]
         skipped = sorted({test for job in self.jobs for test in job.skipped} - set(passed))
         failed = [f"{job.name}: {test}" for job in self.jobs for test in job.failed]
-        for title, lines in (("skipped", skipped), ("failed", failed)):
+        reasons = [f"{job.name}: {reason}" for job in self.jobs for reason in job.reasons[:2]]
+        for title, lines in (("skipped", skipped), ("errors", reasons), ("failed", failed)):
             if lines:
                 say("\n".join([f"\n== {title}", *lines]))
         say(f"\n{len(passed)} passed, {len(failed)} failed")

@@ -154,6 +154,9 @@ import Testing
             try await restarted.apps.delete("demo") { _ in }
             #expect(await restarted.view.applications().isEmpty)
             #expect(restarted.apps.commands.pending.interrupted().isEmpty)
+            // The record of the cancelled deploy must not cancel the next one.
+            nodes.state.withLock { $0.tamper = nil }
+            try await restarted.apps.create(app) { _ in }
         }
     }
 

@@ -109,7 +109,7 @@ final class PendingCommands: Sendable {
     /// Passes interrupted commands to `resume` and deletes obsolete records, until cancelled. It keeps watching the store,
     /// because a node that lost its disk receives its pending commands later, from other nodes.
     func run(resume: @Sendable (PendingCommand) -> Void) async {
-        await controller.run(on: [store.changes(in: PendingCommand.table)]) {
+        await controller.run(on: [store.changes(in: PendingCommand.table), context.cache.changes()]) {
             for command in interrupted().values { resume(command) }
             try await deleteObsolete()
         }
@@ -127,7 +127,8 @@ final class PendingCommands: Sendable {
         let cache = context.cache.current
         let key = NestedKey(context.node.id, name)
         let own = store.row(key, in: PendingCommand.table).map(PendingCommand.init)
-        let deploy = own?.command.isDeploy == true ? own : nil
+        // A record that is older than `start` belongs to an earlier command, which a crash interrupted.
+        let deploy = own.flatMap { $0.command.isDeploy && $0.write >= start ?? $0.write ? $0 : nil }
         if let latest = cache.versions[name]?.command,
             latest != start && cache.apps[name] == nil || deploy?.isObsolete(in: cache) == true
         {
