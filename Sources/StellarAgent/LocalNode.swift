@@ -22,15 +22,15 @@ package struct LocalNode: LocalAppNode {
             return ResolvedImage(digest: digest)
         }
         guard policy != .never else {
-            throw Cause(.notFound, "image \(image) is not on node \(reconciler.node.id), and its pull_policy is never")
+            throw StellarError(.notFound, "image \(image) is not on node \(reconciler.node.id), and its pull_policy is never")
         }
         do {
             return ResolvedImage(digest: try await runtime.registryDigest(image))
         } catch {
             guard policy == nil, let digest = try? await runtime.localDigest(image) else { throw error }
-            let cause = Cause(of: error)
+            let cause = StellarError(of: error)
             guard cause.isOutage else {
-                throw Cause(
+                throw StellarError(
                     cause.code,
                     "\(cause.message). To use the image on \(reconciler.node.id), set pull_policy: missing"
                 )
@@ -87,7 +87,7 @@ package struct LocalNode: LocalAppNode {
         cache.refresh(name)
         await reconciler.apply(name)
         if let reason = cache.current.undecodable[name] {
-            throw Cause(.failedPrecondition, "cannot decode the record of \(name): \(reason)")
+            throw StellarError(.failedPrecondition, "cannot decode the record of \(name): \(reason)")
         }
         var outcome = AppOutcome()
         // Reconcile and report only if this node's version of the app is the revision and rollout batch that the caller sent.
@@ -138,7 +138,7 @@ package struct LocalNode: LocalAppNode {
 
     package func replaceContainer(_ id: ContainerID) async throws {
         guard await reconciler.statuses[id] != nil else {
-            throw Cause(.notFound, "container \(id) not found on \(reconciler.node.id)")
+            throw StellarError(.notFound, "container \(id) not found on \(reconciler.node.id)")
         }
         if let failure = try await reconciler.replaceContainer(id) { throw failure }
     }

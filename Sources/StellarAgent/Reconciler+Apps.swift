@@ -91,7 +91,7 @@ extension Reconciler {
             }
             journaled(operations.filter { machines[$0.key]?.journal == nil })
         } catch {
-            logger.debug("cannot start the replicas in one batch", metadata: ["reason": "\(Cause(of: error).message)"])
+            logger.debug("cannot start the replicas in one batch", metadata: ["reason": "\(StellarError(of: error).message)"])
         }
     }
 

@@ -186,7 +186,7 @@ extension Reconciler {
             do { try await runner.runtime.relabel(slot, replacing: old) } catch {
                 logger.warning(
                     "cannot change labels",
-                    metadata: ["replica": "\(slot.id)", "reason": "\(Cause(of: error).message)"]
+                    metadata: ["replica": "\(slot.id)", "reason": "\(StellarError(of: error).message)"]
                 )
             }
         }

@@ -99,7 +99,7 @@ extension Reconciler {
         } catch {
             logger.warning(
                 "cannot read a container's address",
-                metadata: ["id": "\(id)", "reason": "\(Cause(of: error).message)"]
+                metadata: ["id": "\(id)", "reason": "\(StellarError(of: error).message)"]
             )
         }
     }
@@ -140,7 +140,7 @@ extension Reconciler {
             guard !Task.isCancelled else { return true }
             logger.warning(
                 "cannot remove a container; retrying",
-                metadata: ["id": "\(id)", "reason": "\(Cause(of: error).message)"]
+                metadata: ["id": "\(id)", "reason": "\(StellarError(of: error).message)"]
             )
             return false
         }
@@ -153,7 +153,7 @@ extension Reconciler {
         do {
             swept += try await runner.runtime.sweep(keeping: strays.union(slots.map(\.id.description) + runContainers))
         } catch {
-            logger.warning("cannot clean up orphaned resources", metadata: ["reason": "\(Cause(of: error).message)"])
+            logger.warning("cannot clean up orphaned resources", metadata: ["reason": "\(StellarError(of: error).message)"])
         }
         for thing in swept { logger.info("removed an orphaned resource", metadata: ["what": "\(thing)"]) }
     }

@@ -20,7 +20,7 @@ extension Reconciler {
             try await stopRemainingContainers()
             _ = try await writeStatus()
         } catch {
-            logger.error("cannot stop all containers", metadata: ["reason": "\(Cause(of: error).message)"])
+            logger.error("cannot stop all containers", metadata: ["reason": "\(StellarError(of: error).message)"])
         }
     }
 
@@ -47,7 +47,7 @@ extension Reconciler {
     /// During a shutdown, throws a `SlotFailure` that shows the container as waiting.
     func checkNotShuttingDown(_ id: ContainerID) throws {
         guard isShuttingDown else { return }
-        var failure = SlotFailure(id, Cause(.unavailable, Self.shutdownReason))
+        var failure = SlotFailure(id, StellarError(.unavailable, Self.shutdownReason))
         failure.isWaiting = true
         throw failure
     }

@@ -195,8 +195,8 @@ package actor Reconciler {
         } catch {
             // If the task was cancelled, the error comes from daemon shutdown. Do not report it as a problem with this node.
             guard !Task.isCancelled else { return }
-            problem = "cannot list the containers: \(Cause(of: error).message)"
-            logger.warning("cannot list the containers", metadata: ["error": "\(Cause(of: error).message)"])
+            problem = "cannot list the containers: \(StellarError(of: error).message)"
+            logger.warning("cannot list the containers", metadata: ["error": "\(StellarError(of: error).message)"])
         }
         await reportTrouble()
     }

@@ -13,12 +13,12 @@ enum BlockingThreads {
         return pool
     }()
 
-    /// Runs `body` on one of the threads and rethrows its error, converting ``SystemCallError`` to ``NetworkError``.
+    /// Runs `body` on one of the threads and rethrows its error, converting ``SystemCallError`` to `StellarError`.
     static func run<Result: Sendable>(_ body: @escaping @Sendable () throws -> Result) async throws -> Result {
         do {
             return try await pool.runIfActive(body)
         } catch let error as SystemCallError {
-            throw error.networkError
+            throw error.stellarError
         }
     }
 }

@@ -57,7 +57,7 @@ extension ContainerNetwork {
     /// Attaches the container to the network. Calling it again returns the same attachment.
     ///
     /// - Parameter loopbackOnly: Whether the container gets only a loopback interface.
-    /// - Throws: ``NetworkError``. Call ``detach(_:)`` to undo a partial attachment, or attach again to finish it.
+    /// - Throws: `StellarError`. Call ``detach(_:)`` to undo a partial attachment, or attach again to finish it.
     package func attach(_ id: String, loopbackOnly: Bool = false) async throws -> NetworkAttachment {
         let path = try await makeNamespace(id)
         let networks = try await noting { try await self.foundNetworks() }
@@ -87,7 +87,7 @@ extension ContainerNetwork {
         let (result, text) = try await networks.bridge.add(id, namespace: path, interface: Self.interface)
         _ = try await (loopback, resolver)
         guard let address = result.address(of: Self.interface) else {
-            throw NetworkError(
+            throw StellarError(
                 .internalError,
                 "no ips returned from cni: plugin \(networks.bridge.plugin.path) gave \(Self.interface) of \(id) no IPv4 "
                     + "address; \(CNIPluginPaths.remedy(networks.bridge.plugin.name))"
@@ -104,7 +104,7 @@ extension ContainerNetwork {
         let port = result.interfaces.first { $0.sandbox?.isEmpty != false && $0.name != configuration.bridge }
         try await RouteSession.open { session in
             guard let port, let link = try session.link(named: port.name) else {
-                throw NetworkError(.internalError, "the CNI bridge plugin did not report the port of \(address)")
+                throw StellarError(.internalError, "the CNI bridge plugin did not report the port of \(address)")
             }
             try session.setGroup(of: link, to: address.rawValue)
         }
@@ -132,7 +132,7 @@ extension ContainerNetwork {
         do {
             try await verify(id)
             return true
-        } catch let error as NetworkError {
+        } catch let error as StellarError {
             logger.warning(
                 "container network check failed; reattaching the container",
                 metadata: ["stellar.id": "\(id)", "reason": "\(error.message)"]
@@ -160,7 +160,7 @@ extension ContainerNetwork {
     /// Runs CNI's CHECK: the bridge plugin compares addresses, routes and interfaces with the result of ADD.
     package func verify(_ id: String) async throws {
         guard case .attached = try await state(id) else {
-            throw NetworkError(.failedPrecondition, "\(id) is not attached to the network")
+            throw StellarError(.failedPrecondition, "\(id) is not attached to the network")
         }
         let resultPath = resultPath(id)
         let previous = try await BlockingThreads.run { Array(try FileSystem.read(resultPath).utf8) }
@@ -235,7 +235,7 @@ extension ContainerNetwork {
     }
 
     /// Runs CNI's DEL. Returns the plugin's failure.
-    private func undo(_ id: String) async throws -> NetworkError? {
+    private func undo(_ id: String) async throws -> StellarError? {
         let path = namespacePath(id)
         let resultPath = resultPath(id)
         let (namespace, previous) = try await BlockingThreads.run {
@@ -244,11 +244,11 @@ extension ContainerNetwork {
                 try? Array(FileSystem.read(resultPath).utf8)
             )
         }
-        var failure: NetworkError?
+        var failure: StellarError?
         do {
             let bridge = try await foundNetworks().bridge
             try await bridge.delete(id, namespace: namespace, interface: Self.interface, previous: previous)
-        } catch let error as NetworkError {
+        } catch let error as StellarError {
             failure = error
         }
         try await BlockingThreads.run { try FileSystem.remove(resultPath) }
@@ -271,7 +271,7 @@ extension ContainerNetwork {
     }
 
     /// Validates a container ID, which is used in directory names and in the environment of plugins.
-    /// - Throws: ``NetworkError`` if the ID is invalid.
+    /// - Throws: `StellarError` if the ID is invalid.
     package static func checkID(_ id: String) throws {
         let allowed = id.utf8.allSatisfy { byte in
             switch byte {
@@ -284,7 +284,7 @@ extension ContainerNetwork {
         guard allowed, let first = id.utf8.first, first != UInt8(ascii: "."), first != UInt8(ascii: "-"),
             id.utf8.count <= maximumIDBytes
         else {
-            throw NetworkError(
+            throw StellarError(
                 .invalidArgument,
                 "invalid container ID \"\(id)\": use 1 to \(maximumIDBytes) letters, digits, \".\", \"_\" or \"-\", "
                     + "starting with a letter, a digit or \"_\""

@@ -62,7 +62,7 @@ package final class ContainerNetwork: Sendable {
 
     func requireSubnet() throws -> IPv4Subnet {
         if let subnet { return subnet }
-        throw NetworkError(.unavailable, "node \(configuration.nodeID) has no subnet yet; try again in a moment")
+        throw StellarError(.unavailable, "node \(configuration.nodeID) has no subnet yet; try again in a moment")
     }
 
     /// Sets the node's subnet. A change updates the bridge address and the firewall rules, and the caller must then
@@ -146,7 +146,7 @@ package final class ContainerNetwork: Sendable {
 
     /// Replaces the set of ports published on the host.
     ///
-    /// - Throws: ``NetworkError``. The next call or repair tries again.
+    /// - Throws: `StellarError`. The next call or repair tries again.
     package func publish(_ forwards: [PortForward]) async throws {
         let before = place.withLock { place in
             defer { place.forwards = forwards }
@@ -160,7 +160,7 @@ package final class ContainerNetwork: Sendable {
 
     /// Forwards these service addresses to their replicas, and removes the rules of all others.
     ///
-    /// - Throws: ``NetworkError``. The next call or repair tries again.
+    /// - Throws: `StellarError`. The next call or repair tries again.
     package func forward(_ services: [ServiceForward]) async throws {
         let before = place.withLock { exchange(&$0.services, with: services) }
         guard let subnet, isPrepared else { return }
@@ -174,7 +174,7 @@ package final class ContainerNetwork: Sendable {
     /// - Parameters:
     ///   - containers: The containers of all nodes.
     ///   - subnets: The subnets of all nodes.
-    /// - Throws: ``NetworkError``. The next call or repair tries again.
+    /// - Throws: `StellarError`. The next call or repair tries again.
     package func confine(_ containers: [IPv4Address: NetworkAccess], subnets: [IPv4Subnet]) async throws {
         let subnet = try requireSubnet()
         let others = place.withLock { $0.remote(among: subnets) }
@@ -254,7 +254,7 @@ package final class ContainerNetwork: Sendable {
             lastProblem.withLock { $0 = nil }
             return result
         } catch {
-            if let error = error as? NetworkError { lastProblem.withLock { $0 = error.message } }
+            if let error = error as? StellarError { lastProblem.withLock { $0 = error.message } }
             throw error
         }
     }

@@ -1,3 +1,4 @@
+import StellarCore
 import Glibc
 
 /// A failed system call.
@@ -30,8 +31,8 @@ struct SystemCallError: Error, Hashable, CustomStringConvertible {
     }
 
     /// The equivalent user-facing error.
-    var networkError: NetworkError {
-        let code: NetworkError.Code =
+    var stellarError: StellarError {
+        let code: StellarError.Code =
             switch number {
             case EPERM, EACCES: .permissionDenied
             case ENOENT, ENODEV: .notFound
@@ -43,7 +44,7 @@ struct SystemCallError: Error, Hashable, CustomStringConvertible {
             default: .internalError
             }
         let advice = code == .permissionDenied ? "; the daemon must run as root (CAP_NET_ADMIN and CAP_SYS_ADMIN)" : ""
-        return NetworkError(code, description + advice)
+        return StellarError(code, description + advice)
     }
 
     /// Throws if a C helper returned `-errno`, and otherwise returns its result.

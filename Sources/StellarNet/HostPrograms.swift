@@ -1,3 +1,4 @@
+import StellarCore
 import StellarSystem
 
 /// Finds and runs the host binaries that the daemon and its plugins need.
@@ -19,11 +20,11 @@ enum HostPrograms {
 
     /// Returns the path of `iptables`. `iptables-save` and `iptables-restore` are in the same directory.
     ///
-    /// - Throws: ``NetworkError`` `failedPrecondition` with the package to install.
+    /// - Throws: `StellarError` `failedPrecondition` with the package to install.
     @discardableResult
-    static func requireIptables(in directories: [String] = Self.directories) throws(NetworkError) -> String {
+    static func requireIptables(in directories: [String] = Self.directories) throws(StellarError) -> String {
         if let path = iptables(in: directories) { return path }
-        throw NetworkError(
+        throw StellarError(
             .failedPrecondition,
             "iptables not found in \(directories.joined(separator: ", ")); containers need it for outbound traffic: "
                 + "install the Debian package iptables"
@@ -32,10 +33,10 @@ enum HostPrograms {
 
     /// Returns the path of `nft`.
     ///
-    /// - Throws: ``NetworkError`` `failedPrecondition` with the package to install.
-    static func requireNft() throws(NetworkError) -> String {
+    /// - Throws: `StellarError` `failedPrecondition` with the package to install.
+    static func requireNft() throws(StellarError) -> String {
         if let path = find("nft", in: directories) { return path }
-        throw NetworkError(
+        throw StellarError(
             .failedPrecondition,
             "nft not found; it is needed to separate the containers' networks: install the Debian package nftables"
         )
@@ -49,7 +50,7 @@ enum HostPrograms {
     /// Runs a binary and returns its output.
     ///
     /// - Parameter command: The name to use in errors.
-    /// - Throws: ``NetworkError`` with the process's error output, or `CancellationError`.
+    /// - Throws: `StellarError` with the process's error output, or `CancellationError`.
     static func run(
         _ path: String,
         _ arguments: [String],
@@ -68,10 +69,10 @@ enum HostPrograms {
         case .ended(.exited(0), let output, _): return String(decoding: output, as: UTF8.self)
         case .ended(let end, _, let errors):
             let text = String(decoding: errors, as: UTF8.self).split(separator: "\n").joined(separator: "; ")
-            throw NetworkError(.internalError, "\(command) failed (\(end)): \(text)")
-        case .failed(let reason): throw NetworkError(.internalError, "\(command) \(reason)")
+            throw StellarError(.internalError, "\(command) failed (\(end)): \(text)")
+        case .failed(let reason): throw StellarError(.internalError, "\(command) \(reason)")
         case .timedOut:
-            throw NetworkError(.deadlineExceeded, "\(command) timed out after \(timeLimit) and was killed")
+            throw StellarError(.deadlineExceeded, "\(command) timed out after \(timeLimit) and was killed")
         }
     }
 }

@@ -1,26 +1,27 @@
+import StellarCore
 package import StellarState
 
 /// The error of a command about an app.
-package struct AppError: DomainError {
+package struct AppError: DaemonError, Hashable {
     /// The state in which a rollout that did not succeed has left the app.
     package enum Outcome: Sendable {
         case rolledBack, paused, waitingForNode, superseded
     }
 
-    package var code: ErrorCode
+    package var code: StellarError.Code
     package var message: String
     package var outcome: Outcome?
 
-    package init(code: ErrorCode, message: String) {
+    package init(_ code: StellarError.Code, _ message: String) {
         self.code = code
         self.message = message
     }
 }
 
 extension AppError {
-    /// Wraps any error as an `AppError`, with the status code and message that `Cause(of:)` gives it.
+    /// Wraps any error as an `AppError`, with the status code and message that `StellarError(of:)` gives it.
     package init(of error: any Error) {
-        let cause = Cause(of: error)
+        let cause = StellarError(of: error)
         self.init(cause.code, cause.message)
         outcome = (error as? AppError)?.outcome
     }

@@ -73,7 +73,7 @@ package protocol OrchestratorEnvironment: NodeDirectory {
     ///
     /// - Parameter includingStoppedDaemons: whether to count machines that are up while their daemon restarts.
     /// - Returns: the error of each node that did not confirm.
-    func confirmRoutes(of desired: DesiredApp, includingStoppedDaemons: Bool) async -> [String: Cause]
+    func confirmRoutes(of desired: DesiredApp, includingStoppedDaemons: Bool) async -> [String: StellarError]
     /// Requests the app's URLs through this node's proxy.
     func checkURLs(of desired: DesiredApp) async -> [URLReport]
 }

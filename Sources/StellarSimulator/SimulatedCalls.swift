@@ -13,7 +13,7 @@ struct SimulatedCalls {
         /// The process that handles the call, or nil until the request has arrived.
         var server: SimulatedLife?
         var lastProgress: Int64
-        var fail: (Cause) -> Void
+        var fail: (StellarError) -> Void
     }
 
     var open: [Int: Call] = [:]
@@ -69,8 +69,8 @@ extension ClusterSimulation {
         }
     }
 
-    private func fail(_ id: Int, _ code: ErrorCode, _ message: String) {
-        calls.open.removeValue(forKey: id)?.fail(Cause(code, message))
+    private func fail(_ id: Int, _ code: StellarError.Code, _ message: String) {
+        calls.open.removeValue(forKey: id)?.fail(StellarError(code, message))
     }
 
     /// Fails a call once its server has been unreachable for `silence` nanoseconds.
@@ -177,7 +177,7 @@ struct SimulatedRemoteNode: AppNode {
         do {
             return try await cluster.call(index, from: life) { try await body($0.node) }
         } catch {
-            throw NodeUnreachable(reason: Cause(of: error))
+            throw NodeUnreachable(reason: StellarError(of: error))
         }
     }
 }

@@ -67,10 +67,10 @@ extension SimulatedEnvironment: OrchestratorEnvironment {
     func canConnect(to port: UInt16, at address: IPv4Address, within timeout: Duration) -> Bool { port != 1 }
 
     /// There is no firewall to update, so a node confirms by responding.
-    func confirmRoutes(of desired: DesiredApp, includingStoppedDaemons: Bool) async -> [String: Cause] {
+    func confirmRoutes(of desired: DesiredApp, includingStoppedDaemons: Bool) async -> [String: StellarError] {
         let peers = nodes().filter(\.isReachable)
         let silent = Set(peers.map(\.id)).subtracting(await responding(peers, limit: PeerTimeout.quick))
-        return Dictionary(uniqueKeysWithValues: silent.map { ($0, Cause(.unavailable, "no response")) })
+        return Dictionary(uniqueKeysWithValues: silent.map { ($0, StellarError(.unavailable, "no response")) })
     }
 
     /// There is no proxy, so any running replica of a service answers for it.

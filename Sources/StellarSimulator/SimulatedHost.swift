@@ -88,13 +88,13 @@ final class SimulatedHost: RuntimePort, NetworkPort, FilesPort, ProcessPort, Pro
         }
 
         /// The error of every request to the registry.
-        var registryError: ErrorCode?
+        var registryError: StellarError.Code?
 
         fileprivate func checkRegistry(has reference: String) throws {
-            if let registryError { throw Cause(registryError, "cannot get \(reference)") }
+            if let registryError { throw StellarError(registryError, "cannot get \(reference)") }
             let name = SimulatedHost.name(of: reference)
             guard SimulatedHost.canPull(name), !missingImages.contains(name) else {
-                throw Cause(.notFound, "image \(name) not found")
+                throw StellarError(.notFound, "image \(name) not found")
             }
         }
 

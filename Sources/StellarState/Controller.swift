@@ -1,3 +1,4 @@
+import StellarCore
 package import Logging
 package import StellarSystem
 import Synchronization
@@ -102,7 +103,7 @@ package final class Controller: Sendable {
         } catch {
             // An error in a cancelled task is caused by the daemon shutting down, so do not report it as a failed run.
             guard !Task.isCancelled else { return false }
-            reason = Cause(of: error).message
+            reason = StellarError(of: error).message
         }
         let previous = state.withLock { state in
             state.runs += 1

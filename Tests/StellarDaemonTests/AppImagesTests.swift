@@ -104,8 +104,8 @@ import Testing
         }
     }
 
-    @Test(arguments: [ErrorCode.unavailable, .unauthenticated])
-    func cachedImageIsUsedOnlyInAnOutage(code: ErrorCode) async throws {
+    @Test(arguments: [StellarError.Code.unavailable, .unauthenticated])
+    func cachedImageIsUsedOnlyInAnOutage(code: StellarError.Code) async throws {
         try await FakeNodes.with(["n1", "n2"]) { nodes in
             for name in ["n1", "n2"] { try nodes[name].host.state.withLock { $0.registryError = code } }
             let log = ProgressLog()

@@ -106,7 +106,7 @@ struct AppsOnManyNodesTests {
             try await nodes["n2"].apps.scale("demo", to: 1) { _ in }
             #expect(nodes.running == ["n1": ["demo.web.0"]])
             for (name, code) in [
-                ("demo.nope", ErrorCode.notFound), ("nope", .notFound), ("demo.web.0", .invalidArgument),
+                ("demo.nope", StellarError.Code.notFound), ("nope", .notFound), ("demo.web.0", .invalidArgument),
             ] {
                 let error = await #expect(throws: AppError.self) {
                     try await nodes["n1"].apps.scale(name, to: 2) { _ in }

@@ -1,3 +1,4 @@
+import StellarCore
 import Testing
 
 @testable import StellarDaemon
@@ -12,7 +13,7 @@ import Testing
             try await body()
             return nil
         } catch {
-            return Cause(of: error).message
+            return StellarError(of: error).message
         }
     }
 

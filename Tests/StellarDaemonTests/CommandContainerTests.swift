@@ -17,7 +17,7 @@ struct CommandContainerTests {
     }
 
     @Test func runRejectsOverlongAppName() {
-        let error = #expect(throws: ClusterError.self) {
+        let error = #expect(throws: StellarError.self) {
             try ReplicaCommands.newID(app: String(repeating: "a", count: 56), service: "b")
         }
         #expect(error?.message.contains("55") == true)

@@ -1,3 +1,4 @@
+import StellarCore
 import Logging
 import StellarSystem
 import Synchronization
@@ -37,7 +38,7 @@ import Testing
             starts.withLock { $0.append(time.elapsed.components.seconds) }
             if controller.runs == 8 { controller.stop() }
             if controller.runs == 7 { #expect(controller.problems.isEmpty) }
-            if controller.runs != 6 { throw Cause(.unavailable, "disk full") }
+            if controller.runs != 6 { throw StellarError(.unavailable, "disk full") }
         }
         #expect(starts.withLock { $0 } == [0, 1, 3, 7, 15, 30, 45, 145, 146])
         #expect(controller.problems == ["cannot work: disk full"])

@@ -1,3 +1,4 @@
+import StellarCore
 import StellarAPI
 import StellarRPC
 import StellarStore
@@ -38,7 +39,7 @@ struct EverywhereTests {
         try await FakeClusterNode.with(["a", "b"]) { nodes in
             let cluster = try #require(nodes["a"]?.cluster)
             let shares = await cluster.everywhere {
-                throw ClusterError(.resourceExhausted, "no more")
+                throw StellarError(.resourceExhausted, "no more")
             } there: {
                 _ = try await $0.keys()
             }
@@ -77,12 +78,12 @@ struct EverywhereTests {
     }
 
     @Test(arguments: [
-        (ErrorCode.invalidArgument, RPCCode.invalidArgument), (.notFound, .notFound),
+        (StellarError.Code.invalidArgument, RPCCode.invalidArgument), (.notFound, .notFound),
         (.failedPrecondition, .failedPrecondition), (.resourceExhausted, .resourceExhausted),
         (.unavailable, .unavailable),
     ])
-    func clusterErrorsHaveACodeOfTheirOwnOnTheWire(code: ErrorCode, status: RPCCode) {
-        let error = RPCError(of: ClusterError(code, "why"))
+    func clusterErrorsHaveACodeOfTheirOwnOnTheWire(code: StellarError.Code, status: RPCCode) {
+        let error = RPCError(of: StellarError(code, "why"))
         #expect(error.code == status && error.message == "why")
     }
 

@@ -1,3 +1,4 @@
+import StellarCore
 import StellarGossip
 import StellarRPC
 import Synchronization
@@ -37,10 +38,10 @@ final class FakeGossip: GossipPort {
     func forget(_ name: String) async throws {
         try state.withLock { state in
             guard let member = state.members.first(where: { $0.name == name }) else {
-                throw ClusterError(.notFound, "node \(name) not found")
+                throw StellarError(.notFound, "node \(name) not found")
             }
             guard member.state == .dead || member.state == .left else {
-                throw ClusterError(.failedPrecondition, "\(name) is alive; stop its daemon first")
+                throw StellarError(.failedPrecondition, "\(name) is alive; stop its daemon first")
             }
             state.members.removeAll { $0.name == name }
             state.done.append("forget \(name)")

@@ -235,7 +235,7 @@ final class FakeNodes: Sendable {
             try await tamper?(call, node)
             return try local(node)
         } catch {
-            throw NodeUnreachable(reason: Cause(of: error))
+            throw NodeUnreachable(reason: StellarError(of: error))
         }
     }
 
@@ -295,7 +295,7 @@ final class FakeNodes: Sendable {
             do {
                 return try await body(node)
             } catch {
-                throw NodeUnreachable(reason: Cause(of: error))
+                throw NodeUnreachable(reason: StellarError(of: error))
             }
         }
     }

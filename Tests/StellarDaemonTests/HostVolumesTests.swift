@@ -105,7 +105,7 @@ import Testing
             let host = host("\(folder)/volumes")
             try await host.install(.empty, as: status(), displaced: .none)
             try await shell(in: host.folders.data(id), "echo first > file")
-            await #expect(throws: Cause.self) { try await host.install(.empty, as: status("two"), displaced: .none) }
+            await #expect(throws: StellarError.self) { try await host.install(.empty, as: status("two"), displaced: .none) }
             try await host.install(.empty, as: status("two"), displaced: .trash(item(1, status())))
             #expect(try await shell(in: host.folders.data(id), "ls; echo second > file") == "")
 
@@ -159,7 +159,7 @@ import Testing
             let disk = try await host.diskID()
             try await shell(in: folder, "mv volumes unmounted")
             #expect(try await host.diskID() != disk)
-            await #expect(throws: Cause.self) { try await host.write(status()) }
+            await #expect(throws: StellarError.self) { try await host.write(status()) }
             try await shell(in: folder, "rm -r volumes; mv unmounted volumes; cp -a volumes/shop.data volumes/shop.old")
             #expect(try await host.diskID() == disk)
             #expect(try await host.volumes(of: nil) == [status()])
@@ -169,7 +169,7 @@ import Testing
             #expect(try await host.volumes(of: nil).isEmpty)
             try await host.install(.empty, as: status("two"), displaced: .none)
             let old = status(of: VolumeID(app: "shop", name: "old"))
-            await #expect(throws: Cause.self) { try await host.install(.empty, as: old, displaced: .none) }
+            await #expect(throws: StellarError.self) { try await host.install(.empty, as: old, displaced: .none) }
         }
     }
 
@@ -211,10 +211,10 @@ import Testing
             try await unpack("whole")
             try await shell(in: folder, "cmp file '\(host.folders.staged(id, token: "whole"))/data/file'")
             for name in ["cut", "unmarked", "junk"] {
-                let error = await #expect(throws: Cause.self, "\(name)") { try await unpack(name) }
+                let error = await #expect(throws: StellarError.self, "\(name)") { try await unpack(name) }
                 #expect(error?.message.contains("nothing was changed") == true, "\(name)")
             }
-            await #expect(throws: Cause.self) { try await unpack("whole", digest: .sha256([1] as [UInt8])) }
+            await #expect(throws: StellarError.self) { try await unpack("whole", digest: .sha256([1] as [UInt8])) }
         }
     }
 

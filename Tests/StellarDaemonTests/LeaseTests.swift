@@ -137,7 +137,7 @@ import Testing
         let loss = await news.stream.first { _ in true }
         #expect(loss?.slot == Self.slot)
         #expect(try #require(loss).deadline - cut <= .seconds(4))
-        await #expect(throws: Cause.self) { try await leases.acquire(Self.slot, term: .seconds(4)) }
+        await #expect(throws: StellarError.self) { try await leases.acquire(Self.slot, term: .seconds(4)) }
     }
 
     /// A daemon was stopped for longer than the lease, between any two steps of a start.
@@ -161,6 +161,6 @@ import Testing
         try await leases.acquire(Self.slot, term: Self.term)
         try await leases.check(Self.slot)
         time.withLock { $0 = Self.at(1016) }
-        await #expect(throws: Cause.self) { try await leases.check(Self.slot) }
+        await #expect(throws: StellarError.self) { try await leases.check(Self.slot) }
     }
 }

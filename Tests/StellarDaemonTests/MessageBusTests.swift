@@ -1,3 +1,4 @@
+import StellarCore
 import FoundationEssentials
 import StellarAPI
 import SwiftProtobuf
@@ -22,8 +23,8 @@ import Testing
     func invalidSubjectsAreRefused(_ text: String) throws {
         #expect(Subject(text) == nil)
         let bus = MessageBus()
-        #expect(throws: ClusterError.self) { try bus.subscribe(to: text) }
-        #expect(throws: ClusterError.self) { try bus.publish(.with { $0.subject = text }) }
+        #expect(throws: StellarError.self) { try bus.subscribe(to: text) }
+        #expect(throws: StellarError.self) { try bus.publish(.with { $0.subject = text }) }
     }
 
     @Test func subscribersReceiveMatchingMessages() async throws {
@@ -44,7 +45,7 @@ import Testing
         let slow = try bus.subscribe(to: ">")
         for _ in 0...MessageBus.maximumWaiting { bus.deliver(.with { $0.subject = "a" }) }
         var count = 0
-        await #expect(throws: ClusterError.self) { for try await _ in slow { count += 1 } }
+        await #expect(throws: StellarError.self) { for try await _ in slow { count += 1 } }
         #expect(count == MessageBus.maximumWaiting)
         var next = try bus.subscribe(to: ">").makeAsyncIterator()
         bus.deliver(.with { $0.subject = "b" })
@@ -55,7 +56,7 @@ import Testing
         let bus = MessageBus()
         do {
             let all = try (0..<MessageBus.maximumSubscribers).map { _ in try bus.subscribe(to: "a") }
-            #expect(throws: ClusterError.self) { try bus.subscribe(to: "a") }
+            #expect(throws: StellarError.self) { try bus.subscribe(to: "a") }
             #expect(all.count == MessageBus.maximumSubscribers)
         }
         // The subscriber slots are free again.
@@ -63,6 +64,6 @@ import Testing
         let large = EventsMessage.with { message in
             (message.subject, message.data.value) = ("a", .init(count: MessageBus.maximumBytes + 1))
         }
-        #expect(throws: ClusterError.self) { try bus.publish(large) }
+        #expect(throws: StellarError.self) { try bus.publish(large) }
     }
 }

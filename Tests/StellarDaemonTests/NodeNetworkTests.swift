@@ -401,7 +401,7 @@ private final class FakeSubnetHost: SubnetPort {
     static let key = WireGuardKey("p/PuASo80AVhy+3rty8cWR0XUaXu0v+RBvYSUej/7k0=")
 
     func overlayKey() async throws -> WireGuardKey {
-        guard let key = Self.key else { throw NetworkError(.internalError, "no key") }
+        guard let key = Self.key else { throw StellarError(.internalError, "no key") }
         return key
     }
 

@@ -107,20 +107,20 @@ struct NodeStateTests {
     @Test func exhaustionAndUnknownNodeReturnCorrectErrorCodes() async throws {
         try await with { database in
             let addresses = try await allocator(database, "10.0.0.0/29")
-            let full = await #expect(throws: AddressError.self) {
+            let full = await #expect(throws: StellarError.self) {
                 try await addresses.allocate((0..<9).map { "c\($0)" }, node: "n")
             }
             #expect(full?.code == .resourceExhausted)
             #expect(await addresses.ids(node: "n").isEmpty)
-            let unknown = await #expect(throws: AddressError.self) {
+            let unknown = await #expect(throws: StellarError.self) {
                 try await addresses.allocate(["c"], node: "other")
             }
             #expect(unknown?.code == .failedPrecondition)
             let early = try await self.allocator(database, nil)
-            let none = await #expect(throws: AddressError.self) { try await early.allocate(["c"], node: "n") }
+            let none = await #expect(throws: StellarError.self) { try await early.allocate(["c"], node: "n") }
             #expect(none?.code == .unavailable)
-            await early.beforeAllocating { throw AddressError(.unavailable, "in dispute") }
-            let disputed = await #expect(throws: AddressError.self) { try await early.allocate(["c"], node: "n") }
+            await early.beforeAllocating { throw StellarError(.unavailable, "in dispute") }
+            let disputed = await #expect(throws: StellarError.self) { try await early.allocate(["c"], node: "n") }
             #expect(disputed?.message == "in dispute")
             // A container without an address does not wait for one.
             #expect(try await early.allocate([], node: "n").isEmpty)
@@ -149,7 +149,7 @@ struct NodeStateTests {
             let id = ContainerID(app: "a", service: "s", replica: 0)
             second.set(id, on: "n", Replica(address: IPv4Address(172, 16, 0, 2)))
             #expect(second.records().map(\.name) == ["a.s.0.stellar", "a.s.0.stellar", "a.s.stellar"])
-            let error = await #expect(throws: NameserverError.self) {
+            let error = await #expect(throws: StellarError.self) {
                 try await second.remove(nil, name: "a.s.stellar")
             }
             #expect(error?.code == .failedPrecondition)

@@ -132,7 +132,7 @@ import Testing
             symlink(secret, "\(storage.directory)/key")
             symlink(parts.stateDirectory, "\(storage.directory)/added")
             #expect(storage.readAnyFile("\(storage.directory)/key") == nil && storage.readAnyFile(secret) == "secret")
-            #expect(throws: DiskError.self) { try UploadedCertificates(storage: storage).set("text", for: "x.org") }
+            #expect(throws: StellarError.self) { try UploadedCertificates(storage: storage).set("text", for: "x.org") }
             #expect(!FileManager.default.fileExists(atPath: "\(parts.stateDirectory)/x.org"))
         }
     }

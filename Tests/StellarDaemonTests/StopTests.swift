@@ -11,12 +11,12 @@ import Testing
 @Suite(.timeLimit(.minutes(5))) struct StopTests {
     private let app = App.sample("demo", [.sample("db"), .sample("web", replicas: 3)])
 
-    private func code(_ body: () async throws -> Void) async -> ErrorCode? {
+    private func code(_ body: () async throws -> Void) async -> StellarError.Code? {
         do {
             try await body()
             return nil
         } catch {
-            return Cause(of: error).code
+            return StellarError(of: error).code
         }
     }
 

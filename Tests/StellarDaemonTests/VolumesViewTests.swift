@@ -108,7 +108,7 @@ struct VolumesViewTests {
             #expect(try await rows(nodes, "demo") == stopped + ["demo.old n3 primary unused"])
             #expect(try await rows(nodes, "demo.db") == stopped)
             #expect(try await rows(nodes, "demo.dta") == [])
-            await #expect(throws: ClusterError.self) { try await rows(nodes, "a b") }
+            await #expect(throws: StellarError.self) { try await rows(nodes, "a b") }
 
             // A stopped service needs its volume, but an unused volume must not keep the cluster unhealthy.
             nodes.takeDown("n2")

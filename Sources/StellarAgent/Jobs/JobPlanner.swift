@@ -79,7 +79,7 @@ struct JobPlanner {
                 ?? last.map { "run \($0.number) \($0.state.rawValue)" } ?? "not run yet"
             return SlotStatus(state: .stopped, isOver: true, reason: reason)
         } catch {
-            return SlotStatus(state: .failed, reason: Cause(of: error).message)
+            return SlotStatus(state: .failed, reason: StellarError(of: error).message)
         }
     }
 

@@ -66,10 +66,10 @@ actor JobRunner {
         try await lock.withUncancelledLock(job.app) {
             let name = "\(job.app).\(job.service)"
             guard let planner = await self.planner(job.app, agent), let run = planner.newRun(of: job, .manual) else {
-                throw Cause(.failedPrecondition, "\(name) is stopped, or is not a job")
+                throw StellarError(.failedPrecondition, "\(name) is stopped, or is not a job")
             }
             if let obstacle = planner.obstacle(to: job) {
-                throw Cause(.failedPrecondition, "cannot start \(name): \(obstacle)")
+                throw StellarError(.failedPrecondition, "cannot start \(name): \(obstacle)")
             }
             try await self.begin(run, agent)
             return run

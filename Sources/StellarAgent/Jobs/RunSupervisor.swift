@@ -62,7 +62,7 @@ struct RunSupervisor {
                 try await start(spec)
             } catch {
                 try Task.checkCancellation()
-                return "could not start: \(Cause(of: error).message)"
+                return "could not start: \(StellarError(of: error).message)"
             }
             container = try await observe()
         }
@@ -154,7 +154,7 @@ struct RunSupervisor {
                 try Task.checkCancellation()
                 agent.logger.warning(
                     "a step of a job run failed; retrying",
-                    metadata: ["container": "\(run.container)", "reason": "\(Cause(of: error).message)"]
+                    metadata: ["container": "\(run.container)", "reason": "\(StellarError(of: error).message)"]
                 )
                 try await agent.clock.sleep(for: delay)
                 delay = min(delay * 2, Reconciler.period)

@@ -89,7 +89,7 @@ package actor Leases {
             // majority.
             _ = await ask([LeaseClaim(slot: slot, term: .zero)])
             lacksQuorum = !vote.isQuorate
-            guard vote.isQuorate, clock.now < end else { throw Cause(.unavailable, vote.objection(to: slot)) }
+            guard vote.isQuorate, clock.now < end else { throw StellarError(.unavailable, vote.objection(to: slot)) }
             // Stagger the retries, so that competing nodes do not collide again.
             let rank = vote.nodes.sorted().firstIndex(of: own) ?? 0
             try await clock.sleep(for: .milliseconds(200 + 50 * (rank % 16)))
@@ -115,7 +115,7 @@ package actor Leases {
     /// - Throws: Unavailable if the lease has expired.
     package func check(_ slot: ContainerID) throws {
         guard let lease = leases[slot], clock.monotonic - lease.confirmed < lease.term / 2 else {
-            throw Cause(.unavailable, "\(slot) may run on only one node, and its lease expired before it started")
+            throw StellarError(.unavailable, "\(slot) may run on only one node, and its lease expired before it started")
         }
     }
 

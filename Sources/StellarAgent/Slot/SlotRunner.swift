@@ -126,7 +126,7 @@ package struct SlotRunner: Sendable {
 
     func ensureImage(_ service: Service, progress: @escaping @Sendable (PullStep) -> Void) async throws {
         guard service.pullPolicy != .never else {
-            throw Cause(.notFound, "image \(service.image) is not on this node, and its pull_policy is never")
+            throw StellarError(.notFound, "image \(service.image) is not on this node, and its pull_policy is never")
         }
         try await puller.ensure(service.image, snapshotter: service.snapshotter, progress: progress)
     }

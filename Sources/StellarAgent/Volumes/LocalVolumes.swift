@@ -80,14 +80,14 @@ struct LocalVolumes: Sendable {
 
     /// Throws unless a copy arriving from another node may overwrite this node's data of the same volume. Overwriting is safe
     /// only if the local data is an earlier copy of the same primary.
-    func checkReplaceable(by incoming: VolumeStatus) throws(Cause) {
+    func checkReplaceable(by incoming: VolumeStatus) throws(StellarError) {
         let volume = incoming.volume
         guard catalog.primary(of: volume) == incoming.claim else {
-            throw Cause(.aborted, "the primary of volume \(volume) has changed (see: sctl volumes list)")
+            throw StellarError(.aborted, "the primary of volume \(volume) has changed (see: sctl volumes list)")
         }
         guard let own = statuses[volume] else { return }
         guard own.role == .copy, own.claim.id == incoming.claim.id, own.sequence < incoming.sequence else {
-            throw Cause(
+            throw StellarError(
                 .failedPrecondition,
                 "\(node) has data for volume \(volume) that the primary may lack. "
                     + "To save it: sctl volumes backup \(volume) --node "

@@ -46,7 +46,7 @@ extension Reconciler {
             )
         }
         if let user = try await volumes.disk.users(of: ids).first {
-            throw Cause(
+            throw StellarError(
                 .failedPrecondition,
                 "\(user.isTemporary ? "the job or \"sctl run\" container " : "")\(user) is still using volume \(ids[0])"
             )
@@ -92,7 +92,7 @@ extension Reconciler {
     ) async throws -> VolumeSender {
         let target = await volumes.nodes.nodes().first { $0.id == name } ?? .unknown(name)
         guard target.isReachable else {
-            throw Cause(.unavailable, "\(node.id) cannot reach \(name): \(target.standing)")
+            throw StellarError(.unavailable, "\(node.id) cannot reach \(name): \(target.standing)")
         }
         return VolumeSender(reconciler: self, volumes: ids, target: target, progress: progress)
     }

@@ -31,7 +31,7 @@ extension VolumeKeeper {
         case .reset: try await install(.empty, as: blank, &local)
         case .undelete(let id):
             guard let item = try await disk.trashed().first(where: { $0.id == id && $0.status.volume == volume }) else {
-                throw Cause(.notFound, "item \(id) not found in the trash on \(node) (see: sctl volumes list --trash)")
+                throw StellarError(.notFound, "item \(id) not found in the trash on \(node) (see: sctl volumes list --trash)")
             }
             try item.status.checkAccess(by: Requester.current)
             try await install(.trash(item: id), as: item.status.asPrimary(blank.claim), &local)
@@ -131,7 +131,7 @@ extension VolumeKeeper {
 
     private func checkAbsent(_ volume: VolumeID, _ local: LocalVolumes) throws {
         guard local.catalog.exists(volume) || local.statuses[volume] != nil else { return }
-        throw Cause(.alreadyExists, "volume \(volume) already exists (see: sctl volumes list)")
+        throw StellarError(.alreadyExists, "volume \(volume) already exists (see: sctl volumes list)")
     }
 
     func checkUnused(_ volumes: [VolumeID], _ local: LocalVolumes) async throws {
@@ -141,7 +141,7 @@ extension VolumeKeeper {
         let remedy =
             user.isTemporary ? "Wait for \"sctl run \(service)\" to finish" : "Stop it first: sctl stop \(service)"
         let names = volumes.map(\.description).joined(separator: ", ")
-        throw Cause(.failedPrecondition, "volume \(names) is in use by \(user) on \(node). \(remedy)")
+        throw StellarError(.failedPrecondition, "volume \(names) is in use by \(user) on \(node). \(remedy)")
     }
 
     func checkPrimaries(_ volumes: [VolumeID], _ local: LocalVolumes) async throws {
@@ -151,8 +151,8 @@ extension VolumeKeeper {
         }
     }
 
-    private func noData(_ volume: VolumeID) -> Cause {
-        Cause(.notFound, "\(node) has no data for volume \(volume) (see: sctl volumes list)")
+    private func noData(_ volume: VolumeID) -> StellarError {
+        StellarError(.notFound, "\(node) has no data for volume \(volume) (see: sctl volumes list)")
     }
 
     // MARK: Receiving copies
@@ -176,7 +176,7 @@ extension VolumeKeeper {
     /// that an active transfer is not discarded as abandoned.
     package func checkIncoming(_ volume: VolumeID, token: String) throws {
         guard incoming[volume]?.token == token else {
-            throw Cause(.aborted, "\(node) no longer expects this copy of volume \(volume); try again")
+            throw StellarError(.aborted, "\(node) no longer expects this copy of volume \(volume); try again")
         }
         incoming[volume]?.time = clock.now
     }

@@ -70,7 +70,7 @@ package actor VolumeKeeper {
     /// Runs `body`, which starts a container, only if this node has the primary of every volume in `volumes`. Creates new
     /// volumes first. The volumes' statuses cannot change while `body` runs.
     ///
-    /// - Throws: ``VolumeUnavailable``, or ``Cause`` if the app may not use a volume.
+    /// - Throws: ``VolumeUnavailable``, or `StellarError` if the app may not use a volume.
     package func using<Result: Sendable>(
         _ volumes: [VolumeID],
         _ body: @Sendable () async throws -> Result
@@ -304,6 +304,6 @@ package actor VolumeKeeper {
 
 /// A container cannot start because this node does not have the primary of one of its volumes.
 package struct VolumeUnavailable: DaemonError, Sendable {
-    package var code: ErrorCode { .failedPrecondition }
+    package var code: StellarError.Code { .failedPrecondition }
     package var message: String
 }

@@ -70,9 +70,9 @@ struct VolumeSender: Sendable {
                 await keeper.finishMove(of: volumes)
                 return entries
             } catch {
-                throw Cause(
+                throw StellarError(
                     .unavailable,
-                    "\(target.id) has all of the data and is now the primary, but did not confirm that: \(Cause(of: error).message). "
+                    "\(target.id) has all of the data and is now the primary, but did not confirm that: \(StellarError(of: error).message). "
                         + "The replicas will start there when it is reachable again (see: sctl why \(app))"
                 )
             }
@@ -135,7 +135,7 @@ struct VolumeSender: Sendable {
             group.addTask { try await body() }
             group.addTask {
                 try await reconciler.clock.sleep(for: Self.freezeLimit)
-                throw Cause(
+                throw StellarError(
                     .deadlineExceeded,
                     "the last changes did not reach \(target.id) within \(GoDuration.format(Self.freezeLimit)), so the copy was "
                         + "cancelled to let the service continue"

@@ -1,3 +1,4 @@
+import StellarCore
 import StellarAPI
 import StellarRPC
 import StellarRPCProtobuf
@@ -18,7 +19,7 @@ struct AccessService: Sendable {
 
     private func secured() throws -> AccessParts {
         guard let parts else {
-            throw AccessError(
+            throw StellarError(
                 .unimplemented,
                 "this cluster is not secured, so it has no access control; secure it with: sctl cluster secure"
             )
@@ -102,7 +103,7 @@ struct AccessService: Sendable {
             },
             .unary(StellarMethods.Access.secureCluster) { (_: Google_Protobuf_Empty, _) in
                 guard let securing else {
-                    throw AccessError(
+                    throw StellarError(
                         .failedPrecondition,
                         "the cluster is already secured, or uses your own certificates (--tls-cert)"
                     )

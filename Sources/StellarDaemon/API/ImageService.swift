@@ -98,13 +98,13 @@ struct ImageService: Sendable {
 
     private func delete(_ name: String) async throws -> ImagesListResponse {
         guard var image = ImageReference(name) else {
-            throw ClusterError(.invalidArgument, "invalid image name \(quoted(name))")
+            throw StellarError(.invalidArgument, "invalid image name \(quoted(name))")
         }
         if let pushed = store.pushedImage(named: image, for: nil) { image = pushed.tag }
         let users = keeper.usage().users(of: image)
         guard users.isEmpty else {
             let reason = "it is running, or is in the app's history for a rollback"
-            throw ClusterError(
+            throw StellarError(
                 .failedPrecondition,
                 "image \(image) is used by \(users.joined(separator: ", ")): \(reason)"
             )
@@ -115,10 +115,10 @@ struct ImageService: Sendable {
         request.dryRun = true
         let found = await remove(request)
         if let refusal = found.first(where: { $0.failure?.code == .failedPrecondition }) {
-            throw ClusterError(.failedPrecondition, "cannot remove \(image) from \([refusal].firstFailure() ?? "")")
+            throw StellarError(.failedPrecondition, "cannot remove \(image) from \([refusal].firstFailure() ?? "")")
         }
         guard !tags.isEmpty || found.contains(where: { $0.value?.isEmpty == false }) else {
-            throw ClusterError(.notFound, "image \(image) not found; use a name from sctl images list")
+            throw StellarError(.notFound, "image \(image) not found; use a name from sctl images list")
         }
         try await store.writeAndReplicate(tags.keys.map { Tables.pushedImages.delete($0.description) })
         request.dryRun = false
@@ -127,7 +127,7 @@ struct ImageService: Sendable {
 
     private func prune(isDryRun: Bool) async throws -> ImagesListResponse {
         guard store.hasSynced else {
-            throw ClusterError(.unavailable, "\(cluster.own.id) has not received the cluster's state yet; try again")
+            throw StellarError(.unavailable, "\(cluster.own.id) has not received the cluster's state yet; try again")
         }
         let pushed = store.pushedImages
         let tags = ImageRetention.prune.expired(pushed, usage: keeper.usage(), now: cluster.clock.unixSeconds)
@@ -153,13 +153,13 @@ struct ImageService: Sendable {
     private func login(_ request: ImagesLoginRequest) async throws {
         let image = try Self.image(in: request.registry)
         guard (1...256).contains(request.user.utf8.count), (1...16 << 10).contains(request.password.utf8.count) else {
-            throw ClusterError(
+            throw StellarError(
                 .invalidArgument,
                 "the user name must be 1 to 256 bytes long, and the password 1 byte to 16 KiB"
             )
         }
         guard Set(store.keys(in: Tables.registryLogins) + [image.domain]).count <= Self.maximumLogins else {
-            throw ClusterError(
+            throw StellarError(
                 .resourceExhausted,
                 "a cluster can be logged in to at most \(Self.maximumLogins) registries"
             )
@@ -174,7 +174,7 @@ struct ImageService: Sendable {
     private func logout(_ registry: String) async throws {
         let domain = try Self.image(in: registry).domain
         guard store.contains(domain, in: Tables.registryLogins) else {
-            throw ClusterError(.notFound, "the cluster is not logged in to \(domain); see sctl registry list")
+            throw StellarError(.notFound, "the cluster is not logged in to \(domain); see sctl registry list")
         }
         try await store.writeAndReplicate([Tables.registryLogins.delete(domain)])
     }
@@ -182,7 +182,7 @@ struct ImageService: Sendable {
     /// The name of an arbitrary image in a registry, which has the registry's name in its standard form.
     private static func image(in registry: String) throws -> ImageReference {
         guard let image = ImageReference("\(registry)/any/image"), image.path == "any/image", !image.isPushed else {
-            throw ClusterError(
+            throw StellarError(
                 .invalidArgument,
                 "invalid registry \(quoted(registry)); use a host such as ghcr.io or docker.io"
             )
@@ -202,12 +202,12 @@ struct PeerImagesService: Sendable {
             name: Methods.serviceName,
             methods: [
                 .unary(Methods.find) { (blob: PeerBlob, _) in
-                    guard try await exchange.has(blob) else { throw ClusterError(.notFound, "blob not found") }
+                    guard try await exchange.has(blob) else { throw StellarError(.notFound, "blob not found") }
                 },
                 .unary(Methods.claim) { (claim: PeerBlobClaim, _) in
                     guard ContentDigest(claim.digest) != nil,
                         await exchange.cluster.nodes().contains(where: { $0.id == claim.node })
-                    else { throw ClusterError(.invalidArgument, "invalid digest or node") }
+                    else { throw StellarError(.invalidArgument, "invalid digest or node") }
                     return PeerBlobClaimResponse.with { $0.nodes = exchange.claim(claim) }
                 },
                 .serverStreaming(Methods.read) { (blob: PeerBlob, writer: RPCResponseWriter<PeerBlobChunk>, _) in
@@ -215,7 +215,7 @@ struct PeerImagesService: Sendable {
                 },
                 .unary(Methods.keep) { (request: PeerImageName, _) in
                     guard let image = ImageReference(request.name), image.isPushed else {
-                        throw ClusterError(.invalidArgument, "invalid name for a pushed image")
+                        throw StellarError(.invalidArgument, "invalid name for a pushed image")
                     }
                     try await keeper.keep(image)
                 },

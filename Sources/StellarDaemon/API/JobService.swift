@@ -63,7 +63,7 @@ struct JobService: Sendable {
         let selection = try Self.selection(name)
         let found = try messages(of: selection)
         guard !found.isEmpty || selection.service == nil else {
-            throw Cause(.notFound, "\(name) is not a job (see: sctl jobs list)")
+            throw StellarError(.notFound, "\(name) is not a job (see: sctl jobs list)")
         }
         return found
     }
@@ -81,7 +81,7 @@ struct JobService: Sendable {
     private func logs(_ request: JobsLogsRequest, to send: RunLog.Send) async throws {
         let selection = try Self.selection(request.name)
         guard request.node.utf8.count <= Self.maximumNameBytes else {
-            throw Cause(.invalidArgument, "the node name is too long")
+            throw StellarError(.invalidArgument, "the node name is too long")
         }
         let node = request.node.isEmpty ? nil : request.node
         let run: JobRun
@@ -112,10 +112,10 @@ struct JobService: Sendable {
                 try await send(response)
             }
         } catch {
-            let cause = Cause(of: error)
+            let cause = StellarError(of: error)
             guard [.unavailable, .notFound].contains(cause.code) else { throw error }
             let reason = "cannot read the log on node \(run.node): \(cause.message)"
-            guard !hasResponded, !follows || run.state != .running else { throw Cause(cause.code, reason) }
+            guard !hasResponded, !follows || run.state != .running else { throw StellarError(cause.code, reason) }
             try await send(JobsLogsResponse(storedLinesOf: run, because: reason))
         }
     }
@@ -125,9 +125,9 @@ struct JobService: Sendable {
     }
 
     /// Parses `app`, `app.service` or `app.service.replica`.
-    private static func selection(_ name: String) throws(Cause) -> Selection {
+    private static func selection(_ name: String) throws(StellarError) -> Selection {
         guard name.utf8.count <= maximumNameBytes, let selection = Selection(name) else {
-            throw Cause(.invalidArgument, "invalid job name: use APP.SERVICE, or APP if it has only one job")
+            throw StellarError(.invalidArgument, "invalid job name: use APP.SERVICE, or APP if it has only one job")
         }
         return selection
     }

@@ -117,21 +117,21 @@ struct PeerNodeService: Sendable {
             },
             .unary(StellarMethods.PeerNode.changeAuthority) { (request: PeerNodeChangeAuthorityRequest, _) in
                 guard let rotation else {
-                    throw AccessError(.failedPrecondition, "this node has no CA because it is not secured")
+                    throw StellarError(.failedPrecondition, "this node has no CA because it is not secured")
                 }
                 try await rotation.apply(request)
             },
             .unary(StellarMethods.PeerNode.secure) { (request: PeerNodeSecureRequest, _) in
-                guard let securing else { throw AccessError(.failedPrecondition, "this node is already secured") }
+                guard let securing else { throw StellarError(.failedPrecondition, "this node is already secured") }
                 try await securing.prepare(request)
             },
             .unary(StellarMethods.PeerNode.switchToSecured) { (_: Google_Protobuf_Empty, _) in
-                guard let securing else { throw AccessError(.failedPrecondition, "this node is already secured") }
+                guard let securing else { throw StellarError(.failedPrecondition, "this node is already secured") }
                 try securing.switchOver()
             },
             .unary(StellarMethods.PeerNode.admit) { (request: AccessAdmitRequest, _) in
                 guard let admissions else {
-                    throw AccessError(.notFound, "this node is not secured, so it cannot admit nodes")
+                    throw StellarError(.notFound, "this node is not secured, so it cannot admit nodes")
                 }
                 try admissions.admit(request.name, code: request.code)
             },

@@ -50,7 +50,7 @@ struct PeerVolumesService: Sendable {
             }
             outcome.entries = entries.map { PeerAppRecord($0) }
         } catch {
-            let cause = Cause(of: error)
+            let cause = StellarError(of: error)
             outcome.failure.code = Int32(clamping: cause.code.rawValue)
             outcome.failure.reason = cause.message
         }

@@ -82,7 +82,7 @@ final class Admissions: Sendable {
         let (authority, key) = (try identity.authority, Array(hello.publicKey))
         // A rotation in progress does not include this host, so it would keep trusting the old CA.
         guard !authority.isInRotation else {
-            throw AccessError(
+            throw StellarError(
                 .unavailable,
                 "the cluster is rotating its CA; if the rotation failed, run it again: sctl cluster rotate"
             )
@@ -96,7 +96,7 @@ final class Admissions: Sendable {
         // Another host may have taken the name during the wait.
         try await check(hello.name)
         guard try identity.authority.certificate == authority.certificate else {
-            throw AccessError(
+            throw StellarError(
                 .aborted,
                 "the cluster's CA changed; this node must ask to join again and will get a new code"
             )
@@ -141,11 +141,11 @@ final class Admissions: Sendable {
     /// - Returns: The caller's IP address.
     private func count(_ caller: Caller) throws -> String {
         guard caller.usesTLS else {
-            throw AccessError(.failedPrecondition, "this call requires TLS because the response contains keys")
+            throw StellarError(.failedPrecondition, "this call requires TLS because the response contains keys")
         }
         let address = HostPort(caller.address)?.host ?? caller.address
         guard rate.withLock({ $0.allows(address, now: clock.now) }) else {
-            throw AccessError(.resourceExhausted, "too many join and login requests; try again in a moment")
+            throw StellarError(.resourceExhausted, "too many join and login requests; try again in a moment")
         }
         return address
     }
@@ -159,7 +159,7 @@ final class Admissions: Sendable {
             group.addTask {
                 var messages = requests.makeAsyncIterator()
                 guard case .hello(let hello)? = try await messages.next()?.step else {
-                    throw AccessError(.invalidArgument, "invalid join request: the first message must be a hello")
+                    throw StellarError(.invalidArgument, "invalid join request: the first message must be a hello")
                 }
                 try Self.validate(hello)
                 let own = AdmissionCode.nonce()
@@ -168,13 +168,13 @@ final class Admissions: Sendable {
                     nonce.count == AdmissionCode.nonceBytes,
                     AdmissionCode.commitment(to: Array(nonce)) == Array(hello.commitment)
                 else {
-                    throw AccessError(.invalidArgument, "invalid join request: the nonce does not match its commitment")
+                    throw StellarError(.invalidArgument, "invalid join request: the nonce does not match its commitment")
                 }
                 return (hello, (Array(nonce), own))
             }
             group.addTask {
                 try await self.clock.sleep(for: Self.greetingLimit)
-                throw AccessError(.deadlineExceeded, "timed out waiting for the joining node to identify itself")
+                throw StellarError(.deadlineExceeded, "timed out waiting for the joining node to identify itself")
             }
             defer { group.cancelAll() }
             guard let greeted = try await group.next() else { throw CancellationError() }
@@ -183,19 +183,19 @@ final class Admissions: Sendable {
     }
 
     /// Validates the request early, so that a host that could never get a certificate does not wait for approval.
-    static func validate(_ hello: AccessJoinRequest.Hello) throws(AccessError) {
-        guard NodeName.isValid(hello.name) else { throw AccessError(.invalidArgument, "invalid node name") }
+    static func validate(_ hello: AccessJoinRequest.Hello) throws(StellarError) {
+        guard NodeName.isValid(hello.name) else { throw StellarError(.invalidArgument, "invalid node name") }
         do {
             _ = try PublicKey(Array(hello.publicKey))
         } catch {
-            throw AccessError(.invalidArgument, "public_key: \(error)")
+            throw StellarError(.invalidArgument, "public_key: \(error)")
         }
     }
 
     private func check(_ name: String) async throws {
         // A suspect node may still be alive, and admitting its name again would revoke its key for good.
         guard name != identity.own.name, ![.alive, .suspect].contains(await state(name)) else {
-            throw AccessError(
+            throw StellarError(
                 .alreadyExists,
                 "a live node named \(name) already exists; choose another name with --node-name. To replace that node, "
                     + "stop it and then approve this one with sctl cluster admit."
@@ -211,7 +211,7 @@ final class Admissions: Sendable {
     ) async throws -> String {
         if !hello.token.isEmpty { return "token \(try await use(JoinToken(hello.token), forLogin: false).id)" }
         if mode == .token {
-            throw AccessError(
+            throw StellarError(
                 .permissionDenied,
                 "this cluster requires a join token; create one with: sctl cluster token create"
             )
@@ -244,7 +244,7 @@ final class Admissions: Sendable {
     ///
     /// During a network partition, both sides can consume the last use.
     private func use(_ token: JoinToken, forLogin: Bool) async throws -> AccessToken {
-        let refused = AccessError(
+        let refused = StellarError(
             .permissionDenied,
             "the token is unknown, used up, expired or not a \(forLogin ? "login" : "join") token; create a new one"
         )
@@ -273,7 +273,7 @@ final class Admissions: Sendable {
             waiting[id] = host
             return host.change
         }
-        guard let change else { throw AccessError(.resourceExhausted, "too many nodes are waiting to be admitted") }
+        guard let change else { throw StellarError(.resourceExhausted, "too many nodes are waiting to be admitted") }
         defer { waiting.withLock { _ = $0.removeValue(forKey: id) } }
         logger.notice(
             "a node is waiting to be admitted",
@@ -289,7 +289,7 @@ final class Admissions: Sendable {
             await change.wait()
         }
         try Task.checkCancellation()
-        throw AccessError(.deadlineExceeded, "timed out waiting for an operator to admit \(name)")
+        throw StellarError(.deadlineExceeded, "timed out waiting for an operator to admit \(name)")
     }
 
     // MARK: Operator approval
@@ -301,13 +301,13 @@ final class Admissions: Sendable {
 
     /// Admits the host with this name and code.
     ///
-    /// - Throws: ``AccessError``: `notFound` if no host with this name is waiting here, or `invalidArgument` if the
+    /// - Throws: `StellarError`: `notFound` if no host with this name is waiting here, or `invalidArgument` if the
     ///   code does not match.
     func admit(_ name: String, code: String) throws {
         let found = waiting.withLock { $0.filter { $0.value.host.name == name } }
-        guard !found.isEmpty else { throw AccessError(.notFound, "no node named \(name) is waiting to be admitted") }
+        guard !found.isEmpty else { throw StellarError(.notFound, "no node named \(name) is waiting to be admitted") }
         guard let (id, host) = found.first(where: { $0.value.code.matches(code) }) else {
-            throw AccessError(
+            throw StellarError(
                 .invalidArgument,
                 "the code does not match the request from \(name); if that node's log does show \(code), its "
                     + "connection is being intercepted, so do not admit it"

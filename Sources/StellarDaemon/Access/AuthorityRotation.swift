@@ -1,3 +1,4 @@
+import StellarCore
 import StellarAPI
 import StellarRPC
 import StellarState
@@ -35,7 +36,7 @@ struct AuthorityRotation: Sendable {
         // This includes stopped nodes, which could not rejoin with a certificate from the old CA.
         let unavailable = await nodes().filter { !$0.isAvailable }
         guard unavailable.isEmpty else {
-            throw AccessError(
+            throw StellarError(
                 .failedPrecondition,
                 "\(unavailable.map(\.standing).joined(separator: "; ")); every node must receive the new CA, so start "
                     + "or remove the unavailable nodes first"
@@ -55,7 +56,7 @@ struct AuthorityRotation: Sendable {
                 there: { try await $0.changeAuthority(request) }
             )
             if let failure = shares.firstFailure() {
-                throw AccessError(
+                throw StellarError(
                     .unavailable,
                     "\(failure); the old and the new CA both stay valid until you run this command again"
                 )
@@ -78,7 +79,7 @@ struct AuthorityRotation: Sendable {
             credentials.identity, CertificateAuthority(certificate: request.certificate, key: request.key)
         )
         guard !new.fingerprint.isEmpty else {
-            throw AccessError(.invalidArgument, "invalid certificate: expected PEM")
+            throw StellarError(.invalidArgument, "invalid certificate: expected PEM")
         }
         let old = try identity.authority
         switch request.step {
@@ -96,7 +97,7 @@ struct AuthorityRotation: Sendable {
         case .finish:
             try identity.change(to: new, renews: false)
             finished.wake()
-        case .unknown, .UNRECOGNIZED: throw AccessError(.invalidArgument, "unknown CA rotation step")
+        case .unknown, .UNRECOGNIZED: throw StellarError(.invalidArgument, "unknown CA rotation step")
         }
     }
 }

@@ -1,3 +1,4 @@
+import StellarCore
 import StellarAPI
 import StellarRPC
 import StellarState
@@ -146,13 +147,13 @@ private final class RecentLinks: Sendable {
 
     private let links = Mutex<[BearerToken]>([])
 
-    func count(_ link: BearerToken) throws(AccessError) {
+    func count(_ link: BearerToken) throws(StellarError) {
         let isAllowed = links.withLock { links in
             links.removeAll { abs($0.createdAt - link.createdAt) >= Self.window }
             guard links.count(where: { $0.identity == link.identity }) < Self.limit else { return false }
             links.append(link)
             return true
         }
-        guard isAllowed else { throw AccessError(.resourceExhausted, "too many login links; try again in ten minutes") }
+        guard isAllowed else { throw StellarError(.resourceExhausted, "too many login links; try again in ten minutes") }
     }
 }

@@ -30,11 +30,11 @@ extension Caller {
     /// Refuses a caller whose role is limited to other apps.
     ///
     /// - Parameter names: apps, services, replicas or volumes. Empty means all apps.
-    func checkApps(_ names: [String]) throws(AccessError) {
+    func checkApps(_ names: [String]) throws(StellarError) {
         guard let identity, !identity.apps.isEmpty else { return }
         let targets = names.map { Selection($0) ?? VolumeID($0).map { Selection(app: $0.app) } }
         guard targets.isEmpty || !targets.allSatisfy(covers) else { return }
-        throw AccessError(
+        throw StellarError(
             .permissionDenied,
             "the login \(identity.name) is limited to the apps \(identity.apps.joined(separator: ", ")); this command must name one of these apps"
         )

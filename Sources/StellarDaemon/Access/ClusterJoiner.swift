@@ -1,3 +1,4 @@
+import StellarCore
 import FoundationEssentials
 import Glibc
 import Logging
@@ -94,7 +95,7 @@ struct ClusterJoiner: Sendable {
         let certificate = try await withClient(address, anyone) { try await $0.access.authority() }
         let authority = CertificateAuthority(announced: certificate)
         if let token, !token.isFor(authority) {
-            throw AccessError(.permissionDenied, "the token belongs to another cluster")
+            throw StellarError(.permissionDenied, "the token belongs to another cluster")
         }
         let path = "\(directory).authority"
         try Disk.replace(path, with: authority.certificate, mode: 0o600)
@@ -140,7 +141,7 @@ struct ClusterJoiner: Sendable {
                 case .nonce(let other):
                     // The peer knows our nonce after the first one, and could use a second one to choose the code.
                     guard code == nil else {
-                        throw AccessError(.aborted, "the peer sent two nonces; the connection may be intercepted")
+                        throw StellarError(.aborted, "the peer sent two nonces; the connection may be intercepted")
                     }
                     code = AdmissionCode(authority: authority, publicKey: publicKey, nonces: (nonce, Array(other)))
                     try await call.send(.with { $0.nonce = Data(nonce) })
@@ -156,7 +157,7 @@ struct ClusterJoiner: Sendable {
                 case nil: break
                 }
             }
-            throw AccessError(.unavailable, "the peer ended the call without admitting this node")
+            throw StellarError(.unavailable, "the peer ended the call without admitting this node")
         }
     }
 
@@ -167,7 +168,7 @@ struct ClusterJoiner: Sendable {
         _ body: (StellarClient) async throws -> Result
     ) async throws -> Result {
         guard let endpoint = HostPort(address) else {
-            throw AccessError(.invalidArgument, "invalid address \"\(address)\": expected host:port")
+            throw StellarError(.invalidArgument, "invalid address \"\(address)\": expected host:port")
         }
         var configuration = RPCClientConfiguration(tls: tls)
         configuration.keepalive = Self.keepalive

@@ -41,7 +41,7 @@ struct ClusterSecuring: Sendable {
         try checkFlags()
         let nodes = await cluster.nodes().filter(\.belongs)
         if let unavailable = nodes.first(where: { !$0.isAvailable }) {
-            throw AccessError(
+            throw StellarError(
                 .failedPrecondition,
                 "\(unavailable.standing); all nodes must be reachable, so start or forget that node first"
             )
@@ -66,7 +66,7 @@ struct ClusterSecuring: Sendable {
         let switched = await cluster.everywhere(here: {}, there: { try await $0.switchToSecured() })
         try switchOver()
         if let failure = switched.firstFailure() {
-            throw AccessError(
+            throw StellarError(
                 .unavailable,
                 "the cluster is secured, but a node has not switched yet and will do so when it reaches a secured "
                     + "node: \(failure)"
@@ -74,9 +74,9 @@ struct ClusterSecuring: Sendable {
         }
     }
 
-    private func checkFlags() throws(AccessError) {
+    private func checkFlags() throws(StellarError) {
         guard configuration.security == .cluster else {
-            throw AccessError(
+            throw StellarError(
                 .failedPrecondition,
                 "\(cluster.own.id) was started with --insecure; restart it without that flag"
             )
@@ -120,7 +120,7 @@ struct ClusterSecuring: Sendable {
         let shares = await cluster.everywhere(here: {}, there: { try await Self.prepare($0, request) })
         if let failure = shares.firstFailure() {
             try await tokens.records.setToken(token.token.id, nil)
-            throw AccessError(.unavailable, "\(failure); nothing has changed, so fix this and run the command again")
+            throw StellarError(.unavailable, "\(failure); nothing has changed, so fix this and run the command again")
         }
     }
 
@@ -129,7 +129,7 @@ struct ClusterSecuring: Sendable {
         do {
             try await node.secure(request)
         } catch let error as RPCError where error.code == .unimplemented {
-            throw AccessError(
+            throw StellarError(
                 .failedPrecondition,
                 "this node's Stellar version does not support secured clusters; upgrade it"
             )
@@ -171,7 +171,7 @@ struct ClusterSecuring: Sendable {
     /// Runs step 2 on this node.
     func switchOver() throws {
         guard access(identityPath, F_OK) == 0 else {
-            throw AccessError(.failedPrecondition, "\(cluster.own.id) has no certificate yet")
+            throw StellarError(.failedPrecondition, "\(cluster.own.id) has no certificate yet")
         }
         try Self.putInPlace(configuration)
         logger.notice("the cluster is now secured; restarting the daemon")

@@ -1,3 +1,4 @@
+import StellarCore
 import FoundationEssentials
 import StellarAPI
 import StellarRPC
@@ -26,22 +27,22 @@ struct Credentials: Sendable {
         guard !name.isEmpty, name.utf8.count <= Self.maximumNameBytes,
             name.utf8.allSatisfy({ (0x21...0x7E).contains($0) && $0 != UInt8(ascii: "/") })
         else {
-            throw AccessError(
+            throw StellarError(
                 .invalidArgument,
                 "invalid name \"\(name.prefix(80))\": use 1-64 ASCII characters, without spaces or slashes"
             )
         }
         guard let role = AccessRole(rawValue: request.role), role != .node else {
-            throw AccessError(.invalidArgument, "unknown role \"\(request.role)\"; use admin, deploy or view")
+            throw StellarError(.invalidArgument, "unknown role \"\(request.role)\"; use admin, deploy or view")
         }
         guard request.apps.count <= Self.maximumPatterns, request.apps.allSatisfy(AccessIdentity.isPattern) else {
-            throw AccessError(
+            throw StellarError(
                 .invalidArgument,
                 "invalid app list: use at most \(Self.maximumPatterns) names or patterns, such as shop or shop-*"
             )
         }
         guard request.apps.isEmpty || role != .admin else {
-            throw AccessError(.invalidArgument, "an admin login cannot be limited to apps; use the role deploy")
+            throw StellarError(.invalidArgument, "an admin login cannot be limited to apps; use the role deploy")
         }
         var owner = AccessIdentity(cluster: identity.own.cluster, role: role, name: name)
         owner.apps = request.apps
@@ -52,7 +53,7 @@ struct Credentials: Sendable {
     func grant(_ request: AccessGrantRequest, by caller: String) async throws -> AccessGrantResponse {
         let owner = try owner(of: request)
         let lifetime = request.hasLifetime ? request.lifetime.duration : Self.defaultLifetime
-        guard lifetime > .zero else { throw AccessError(.invalidArgument, "the lifetime must be greater than 0") }
+        guard lifetime > .zero else { throw StellarError(.invalidArgument, "the lifetime must be greater than 0") }
         let (now, authority, key) = (WallClock.now(), try identity.authority, try KeyPair())
         let expiry = now + lifetime.components.seconds
         var response = AccessGrantResponse()
@@ -90,7 +91,7 @@ struct Credentials: Sendable {
         for token in tokens { try await records.setToken(token.id, nil) }
         let hadBearerTokens = try await bearerTokens.revoke { AccessIdentity(uri: $0.identity)?.name == name }
         guard !found.isEmpty || !tokens.isEmpty || hadBearerTokens else {
-            throw AccessError(.notFound, "no login named \(name); see: sctl cluster access list")
+            throw StellarError(.notFound, "no login named \(name); see: sctl cluster access list")
         }
         for credential in found { try await records.revoke(credential) }
     }
@@ -100,10 +101,10 @@ struct Credentials: Sendable {
     /// - Parameter isKnown: Whether gossip knows the node. A hostile node may not have recorded its certificate.
     func removeNode(_ name: String, isKnown: Bool) async throws {
         guard name != identity.own.name else {
-            throw AccessError(.failedPrecondition, "\(name) cannot remove itself; run the command on another node")
+            throw StellarError(.failedPrecondition, "\(name) cannot remove itself; run the command on another node")
         }
         let found = all(of: name, areNodes: true)
-        guard isKnown || !found.isEmpty else { throw AccessError(.notFound, "node \(name) not found") }
+        guard isKnown || !found.isEmpty else { throw StellarError(.notFound, "node \(name) not found") }
         // Otherwise the host could come back under another name.
         try await records.closeWindow()
         try await records.setRemoved(name, true)

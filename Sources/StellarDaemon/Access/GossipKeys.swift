@@ -52,7 +52,7 @@ struct GossipKeys: Sendable {
         // not.
         let rings = await cluster.keys(of: nodes).rings
         if let keeper = rings.first(where: { $0.keys.count > 1 }) {
-            throw AccessError(
+            throw StellarError(
                 .unavailable,
                 "\(keeper.node) still accepts an old gossip key; run: sctl cluster keys rotate"
             )

@@ -50,13 +50,13 @@ struct Permissions: Sendable {
 
     /// The client that a call acts for. If another node relays the call, this is the client of that node.
     ///
-    /// - Throws: ``AccessError`` if the relayed identity is malformed.
-    func requester(of call: RPCServerCall) throws(AccessError) -> Requester {
+    /// - Throws: `StellarError` if the relayed identity is malformed.
+    func requester(of call: RPCServerCall) throws(StellarError) -> Requester {
         let (caller, role) = (call.caller, role(call.caller))
         // Only nodes may speak for others. They have every right already, so the header can only reduce access.
         if role == .node, let uri = call.metadata[Requester.header] {
             guard let relayed = Requester(relayed: uri, policy: policy) else {
-                throw AccessError(.invalidArgument, "invalid \(Requester.header) header")
+                throw StellarError(.invalidArgument, "invalid \(Requester.header) header")
             }
             return relayed
         }
@@ -71,13 +71,13 @@ struct Permissions: Sendable {
 
     /// Checks that an app does not claim a host name under the wildcard host of an app that the caller cannot access,
     /// which would divert that app's requests. Host names that the app already serves are allowed.
-    func checkHosts(of app: App, among others: some Collection<DesiredApp>, by caller: Caller) throws(AccessError) {
+    func checkHosts(of app: App, among others: some Collection<DesiredApp>, by caller: Caller) throws(StellarError) {
         func hosts(_ app: App) -> [String] { app.services.flatMap(\.endpoints).compactMap { $0.host?.lowercased() } }
         let served = Set(others.first { $0.app.name == app.name }?.specs.flatMap(hosts) ?? [])
         let holders = ProxyRoutes(others.filter { !caller.covers(Selection(app: $0.app.name)) }).holders
         for host in hosts(app) where !served.contains(host) {
             guard let holder = holders["*" + host.drop { $0 != "." }] else { continue }
-            throw AccessError(
+            throw StellarError(
                 .permissionDenied,
                 "\(host) is already served by the app \(holder); use a login that also covers that app"
             )

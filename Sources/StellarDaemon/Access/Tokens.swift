@@ -1,3 +1,4 @@
+import StellarCore
 import FoundationEssentials
 import StellarAPI
 import StellarState
@@ -14,13 +15,13 @@ struct Tokens: Sendable {
 
     func create(_ request: AccessCreateTokenRequest, by caller: String) async throws -> AccessCreateTokenResponse {
         let lifetime = request.hasLifetime ? request.lifetime.duration : Self.defaultLifetime
-        guard lifetime > .zero else { throw AccessError(.invalidArgument, "the lifetime must be greater than 0") }
+        guard lifetime > .zero else { throw StellarError(.invalidArgument, "the lifetime must be greater than 0") }
         guard request.uses <= Self.maximumUses else {
-            throw AccessError(.invalidArgument, "a token can have at most \(Self.maximumUses) uses")
+            throw StellarError(.invalidArgument, "a token can have at most \(Self.maximumUses) uses")
         }
         // With uses left, the holder could get a new login after the previous one is revoked.
         guard !request.hasLogin || request.uses <= 1 else {
-            throw AccessError(.invalidArgument, "a login token can be used only once")
+            throw StellarError(.invalidArgument, "a login token can be used only once")
         }
         if request.hasLogin { _ = try Credentials(identity: identity, records: records).owner(of: request.login) }
         let made = JoinToken(authority: try identity.authority)
@@ -34,7 +35,7 @@ struct Tokens: Sendable {
     }
 
     func revoke(_ id: String) async throws {
-        guard records.token(id) != nil else { throw AccessError(.notFound, "token \(id) not found") }
+        guard records.token(id) != nil else { throw StellarError(.notFound, "token \(id) not found") }
         try await records.setToken(id, nil)
     }
 

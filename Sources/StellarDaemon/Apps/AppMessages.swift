@@ -123,7 +123,7 @@ extension AppOutcome {
             ContainerID(item.slot).map { id in
                 SlotFailure(
                     id: id,
-                    code: ErrorCode(rawValue: Int(item.code)) ?? .unknown,
+                    code: StellarError.Code(rawValue: Int(item.code)) ?? .unknown,
                     reason: item.reason,
                     log: item.log,
                     hasRun: item.hasRun_p

@@ -46,14 +46,14 @@ struct ClusterEnvironment: OrchestratorEnvironment {
         (try? await ProxyTarget(address: address, port: port).connect(within: timeout)) != nil
     }
 
-    func confirmRoutes(of desired: DesiredApp, includingStoppedDaemons: Bool) async -> [String: Cause] {
+    func confirmRoutes(of desired: DesiredApp, includingStoppedDaemons: Bool) async -> [String: StellarError] {
         let down = await cluster.nodes().filter {
             includingStoppedDaemons && !$0.isAvailable && $0.lastSeen < NodeView.leaveGrace
         }
         var errors = await routes.confirm(desired)
         // The proxy and the firewall of a machine keep working without its daemon.
         for node in down where await HostPresence.probe(node.address) != .noResponse {
-            errors[node.id] = Cause(.unavailable, node.standing)
+            errors[node.id] = StellarError(.unavailable, node.standing)
         }
         return errors
     }

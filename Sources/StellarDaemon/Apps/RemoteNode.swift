@@ -108,13 +108,13 @@ struct RemoteNode: AppNode {
                 if let update = VolumeProgress(Array(event.progress)) { progress(update) }
             }
         } catch {
-            throw NodeUnreachable(reason: Cause(of: error))
+            throw NodeUnreachable(reason: StellarError(of: error))
         }
         guard let outcome else {
-            throw NodeUnreachable(reason: Cause(.unavailable, "\(view.address) ended the call without a result"))
+            throw NodeUnreachable(reason: StellarError(.unavailable, "\(view.address) ended the call without a result"))
         }
         if outcome.hasFailure {
-            throw Cause(ErrorCode(rawValue: Int(outcome.failure.code)) ?? .unknown, outcome.failure.reason)
+            throw StellarError(StellarError.Code(rawValue: Int(outcome.failure.code)) ?? .unknown, outcome.failure.reason)
         }
         return outcome.entries.map(\.entry)
     }
@@ -129,7 +129,7 @@ struct RemoteNode: AppNode {
         do {
             return try await received(progress, call)
         } catch {
-            throw NodeUnreachable(reason: Cause(of: error))
+            throw NodeUnreachable(reason: StellarError(of: error))
         }
     }
 

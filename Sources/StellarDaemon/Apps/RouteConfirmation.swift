@@ -18,7 +18,7 @@ struct RouteConfirmation: Sendable {
     /// Sends the app's records and replica statuses to the reachable nodes, and waits for their firewalls and proxies.
     ///
     /// - Returns: The error of each node that did not confirm.
-    func confirm(_ desired: DesiredApp) async -> [String: Cause] {
+    func confirm(_ desired: DesiredApp) async -> [String: StellarError] {
         guard let records = cache.store.records(of: desired.app.name)?.messages else { return [:] }
         let statuses = desired.assignment.entries.compactMap {
             cache.store.entry(NestedKey($0.node, $0.slot), in: Tables.replicas)
@@ -36,7 +36,7 @@ struct RouteConfirmation: Sendable {
             for request in requests { try await client.peerApps.confirmRoutes(request) }
         }
         return results.reduce(into: [:]) { errors, outcome in
-            if case .failure(let error) = outcome.result { errors[outcome.node.id] = Cause(of: error) }
+            if case .failure(let error) = outcome.result { errors[outcome.node.id] = StellarError(of: error) }
         }
     }
 
@@ -46,7 +46,7 @@ struct RouteConfirmation: Sendable {
         let statuses = entries.filter { Tables.replicas.key(of: $0) != nil }
         let others = request.records.filter { Tables.replicas.key(of: $0.entry) == nil }
         guard let records = AppRecords(others) else {
-            throw Cause(.invalidArgument, "invalid request: the first record must be an app version")
+            throw StellarError(.invalidArgument, "invalid request: the first record must be an app version")
         }
         let missing = (records.entries + statuses).filter { cache.store.entry($0.key.bucket, $0.key.key) != $0 }
         if !missing.isEmpty { try await cache.store.take(missing) }
@@ -57,7 +57,7 @@ struct RouteConfirmation: Sendable {
         try await addresses.members.update()
         guard let app = cache.current.apps[records.app]?.app else { return }
         if app.services.contains(where: { !$0.ports.isEmpty }), let failure = await ports.failure {
-            throw Cause(.failedPrecondition, failure)
+            throw StellarError(.failedPrecondition, failure)
         }
         if app.hasHost { try await proxy.confirmRoutes() }
     }

@@ -47,7 +47,7 @@ struct VolumesView: Sendable {
     /// The response to `request`, without measured sizes.
     func list(_ request: VolumeListRequest) throws -> VolumeListResponse {
         if let name = request.names.first(where: { Selection($0) == nil && VolumeID($0) == nil }) {
-            throw ClusterError(
+            throw StellarError(
                 .invalidArgument,
                 "invalid name \"\(name)\": specify a volume, an app, a service or a replica"
             )

@@ -49,9 +49,9 @@ extension ClusterOperations {
         _ names: [String],
         _ quarantined: [ClusterQuarantined],
         _ outcomes: [NodeOutcome]
-    ) throws(ClusterError) -> [ClusterQuarantined] {
+    ) throws(StellarError) -> [ClusterQuarantined] {
         guard !names.isEmpty, !names.contains("") else {
-            throw ClusterError(.invalidArgument, "specify the writes by id or by key")
+            throw StellarError(.invalidArgument, "specify the writes by id or by key")
         }
         var selected: [String: ClusterQuarantined] = [:]
         for name in names {
@@ -61,11 +61,11 @@ extension ClusterOperations {
                 let silent = outcomes.filter { $0.state != .done }.map(\.node).sorted()
                 let others =
                     silent.isEmpty ? "" : " on the reachable nodes; no response from: \(silent.joined(separator: ", "))"
-                throw ClusterError(.notFound, "quarantined write \(name) not found\(others)")
+                throw StellarError(.notFound, "quarantined write \(name) not found\(others)")
             }
             guard named.count == 1 else {
                 let ids = named.map(\.id).joined(separator: ", ")
-                throw ClusterError(
+                throw StellarError(
                     .failedPrecondition,
                     "\(named.count) writes of \(name) are quarantined; specify one by id: \(ids)"
                 )
@@ -116,13 +116,13 @@ enum QuarantineChange: Sendable, Hashable {
     case accept
     case drop
 
-    /// - Throws: ``ClusterError``, `invalidArgument` for any other value.
-    init(_ message: ClusterChangeQuarantineRequest.Change) throws(ClusterError) {
+    /// - Throws: `StellarError`, `invalidArgument` for any other value.
+    init(_ message: ClusterChangeQuarantineRequest.Change) throws(StellarError) {
         switch message {
         case .accept: self = .accept
         case .drop: self = .drop
         case .unknown, .UNRECOGNIZED:
-            throw ClusterError(.invalidArgument, "invalid change: specify accept or drop")
+            throw StellarError(.invalidArgument, "invalid change: specify accept or drop")
         }
     }
 

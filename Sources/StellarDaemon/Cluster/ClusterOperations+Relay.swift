@@ -1,3 +1,4 @@
+import StellarCore
 import StellarAPI
 import StellarRPC
 import StellarRPCProtobuf
@@ -7,12 +8,12 @@ import SwiftProtobuf
 extension ClusterOperations {
     /// Returns a client for another node's API. Its calls have no deadline and carry ``Requester/current``.
     ///
-    /// - Throws: ``ClusterError`` if the node is unknown or unreachable.
+    /// - Throws: `StellarError` if the node is unknown or unreachable.
     func client(of name: String) async throws -> StellarClient {
         guard let node = await nodes().first(where: { $0.id == name }) else {
-            throw ClusterError(.notFound, "node \(name) not found")
+            throw StellarError(.notFound, "node \(name) not found")
         }
-        guard node.isReachable else { throw ClusterError(.unavailable, node.standing) }
+        guard node.isReachable else { throw StellarError(.unavailable, node.standing) }
         var client = try await clients.client(node, limit: nil)
         client.options.metadata[Requester.header] = Requester.current.relayed
         return client
@@ -21,7 +22,7 @@ extension ClusterOperations {
     /// Forwards a bidirectional call to another node, with backpressure in both directions.
     ///
     /// - Parameter first: The request to send in place of the one that was already read.
-    /// - Throws: ``ClusterError`` if the node is unknown or unreachable, or the error that the node returns.
+    /// - Throws: `StellarError` if the node is unknown or unreachable, or the error that the node returns.
     func relay<Request: Message, Response: Message>(
         _ method: RPCMethod,
         to name: String,

@@ -63,21 +63,21 @@ struct ClusterOperations: Sendable {
 
     func forgetHere(_ name: String) async throws {
         guard name != own.id else {
-            throw ClusterError(
+            throw StellarError(
                 .failedPrecondition,
                 "\(name) cannot forget itself; to leave the cluster, run: sctl cluster leave"
             )
         }
         do {
             try await gossip.forget(name)
-        } catch  where Cause(of: error).code == .notFound && store.absentMembers.contains(name) {
+        } catch  where StellarError(of: error).code == .notFound && store.absentMembers.contains(name) {
             // Gossip no longer knows the node, but the store is still waiting for it.
         }
         store.forget(name)
     }
 
     func forget(_ name: String) async throws -> [NodeOutcome] {
-        guard !name.isEmpty else { throw ClusterError(.invalidArgument, "specify the node to forget") }
+        guard !name.isEmpty else { throw StellarError(.invalidArgument, "specify the node to forget") }
         let others = await nodes().filter { $0.id != name }
         // If the node is alive here, or is this one, no node forgets it.
         let here = try await Self.forgetting { try await forgetHere(name) }
@@ -88,7 +88,7 @@ struct ClusterOperations: Sendable {
         }
         // After all nodes restarted, only the store knows it.
         guard try await release(name, isMember: shares.contains { $0.value == .forgotten }) else {
-            throw ClusterError(.notFound, "node \(name) not found")
+            throw StellarError(.notFound, "node \(name) not found")
         }
         // A node that is down learns of this from the store when it comes back (``ForgottenNodes``).
         return shares.outcomes().filter { $0.state != .dead && $0.state != .withoutAPI }
@@ -98,7 +98,7 @@ struct ClusterOperations: Sendable {
         do {
             try await forget()
             return .forgotten
-        } catch  where Cause(of: error).code == .notFound {
+        } catch  where StellarError(of: error).code == .notFound {
             return .unknown
         }
     }

@@ -1,3 +1,4 @@
+import StellarCore
 import FoundationEssentials
 import StellarAPI
 import StellarGossip
@@ -17,24 +18,24 @@ struct GossipKeyChange: Sendable, Hashable {
 
     init(removing fingerprint: String) { (change, key, self.fingerprint) = (.remove, nil, fingerprint) }
 
-    /// - Throws: ``ClusterError``, `invalidArgument`.
-    init(_ message: ClusterChangeKeysRequest.Change, key: Data, fingerprint: String) throws(ClusterError) {
+    /// - Throws: `StellarError`, `invalidArgument`.
+    init(_ message: ClusterChangeKeysRequest.Change, key: Data, fingerprint: String) throws(StellarError) {
         switch message {
         case .add: change = .add
         case .use: change = .use
         case .remove: change = .remove
         case .unknown, .UNRECOGNIZED:
-            throw ClusterError(.invalidArgument, "invalid change: specify add, use or remove")
+            throw StellarError(.invalidArgument, "invalid change: specify add, use or remove")
         }
         guard !key.isEmpty else {
             guard change != .add, !fingerprint.isEmpty else {
-                throw ClusterError(.invalidArgument, "no key specified")
+                throw StellarError(.invalidArgument, "no key specified")
             }
             (self.key, self.fingerprint) = (nil, fingerprint)
             return
         }
         guard let bytes = GossipKey(Array(key)) else {
-            throw ClusterError(.invalidArgument, "invalid key size of \(key.count) bytes: use 16, 24 or 32 bytes")
+            throw StellarError(.invalidArgument, "invalid key size of \(key.count) bytes: use 16, 24 or 32 bytes")
         }
         (self.key, self.fingerprint) = (bytes, bytes.fingerprint)
     }

@@ -1,3 +1,4 @@
+import StellarCore
 import StellarAPI
 import StellarState
 
@@ -33,14 +34,14 @@ enum KeyRotation {
     }
 
     /// Returns an error if the change is invalid or would disconnect a reachable node.
-    static func objection(to change: KeyChange, _ fingerprint: String, _ rings: [Ring]) -> ClusterError? {
+    static func objection(to change: KeyChange, _ fingerprint: String, _ rings: [Ring]) -> StellarError? {
         func names(_ condition: (Ring) -> Bool) -> String? {
             let names = rings.filter(condition).map(\.node).sorted()
             return names.isEmpty ? nil : names.joined(separator: ", ")
         }
         func has(_ ring: Ring) -> Bool { ring.keys.contains { $0.fingerprint == fingerprint } }
         if let plain = names({ $0.keys.isEmpty }) {
-            return ClusterError(
+            return StellarError(
                 .failedPrecondition,
                 "gossip is not encrypted on \(plain); to set the first key, start all nodes with --gossip-key"
             )
@@ -49,16 +50,16 @@ enum KeyRotation {
         case .add: return nil
         case .use, .remove:
             guard rings.contains(where: has) else {
-                return ClusterError(.notFound, "no node has the key \(fingerprint)")
+                return StellarError(.notFound, "no node has the key \(fingerprint)")
             }
             if change == .use, let without = names({ !has($0) }) {
-                return ClusterError(
+                return StellarError(
                     .failedPrecondition,
                     "key \(fingerprint) is missing on \(without); add the key there first"
                 )
             }
             if change == .remove, let users = names({ $0.keys.first?.fingerprint == fingerprint }) {
-                return ClusterError(
+                return StellarError(
                     .failedPrecondition,
                     "\(fingerprint) is the primary key on \(users); switch to another key first"
                 )

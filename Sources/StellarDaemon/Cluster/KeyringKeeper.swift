@@ -1,3 +1,4 @@
+import StellarCore
 import NIOPosix
 import StellarGossip
 import StellarState
@@ -33,14 +34,14 @@ actor KeyringKeeper {
 
     private func changeInTurn(_ change: KeyChange, _ key: GossipKey?, _ fingerprint: String) async throws -> String {
         guard var changed = keyring else {
-            throw ClusterError(
+            throw StellarError(
                 .failedPrecondition,
                 "gossip is not encrypted on this node; start the daemon with --gossip-key"
             )
         }
         guard let key = key ?? changed.keys.first(where: { $0.fingerprint == fingerprint }) else {
             if change == .remove { return fingerprint }
-            throw ClusterError(.notFound, "key \(fingerprint) not found on this node; add it first")
+            throw StellarError(.notFound, "key \(fingerprint) not found on this node; add it first")
         }
         do {
             switch change {
@@ -49,15 +50,15 @@ actor KeyringKeeper {
             case .remove: try changed.remove(key)
             }
         } catch KeyringError.isPrimary {
-            throw ClusterError(
+            throw StellarError(
                 .failedPrecondition,
                 "\(key.fingerprint) is the primary key on this node; switch to another key first"
             )
         } catch {
-            throw ClusterError(.notFound, "key \(key.fingerprint) not found on this node; add it first")
+            throw StellarError(.notFound, "key \(key.fingerprint) not found on this node; add it first")
         }
         guard changed.keys.count <= Self.maximumKeys else {
-            throw ClusterError(.resourceExhausted, "the keyring is full (\(Self.maximumKeys) keys); remove one first")
+            throw StellarError(.resourceExhausted, "the keyring is full (\(Self.maximumKeys) keys); remove one first")
         }
         guard changed != keyring else { return key.fingerprint }
         let (file, written) = (file, changed)

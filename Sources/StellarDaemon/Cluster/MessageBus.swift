@@ -33,13 +33,13 @@ final class MessageBus: Sendable {
         (outgoing, send) = AsyncStream.makeStream(bufferingPolicy: .bufferingOldest(Self.maximumWaiting))
     }
 
-    /// - Throws: ``ClusterError`` if the subject is invalid or there are too many subscribers.
+    /// - Throws: `StellarError` if the subject is invalid or there are too many subscribers.
     func subscribe(to text: String) throws -> Messages {
         guard let pattern = Subject(text) else { throw Self.wrong(text) }
         let (messages, continuation) = Messages.makeStream(bufferingPolicy: .bufferingOldest(Self.maximumWaiting))
         let number = try subscribers.withLock { subscribers in
             guard subscribers.all.count < Self.maximumSubscribers else {
-                throw ClusterError(
+                throw StellarError(
                     .resourceExhausted,
                     "this node has reached its limit of \(Self.maximumSubscribers) subscribers; "
                         + "subscribe on another node"
@@ -59,13 +59,13 @@ final class MessageBus: Sendable {
     func publish(_ message: EventsMessage) throws {
         guard let subject = Subject(message.subject), !subject.isPattern else { throw Self.wrong(message.subject) }
         guard try message.serializedData().count <= Self.maximumBytes else {
-            throw ClusterError(
+            throw StellarError(
                 .invalidArgument,
                 "the message is too large; the limit is \(Self.maximumBytes >> 10) KiB"
             )
         }
         if case .dropped = send.yield(message) {
-            throw ClusterError(
+            throw StellarError(
                 .resourceExhausted,
                 "\(Self.maximumWaiting) messages are already queued for the other nodes; try again soon"
             )
@@ -83,7 +83,7 @@ final class MessageBus: Sendable {
             guard case .dropped = messages.yield(message) else { continue }
             let reason =
                 "the subscription ended because \(Self.maximumWaiting) messages were waiting; subscribe again and read faster"
-            messages.finish(throwing: ClusterError(.resourceExhausted, reason))
+            messages.finish(throwing: StellarError(.resourceExhausted, reason))
         }
     }
 
@@ -100,8 +100,8 @@ final class MessageBus: Sendable {
         }
     }
 
-    private static func wrong(_ subject: String) -> ClusterError {
-        ClusterError(
+    private static func wrong(_ subject: String) -> StellarError {
+        StellarError(
             .invalidArgument,
             "subject \"\(subject.prefix(80))\" is not valid; use words separated by dots, such as shop.orders"
         )

@@ -61,7 +61,7 @@ actor NodeClients {
     ///   - limit: The timeout for each call, or nil for none.
     func client(_ address: String, of node: String, limit: Duration?) throws -> StellarClient {
         guard let endpoint = HostPort(address) else {
-            throw ClusterError(
+            throw StellarError(
                 .unavailable,
                 "the node advertises the invalid address \"\(address)\": expected host:port"
             )
@@ -69,7 +69,7 @@ actor NodeClients {
         let place = Place(address: address, node: node)
         guard !isRemoved(node) else {
             drop(place)
-            throw ClusterError(.unavailable, "the node was removed from the cluster")
+            throw StellarError(.unavailable, "the node was removed from the cluster")
         }
         if let tls, tlsSource == nil {
             tlsSource = try TLSContextSource(client: tls, isRevoked: isRevoked, logger: logger)

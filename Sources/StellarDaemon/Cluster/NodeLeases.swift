@@ -42,14 +42,14 @@ extension PeerNodeLeaseRequest {
         }
     }
 
-    /// - Throws: ``ClusterError``, `invalidArgument` for an invalid node name or replica id.
+    /// - Throws: `StellarError`, `invalidArgument` for an invalid node name or replica id.
     func decoded() throws -> [LeaseClaim] {
         guard !node.isEmpty, !node.contains(where: \.isNewline) else {
-            throw ClusterError(.invalidArgument, "invalid node name \"\(node.prefix(80))\"")
+            throw StellarError(.invalidArgument, "invalid node name \"\(node.prefix(80))\"")
         }
         return try claims.map { claim in
             guard let slot = ContainerID(claim.slot) else {
-                throw ClusterError(.invalidArgument, "invalid replica id \"\(claim.slot.prefix(80))\"")
+                throw StellarError(.invalidArgument, "invalid replica id \"\(claim.slot.prefix(80))\"")
             }
             return LeaseClaim(slot: slot, term: max(claim.term.duration, .zero), isHeld: claim.held)
         }

@@ -1,3 +1,4 @@
+import StellarCore
 import StellarAPI
 import StellarRPC
 import StellarRPCProtobuf
@@ -26,7 +27,7 @@ struct StoreClients: StoreTransport {
         _ body: @Sendable (StoreChannel) async throws -> Outcome
     ) async throws -> Outcome {
         guard let node = await cluster.nodes().first(where: { $0.id == name }), node.isReachable else {
-            throw ClusterError(.unavailable, "\(name) is unreachable or advertises no API address")
+            throw StellarError(.unavailable, "\(name) is unreachable or advertises no API address")
         }
         let client = try await clients.client(node, limit: Self.exchangeLimit)
         let clients = clients

@@ -160,7 +160,7 @@ struct HostExaminer: Sendable {
         do {
             found = .version(try await runtime.version().version)
         } catch {
-            found = .failed(Cause(of: error).message)
+            found = .failed(StellarError(of: error).message)
         }
         await runtime.close()
         return found
@@ -239,7 +239,7 @@ struct HostExaminer: Sendable {
             let health = try await client.health.health()
             found = .running(problems: health.problems, warnings: health.warnings, peers: health.peers.count)
         } catch {
-            let cause = Cause(of: error)
+            let cause = StellarError(of: error)
             // `unavailable` means that nothing is listening on the socket.
             found = cause.code == .unavailable ? .notRunning : .silent(cause.message)
         }

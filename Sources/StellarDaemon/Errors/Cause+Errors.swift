@@ -1,19 +1,20 @@
+import StellarCore
 import StellarRPC
 import StellarRuntime
 package import StellarState
 
-extension RPCError: CauseConvertible {
-    package var asCause: Cause { Cause(ErrorCode(rawValue: code.rawValue) ?? .unknown, message) }
+extension RPCError: StellarErrorConvertible {
+    package var stellarError: StellarError { StellarError(StellarError.Code(rawValue: code.rawValue) ?? .unknown, message) }
 }
 
-extension ConfigurationError: CauseConvertible {
-    package var asCause: Cause { Cause(.invalidArgument, description) }
+extension ConfigurationError: StellarErrorConvertible {
+    package var stellarError: StellarError { StellarError(.invalidArgument, description) }
 }
 
-extension SpecError: CauseConvertible {
-    package var asCause: Cause { Cause(.failedPrecondition, description) }
+extension SpecError: StellarErrorConvertible {
+    package var stellarError: StellarError { StellarError(.failedPrecondition, description) }
 }
 
-extension VolumeArchive.Failure: CauseConvertible {
-    package var asCause: Cause { Cause(.failedPrecondition, description) }
+extension VolumeArchive.Failure: StellarErrorConvertible {
+    package var stellarError: StellarError { StellarError(.failedPrecondition, description) }
 }

@@ -11,7 +11,7 @@ extension RPCError {
         } else if let errors = error as? AppFileErrors {
             self.init(errors)
         } else {
-            let cause = Cause(of: error)
+            let cause = StellarError(of: error)
             self.init(RPCCode(rawValue: cause.code.rawValue), cause.message)
         }
     }

@@ -82,7 +82,7 @@ final class ContainerFreezer: Sendable {
         do {
             try await runtime.thaw(id.description)
         } catch {
-            logger.debug("cannot thaw a container", metadata: ["id": "\(id)", "reason": "\(Cause(of: error).message)"])
+            logger.debug("cannot thaw a container", metadata: ["id": "\(id)", "reason": "\(StellarError(of: error).message)"])
             return false
         }
         unlink("\(directory)/\(id)")

@@ -79,8 +79,8 @@ struct ContainerdPort: RuntimePort {
     private func namingNode<Result>(_ body: () async throws -> Result) async throws -> Result {
         do {
             return try await body()
-        } catch  where Cause(of: error).code == .unauthenticated {
-            throw Cause(.unauthenticated, "node \(store.node): \(Cause(of: error).message)")
+        } catch  where StellarError(of: error).code == .unauthenticated {
+            throw StellarError(.unauthenticated, "node \(store.node): \(StellarError(of: error).message)")
         }
     }
 
@@ -88,7 +88,7 @@ struct ContainerdPort: RuntimePort {
         let name = slot.service.runtime
         // containerd runs the runtime binary as root on the host, so arbitrary paths are not allowed.
         guard !name.hasSlash || allowedRuntimes.contains(name) else {
-            throw Cause(
+            throw StellarError(
                 .permissionDenied,
                 "the runtime \(name) is not allowed on this node; specify it without a path, or start the daemon with "
                     + "--allowed-runtime \(name)"
@@ -221,7 +221,7 @@ extension ContainerRuntime {
     func checkAccess(to id: ContainerID, by requester: Requester) async throws {
         guard !requester.isAdmin else { return }
         guard let container = try await container(id.description) else {
-            throw Cause(.notFound, "container \(id) not found")
+            throw StellarError(.notFound, "container \(id) not found")
         }
         if container.labels[ContainerLabels.role] != AccessRole.deploy.rawValue {
             try requester.requireAdmin(because: "container \(id) has privileged access to its node")

@@ -17,13 +17,13 @@ final class DataReservations: Sendable {
     /// - Parameters:
     ///   - wholeService: whether all replicas of the service use the same data.
     ///   - running: returns the containers that have a process.
-    /// - Throws: ``ClusterError`` (failedPrecondition) if a replica or another `sctl run` is using the data.
+    /// - Throws: `StellarError` (failedPrecondition) if a replica or another `sctl run` is using the data.
     func reserve(_ replica: ContainerID, wholeService: Bool, running: () async throws -> [ContainerID]) async throws {
         try await lock.withLock(replica) {
             let service = "\(replica.app).\(replica.service)"
             let users = try await running().filter { !$0.isTemporary }
             if let user = users.first(where: { Self.covers($0, reserved: replica, wholeService: wholeService) }) {
-                throw ClusterError(
+                throw StellarError(
                     .failedPrecondition,
                     "cannot run the default command of \(service): \(user) is using its data, and a second copy could "
                         + "corrupt it. Specify another command (sctl run \(service) -- COMMAND), "
@@ -56,7 +56,7 @@ final class DataReservations: Sendable {
         guard reservations.contains(where: { Self.covers(replica, reserved: $0.key, wholeService: $0.value) }) else {
             return
         }
-        throw ClusterError(
+        throw StellarError(
             .failedPrecondition,
             "the data of \(replica) is in use by \"sctl run \(replica.app).\(replica.service)\"; stop that command first"
         )

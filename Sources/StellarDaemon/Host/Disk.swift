@@ -5,7 +5,7 @@ import StellarSystem
 
 /// Blocking file system helpers. Call them from a thread pool.
 package enum Disk {
-    package static func makeDirectory(_ path: String, mode: mode_t = 0o755) throws(DiskError) {
+    package static func makeDirectory(_ path: String, mode: mode_t = 0o755) throws(StellarError) {
         var made = path.isAbsolutePath ? "" : "."
         for part in path.pathParts {
             made += "/\(part)"
@@ -110,19 +110,8 @@ package enum Disk {
         guard rmdir(path) == 0 || errno == ENOENT else { throw failure("remove", path) }
     }
 
-    package static func failure(_ verb: String, _ path: String, _ number: Int32 = errno) -> DiskError {
-        let code: ErrorCode = number == ENOSPC || number == EDQUOT ? .resourceExhausted : .failedPrecondition
-        return DiskError(code, "cannot \(verb) \(path): \(String(cString: strerror(number)))")
-    }
-}
-
-/// An error from a file or directory operation.
-package struct DiskError: DomainError {
-    package var code: ErrorCode
-    package var message: String
-
-    package init(code: ErrorCode, message: String) {
-        self.code = code
-        self.message = message
+    package static func failure(_ verb: String, _ path: String, _ number: Int32 = errno) -> StellarError {
+        let code: StellarError.Code = number == ENOSPC || number == EDQUOT ? .resourceExhausted : .failedPrecondition
+        return StellarError(code, "cannot \(verb) \(path): \(String(cString: strerror(number)))")
     }
 }

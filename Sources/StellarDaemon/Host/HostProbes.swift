@@ -118,7 +118,7 @@ struct HostProbes: ProbePort {
             let status = try await RPCHealth.check(service, of: client, options: RPCCallOptions(timeout: timeout))
             return status == .serving ? .healthy : .unhealthy("\(what): \(status)")
         } catch {
-            return .unhealthy("\(what): \(Cause(of: error).message)")
+            return .unhealthy("\(what): \(StellarError(of: error).message)")
         }
     }
 }

@@ -139,9 +139,9 @@ final class NodeGossip: GossipPort {
             try await node.forget(name)
         } catch let error as GossipNodeError {
             switch error.code {
-            case .unknownNode: throw ClusterError(.notFound, "node \(name) not found")
-            case .isAlive: throw ClusterError(.failedPrecondition, "\(name) is alive; stop its daemon first")
-            default: throw ClusterError(.unavailable, error.message)
+            case .unknownNode: throw StellarError(.notFound, "node \(name) not found")
+            case .isAlive: throw StellarError(.failedPrecondition, "\(name) is alive; stop its daemon first")
+            default: throw StellarError(.unavailable, error.message)
             }
         }
     }
@@ -176,7 +176,7 @@ final class NodeGossip: GossipPort {
             case .remove: try await node.removeKey(key)
             }
         } catch let error as GossipNodeError {
-            throw ClusterError(.failedPrecondition, error.message)
+            throw StellarError(.failedPrecondition, error.message)
         }
     }
 }

@@ -121,7 +121,7 @@ final class ImageExchange: PullSettings {
             // Read this first, so that a download that ends meanwhile is found in the content store.
             let progress = downloads.withLock { $0[digest]?.progress }
             if try await has(blob) { break }
-            guard let progress else { throw ClusterError(.notFound, "blob \(digest) not found") }
+            guard let progress else { throw StellarError(.notFound, "blob \(digest) not found") }
             try await sink(.with { $0.progress = progress })
             try await cluster.clock.sleep(for: Self.reportInterval)
         }
@@ -130,7 +130,7 @@ final class ImageExchange: PullSettings {
 
     private static func digest(of blob: PeerBlob) throws -> ContentDigest {
         guard let digest = ContentDigest(blob.digest), blob.offset >= 0 else {
-            throw ClusterError(.invalidArgument, "invalid digest or offset")
+            throw StellarError(.invalidArgument, "invalid digest or offset")
         }
         return digest
     }

@@ -130,7 +130,7 @@ final class ImageKeeper: Sendable {
                 logger.info("copied a pushed image", metadata: ["image": "\(image)"])
             } catch {
                 // If no node has the image now, a retry helps only after a node has returned, which starts another pass.
-                if Cause(of: error).code != .notFound { failure = error }
+                if StellarError(of: error).code != .notFound { failure = error }
             }
         }
         if let failure { throw failure }
@@ -158,7 +158,7 @@ final class ImageKeeper: Sendable {
         var images: [ImageInfo]
         if request.name.isEmpty {
             guard store.hasSynced else {
-                throw ClusterError(.unavailable, "the node has not received the cluster state yet; try again")
+                throw StellarError(.unavailable, "the node has not received the cluster state yet; try again")
             }
             images = try await expiredImages(.prune, deletedTags: Set(request.deletedTags), withSizes: true)
         } else {
@@ -167,7 +167,7 @@ final class ImageKeeper: Sendable {
             }
             let names = Set(images.map(\.name))
             if let container = try await runtime.containers(filters: []).first(where: { names.contains($0.image) }) {
-                throw ClusterError(.failedPrecondition, "container \(container.id) uses the image")
+                throw StellarError(.failedPrecondition, "container \(container.id) uses the image")
             }
         }
         if !request.dryRun { try await remove(images) }

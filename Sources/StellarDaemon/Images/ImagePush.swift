@@ -40,7 +40,7 @@ final class ImagePush: ContentSource {
     func run(_ start: ImagesPushStart) async throws {
         let tag = try checkedTag(of: start)
         guard let digest = ContentDigest(start.digest), (1...Int64(ManifestDocument.maximumSize)).contains(start.size)
-        else { throw ClusterError(.invalidArgument, "the image's manifest has an invalid digest or size") }
+        else { throw StellarError(.invalidArgument, "the image's manifest has an invalid digest or size") }
         let image = tag.pinned(to: start.digest)
         let isAdmin = Requester.current.isAdmin
         var options = PullOptions(platforms: exchange.platforms)
@@ -65,7 +65,7 @@ final class ImagePush: ContentSource {
             result.image.nodes += [try await makeSecondCopy(of: image)].compactMap(\.self)
         } catch {
             result.warning =
-                "only \(cluster.own.id) has the image until another node can copy it: \(Cause(of: error).message)"
+                "only \(cluster.own.id) has the image until another node can copy it: \(StellarError(of: error).message)"
         }
         try await responses.send(.with { $0.result = result })
     }
@@ -74,20 +74,20 @@ final class ImagePush: ContentSource {
         // A name that was copied from the list of images includes its app.
         let app = start.app.isEmpty ? ImageReference(start.name)?.owner : start.app
         if let app {
-            if let problem = Name.problem(with: app) { throw ClusterError(.invalidArgument, "app: \(problem)") }
+            if let problem = Name.problem(with: app) { throw StellarError(.invalidArgument, "app: \(problem)") }
             try Requester.current.checkAccess(to: App(name: app))
             try Requester.current.checkAccess(toExisting: exchange.cache.current.apps[app])
         } else if !Requester.current.isAdmin {
             let advice = "to push it for one app, add --app NAME"
-            throw ClusterError(.permissionDenied, "pushing an image for all apps requires the admin role; \(advice)")
+            throw StellarError(.permissionDenied, "pushing an image for all apps requires the admin role; \(advice)")
         }
         guard let name = ImageReference(start.name), name.digest == nil, let tag = name.pushed(for: app) else {
-            throw ClusterError(.invalidArgument, "invalid image name \(quoted(start.name)); use NAME or NAME:TAG")
+            throw StellarError(.invalidArgument, "invalid image name \(quoted(start.name)); use NAME or NAME:TAG")
         }
         let tags = cluster.store.entries(in: Tables.pushedImages, prefix: tag.domain + "/")
         guard tags.count < Self.maximumTags || cluster.store.contains(tag.description, in: Tables.pushedImages) else {
             let advice = "remove some with sctl images prune"
-            throw ClusterError(.resourceExhausted, "\(Self.maximumTags) images have already been pushed; \(advice)")
+            throw StellarError(.resourceExhausted, "\(Self.maximumTags) images have already been pushed; \(advice)")
         }
         return tag
     }
@@ -95,14 +95,14 @@ final class ImagePush: ContentSource {
     /// - Returns: the node with the second copy; nil if the cluster has only this node.
     private func makeSecondCopy(of image: ImageReference) async throws -> String? {
         let nodes = await cluster.nodes()
-        var failure = nodes.first { !$0.isSelf && $0.belongs }.map { ClusterError(.unavailable, $0.standing) }
+        var failure = nodes.first { !$0.isSelf && $0.belongs }.map { StellarError(.unavailable, $0.standing) }
         for node in nodes.ranked(for: image.repository).filter({ !$0.isSelf }).prefix(3) {
             do {
                 let client = try await cluster.clients.client(node, limit: nil)
                 try await client.peerImages.keep(.with { $0.name = image.description })
                 return node.id
             } catch {
-                failure = ClusterError(.unavailable, "\(node.id): \(Cause(of: error).message)")
+                failure = StellarError(.unavailable, "\(node.id): \(StellarError(of: error).message)")
             }
         }
         if let failure { throw failure }

@@ -149,7 +149,7 @@ final class PeerContent: ImagePeers {
         do {
             return try await body(try await cluster.clients.client(node, limit: limit).peerImages)
         } catch {
-            if Cause(of: error).code != .notFound { failedNodes.withLock { _ = $0.insert(node.id) } }
+            if StellarError(of: error).code != .notFound { failedNodes.withLock { _ = $0.insert(node.id) } }
             return nil
         }
     }
@@ -229,7 +229,7 @@ private struct PeerSource: ContentSource {
             }
         } catch {
             try Task.checkCancellation()
-            let cause = Cause(of: error)
+            let cause = StellarError(of: error)
             let kind: ImageError.Kind = cause.code == .notFound ? .notFound : .unavailable
             throw sinkError ?? ImageError(kind, "cannot get \(digest) from node \(node.id): \(cause.message)")
         }
@@ -257,7 +257,7 @@ private struct PeerSource: ContentSource {
                 continue
             }
             total += Int64(chunk.data.count)
-            guard total <= limit else { throw ClusterError(.dataLoss, "the node sent more data than expected") }
+            guard total <= limit else { throw StellarError(.dataLoss, "the node sent more data than expected") }
             let start = clock.now
             try await sink(chunk.data)
             idle()
@@ -281,7 +281,7 @@ extension RPCResponses where Element: Sendable {
             }
             group.addTask {
                 try await clock.sleep(until: deadline)
-                throw ClusterError(.deadlineExceeded, "the transfer is too slow")
+                throw StellarError(.deadlineExceeded, "the transfer is too slow")
             }
             defer { group.cancelAll() }
             return try await group.next() ?? nil

@@ -29,10 +29,10 @@ struct CurlAlertTransport: AlertTransport {
                 failure.kind == .localAddress
                 ? "loopback and link-local addresses are not allowed; use the host's network address"
                 : failure.message.replacing(request.url, with: "the URL")
-            throw ClusterError(.unavailable, reason)
+            throw StellarError(.unavailable, reason)
         }
         guard (200..<300).contains(status) else {
-            throw ClusterError(.unavailable, "the receiver responded with status \(status)")
+            throw StellarError(.unavailable, "the receiver responded with status \(status)")
         }
     }
 }

@@ -1,3 +1,4 @@
+import StellarCore
 import StellarAPI
 import StellarRuntime
 import StellarState
@@ -18,10 +19,10 @@ struct AlertReceivers: Sendable {
     func add(url: String, format: String) async throws -> MonitorReceiver {
         try CurlClient.load()
         guard url.utf8.count <= Self.maximumURLBytes, !url.utf8.contains(0), let host = URLParts(url)?.host else {
-            throw ClusterError(.invalidArgument, "invalid URL: it must start with https:// or http://")
+            throw StellarError(.invalidArgument, "invalid URL: it must start with https:// or http://")
         }
         guard !Loopback.contains(host) else {
-            throw ClusterError(
+            throw StellarError(
                 .invalidArgument,
                 "any node may send alerts, so use an address that all nodes can reach, not \(host)"
             )
@@ -29,13 +30,13 @@ struct AlertReceivers: Sendable {
         let detected: AlertReceiver.Format =
             host == "hooks.slack.com" ? .slack : host.hasPrefix("ntfy.") ? .ntfy : .json
         guard let format = format.isEmpty ? detected : AlertReceiver.Format(rawValue: format) else {
-            throw ClusterError(.invalidArgument, "unknown format; use json, slack, ntfy or heartbeat")
+            throw StellarError(.invalidArgument, "unknown format; use json, slack, ntfy or heartbeat")
         }
         let existing = store.rows(in: Tables.alertReceivers)
         let names = (1...Self.maximumCount).map { $0 == 1 ? host : "\(host)_\($0)" }
         let free = existing.count < Self.maximumCount ? names.first { !existing.map(\.key).contains($0) } : nil
         guard let name = existing.first(where: { $0.value.url == url })?.key ?? free else {
-            throw ClusterError(.resourceExhausted, "there are already \(Self.maximumCount) receivers; remove one first")
+            throw StellarError(.resourceExhausted, "there are already \(Self.maximumCount) receivers; remove one first")
         }
         let receiver = AlertReceiver(url: url, format: format)
         try await store.write((name == free ? cleanup(of: name) : []) + [Tables.alertReceivers.put(receiver, at: name)])
@@ -56,14 +57,14 @@ struct AlertReceivers: Sendable {
             hint: "sctl alerts list"
         )
         let request = try receiver(named: name).request(for: .init(firing: [alert]), from: node)
-        do { try await transport.send(request) } catch let error as ClusterError {
-            throw ClusterError(.failedPrecondition, "\(node) cannot deliver alerts to \(name): \(error.message)")
+        do { try await transport.send(request) } catch let error as StellarError {
+            throw StellarError(.failedPrecondition, "\(node) cannot deliver alerts to \(name): \(error.message)")
         }
     }
 
     private func receiver(named name: String) throws -> AlertReceiver {
         guard let receiver = store.get(name, from: Tables.alertReceivers) else {
-            throw ClusterError(.notFound, "receiver \"\(name.prefix(100))\" not found; see: sctl alerts list")
+            throw StellarError(.notFound, "receiver \"\(name.prefix(100))\" not found; see: sctl alerts list")
         }
         return receiver
     }

@@ -1,3 +1,4 @@
+import StellarCore
 import StellarState
 import StellarStore
 import StellarSystem
@@ -52,7 +53,7 @@ actor AlertSender {
             do {
                 try await notify(row.value, named: row.key, tracker: tracker, node: snapshot.node)
                 errors[row.key] = .some(nil)
-            } catch let error as ClusterError {
+            } catch let error as StellarError {
                 // Keep the first error. Its details vary, and each new text would be a write.
                 errors[row.key] = store.get(row.key, from: Tables.deliveryErrors) ?? error.message
             }

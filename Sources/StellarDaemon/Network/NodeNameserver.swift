@@ -47,10 +47,10 @@ actor NodeNameserver {
 
     /// Resolves a name as a container of `app` does, or as the host does if `app` is nil.
     ///
-    /// - Throws: ``NetworkError``.
+    /// - Throws: `StellarError`.
     func ask(_ name: String, type: String, app: String?) async throws -> NameserverAnswer {
-        guard let current else { throw NetworkError(.unavailable, "the nameserver is waiting for this node's subnet") }
-        if let problem = problems.first { throw NetworkError(.unavailable, problem) }
+        guard let current else { throw StellarError(.unavailable, "the nameserver is waiting for this node's subnet") }
+        if let problem = problems.first { throw StellarError(.unavailable, problem) }
         return try await current.resolver.ask(name, type: type, app: app)
     }
 
@@ -95,7 +95,7 @@ actor NodeNameserver {
         let arguments = ["nameserver", "--directory", files.directory, "--settings", try current.settings.json()]
         if !isRunning(with: arguments) { try await start(arguments) }
         if isZoneComplete { try zone.keepLog(at: files.zone) }
-        if let reason = ProcFile.read(files.status), !reason.isEmpty { throw NetworkError(.unavailable, reason) }
+        if let reason = ProcFile.read(files.status), !reason.isEmpty { throw StellarError(.unavailable, reason) }
     }
 
     /// Whether the process is running with these arguments. Returns false after an upgrade, because an older binary may
@@ -118,7 +118,7 @@ actor NodeNameserver {
         try await wait { access(files.status, F_OK) == 0 || !process.isRunning }
         guard process.isRunning else {
             let output = ProcFile.read(files.output)?.split(separator: "\n").first ?? "no error message"
-            throw NetworkError(.unavailable, "the nameserver exited: \(output)")
+            throw StellarError(.unavailable, "the nameserver exited: \(output)")
         }
         let earlier = files.process
         try Disk.replace(files.pid, with: process.description)

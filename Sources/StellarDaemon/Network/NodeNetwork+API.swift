@@ -61,10 +61,10 @@ extension NodeNetwork {
     /// Returns a node's subnet. For this node, it waits until the subnet is confirmed. For another node, it requires an
     /// undisputed claim.
     func subnet(of node: String) async throws -> IPv4Subnet {
-        guard !node.isEmpty else { throw SubnetError(.invalidArgument, "a node name is required") }
+        guard !node.isEmpty else { throw StellarError(.invalidArgument, "a node name is required") }
         if node == settings.node { return try await confirmedSubnet() }
         if let subnet = knownSubnet(of: node) { return subnet }
-        throw SubnetError(.failedPrecondition, "node \(node) has no subnet; it claims one when it joins the cluster")
+        throw StellarError(.failedPrecondition, "node \(node) has no subnet; it claims one when it joins the cluster")
     }
 
     /// Returns the routes to the nodes' subnets, via each node's IP address, and the user-defined routes.
@@ -81,10 +81,10 @@ extension NodeNetwork {
         let link =
             if let address = settings.address { try? await host.link(at: address)?.subnet } else { nil as IPv4Subnet? }
         if let reason = Self.refusal(of: route, hosts: statuses().values.map(\.address), link: link) {
-            throw SubnetError(.invalidArgument, "cannot add a route to \(route.destination): \(reason)")
+            throw StellarError(.invalidArgument, "cannot add a route to \(route.destination): \(reason)")
         }
         if let claim = SubnetTable(storedClaims).standing.first(where: { $0.subnet.overlaps(route.destination) }) {
-            throw SubnetError(
+            throw StellarError(
                 .failedPrecondition,
                 "cannot add a route to \(route.destination): it overlaps subnet \(claim.subnet) of node \(claim.node); "
                     + "Stellar manages the routes to node subnets"

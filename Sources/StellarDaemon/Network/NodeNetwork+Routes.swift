@@ -99,7 +99,7 @@ extension NodeNetwork {
     private func noting<Result>(_ body: () async throws -> Result) async throws -> Result {
         do {
             return try await body()
-        } catch let error as NetworkError {
+        } catch let error as StellarError {
             overlayProblem = error.message
             throw error
         }

@@ -15,7 +15,7 @@ extension NodeNetwork {
 
     /// Returns the subnet that containers may start on, waiting up to ``subnetTimeout`` for the claim to be confirmed.
     ///
-    /// - Throws: ``SubnetError`` with `unavailable` if the wait times out.
+    /// - Throws: `StellarError` with `unavailable` if the wait times out.
     @discardableResult
     func confirmedSubnet() async throws -> IPv4Subnet {
         if let usableSubnet { return usableSubnet }
@@ -30,7 +30,7 @@ extension NodeNetwork {
             if let usableSubnet { return usableSubnet }
         }
         try Task.checkCancellation()
-        throw SubnetError(.unavailable, whyUnconfirmed)
+        throw StellarError(.unavailable, whyUnconfirmed)
     }
 
     /// Explains to the user why containers cannot start yet, and what to do.
@@ -132,7 +132,7 @@ extension NodeNetwork {
         var failure: (any Error)?
         do {
             try await host.use(subnet)
-        } catch let error as NetworkError {
+        } catch let error as StellarError {
             // Creating a container with a network retries this and reports the error. Loopback-only containers still
             // work.
             failure = error

@@ -122,7 +122,7 @@ actor NodeNetwork {
         claims = SubnetClaims(node: settings.node, network: settings.network, confirmed: claim, now: now())
         do {
             try await turn.withUncancelledLock(0) { try await self.reconcileInTurn() }
-        } catch let error as NetworkError {
+        } catch let error as StellarError {
             await logFailure { throw error }
         }
     }
@@ -238,7 +238,7 @@ actor NodeNetwork {
             loggedReasons = []
         } catch {
             guard !Task.isCancelled else { return }
-            let reason = (error as? NetworkError)?.message ?? Cause(of: error).message
+            let reason = StellarError(of: error).message
             if loggedReasons.insert(reason).inserted {
                 logger.error("network not ready", metadata: ["reason": "\(reason)"])
             }

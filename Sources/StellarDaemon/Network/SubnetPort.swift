@@ -10,33 +10,33 @@ protocol SubnetPort: Sendable {
     var problem: String? { get }
     /// Sets up the bridge, the gateway's address and the firewall.
     ///
-    /// - Throws: `NetworkError`.
+    /// - Throws: `StellarError`.
     func use(_ subnet: IPv4Subnet) async throws
     /// Restores any part of that configuration that has been removed.
     ///
-    /// - Throws: `NetworkError`.
+    /// - Throws: `StellarError`.
     func repair() async throws
     /// Returns the interface that has this address, or nil if there is none.
     ///
-    /// - Throws: `NetworkError`.
+    /// - Throws: `StellarError`.
     func link(at address: IPv4Address) async throws -> HostLink?
     /// Returns the host's own networks that overlap the cluster network.
     ///
-    /// - Throws: `NetworkError`.
+    /// - Throws: `StellarError`.
     func foreignNetworks() async throws -> [ForeignNetwork]
     /// Sets the subnets that containers reach without masquerading, and the node ports that containers may not connect
     /// to.
     ///
-    /// - Throws: `NetworkError`.
+    /// - Throws: `StellarError`.
     func setRules(reachable: [IPv4Subnet], guards: NodeGuards) async throws
     /// Returns this node's WireGuard public key.
     ///
-    /// - Throws: `NetworkError`.
+    /// - Throws: `StellarError`.
     func overlayKey() async throws -> WireGuardKey
     /// Configures the overlay's device, routes and neighbour entries.
     ///
     /// - Parameter earlier: the plan that was applied before.
-    /// - Throws: `NetworkError`.
+    /// - Throws: `StellarError`.
     func apply(_ plan: OverlayPlan, after earlier: OverlayPlan?) async throws -> Overlay.Outcome
     /// Signals when the overlay's device or routes may need to be restored.
     func overlayLosses() -> AsyncStream<Void>

@@ -16,16 +16,16 @@ struct CaddyBinary: Sendable {
 
     /// Asks the Caddy at `path` for its version.
     ///
-    /// - Throws: ``DiskError`` if it is too old or does not respond.
+    /// - Throws: `StellarError` if it is too old or does not respond.
     init(path: String, user: CaddyUser) async throws {
         self.path = path
         self.user = user
         guard case .ended(_, let output, _) = try await Self.run(path, ["version"], environment: [:], input: []) else {
-            throw DiskError(.unavailable, "cannot run \(path) version; check your Caddy installation")
+            throw StellarError(.unavailable, "cannot run \(path) version; check your Caddy installation")
         }
         version = CaddyVersion(String(decoding: output, as: UTF8.self)) ?? .newestKnown
         guard version >= .oldestSupported else {
-            throw DiskError(
+            throw StellarError(
                 .failedPrecondition,
                 "caddy \(version) is too old; install \(CaddyVersion.oldestSupported) or later"
             )
@@ -64,11 +64,11 @@ struct CaddyBinary: Sendable {
 
     /// Makes the running Caddy load a configuration, even if it is unchanged.
     ///
-    /// - Throws: ``DiskError``. Caddy then keeps its previous configuration.
+    /// - Throws: `StellarError`. Caddy then keeps its previous configuration.
     func load(_ configuration: CaddyConfiguration) async throws {
         let arguments = ["reload", "--force", "--config", "-", "--address", CaddyUser.adminAddress]
         if let errors = try await run(arguments, input: configuration.text).errors {
-            throw DiskError(.failedPrecondition, "caddy rejected the configuration: \(Self.errorMessage(in: errors))")
+            throw StellarError(.failedPrecondition, "caddy rejected the configuration: \(Self.errorMessage(in: errors))")
         }
     }
 
@@ -103,14 +103,14 @@ struct CaddyBinary: Sendable {
         switch try await Self.run("/bin/sh", shell, environment: user.environment, input: Array(input.utf8)) {
         case .ended(.exited(0), let output, _): return (output, nil)
         case .ended(_, let output, let errors): return (output, errors)
-        case .failed(let reason): throw DiskError(.internalError, "caddy \(arguments[0]) \(reason)")
-        case .timedOut: throw DiskError(.unavailable, "caddy \(arguments[0]) timed out")
+        case .failed(let reason): throw StellarError(.internalError, "caddy \(arguments[0]) \(reason)")
+        case .timedOut: throw StellarError(.unavailable, "caddy \(arguments[0]) timed out")
         }
     }
 
     /// Converts Caddyfile directives to routes in Caddy's JSON format.
     ///
-    /// - Throws: ``DiskError`` with `invalidArgument` if Caddy rejects them, or if they configure more than request handling.
+    /// - Throws: `StellarError` with `invalidArgument` if Caddy rejects them, or if they configure more than request handling.
     func routes(of directives: [String]) async throws -> JSONNode {
         let caddyfile = ":1 {\n" + directives.joined(separator: "\n") + "\n}\n"
         let (output, errors) = try await run(
@@ -122,7 +122,7 @@ struct CaddyBinary: Sendable {
             let reason = Self.errorMessage(in: errors)
             let text =
                 reason.hasPrefix("/dev/stdin") ? reason.drop { $0 != " " }.drop { " -".contains($0) } : reason[...]
-            throw DiskError(.invalidArgument, String(text))
+            throw StellarError(.invalidArgument, String(text))
         }
         var node = try JSONReader.read(output, maximumSize: output.count)
         for name in ["apps", "http", "servers", "srv0"] {
@@ -137,7 +137,7 @@ struct CaddyBinary: Sendable {
         return members[1].node
     }
 
-    private static let notForRequests = DiskError(
+    private static let notForRequests = StellarError(
         .invalidArgument,
         "only directives that handle requests are allowed, not other servers, tls or log"
     )

@@ -15,7 +15,7 @@ struct CheckedSettings: Sendable {
 
     // Caddy is asked only about values that have changed.
     private var keyPairProblems: [CaddyConfiguration.KeyPair: String?] = [:]
-    private var directives: [[String]: Result<JSONNode, DiskError>] = [:]
+    private var directives: [[String]: Result<JSONNode, StellarError>] = [:]
     private var validated: (apps: CaddyConfiguration.Apps, rejected: [String: String])?
 
     /// Takes the settings of `routes` without checking them, for a node whose Caddy is missing.
@@ -80,10 +80,10 @@ struct CheckedSettings: Sendable {
         return result
     }
 
-    private static func convert(_ lines: [String], with caddy: CaddyBinary) async -> Result<JSONNode, DiskError>? {
+    private static func convert(_ lines: [String], with caddy: CaddyBinary) async -> Result<JSONNode, StellarError>? {
         do {
             return .success(try await caddy.routes(of: lines))
-        } catch let error as DiskError where error.code == .invalidArgument {
+        } catch let error as StellarError where error.code == .invalidArgument {
             return .failure(error)
         } catch {
             return nil
@@ -107,7 +107,7 @@ struct CheckedSettings: Sendable {
         let all = settings([])
         guard all != accepted, try await problem(with: all) != nil else { return [:] }
         // If the node's own settings are invalid, no app is to blame. Loading the configuration reports that error.
-        if let reason = try await problem(with: accepted) { throw DiskError(.failedPrecondition, reason) }
+        if let reason = try await problem(with: accepted) { throw StellarError(.failedPrecondition, reason) }
         var rejected: [String: String] = [:]
         for app in apps {
             let candidate = settings(excluded.subtracting([app]))

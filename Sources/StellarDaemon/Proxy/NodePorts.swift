@@ -113,7 +113,7 @@ actor NodePorts {
             try await publish(wanted)
             (published, failure) = (wanted, nil)
         } catch {
-            let reason = Cause(of: error).message
+            let reason = StellarError(of: error).message
             if failure != reason { logger.error("cannot publish ports", metadata: ["reason": "\(reason)"]) }
             failure = reason
         }

@@ -139,20 +139,20 @@ actor NodeProxy {
 
     /// Returns when the proxy routes to the replicas that this node knows.
     ///
-    /// - Throws: ``Cause`` if it does not.
+    /// - Throws: `StellarError` if it does not.
     func confirmRoutes() async throws {
         try await waitUntilCurrent(limit: Self.period)
-        if case .failed(let reason) = status { throw Cause(.failedPrecondition, "the proxy is not running: \(reason)") }
+        if case .failed(let reason) = status { throw StellarError(.failedPrecondition, "the proxy is not running: \(reason)") }
         // In a task of its own, so that the caller's deadline cannot interrupt a reload.
         await Task { await follow() }.value
         if let unwritten {
-            throw Cause(.failedPrecondition, "the proxy's list of replicas is out of date: \(unwritten)")
+            throw StellarError(.failedPrecondition, "the proxy's list of replicas is out of date: \(unwritten)")
         }
         if let refused {
-            throw Cause(.failedPrecondition, "the proxy still uses its previous configuration: \(refused.reason)")
+            throw StellarError(.failedPrecondition, "the proxy still uses its previous configuration: \(refused.reason)")
         }
         guard loaded == checked.apps, await admin.isConfigured() else {
-            throw Cause(.unavailable, "the proxy does not respond")
+            throw StellarError(.unavailable, "the proxy does not respond")
         }
     }
 
@@ -264,10 +264,10 @@ actor NodeProxy {
     ///
     /// If this node has no Caddy, the other nodes report invalid settings after the deploy.
     ///
-    /// - Throws: ``DiskError`` if Caddy rejects the app's settings.
+    /// - Throws: `StellarError` if Caddy rejects the app's settings.
     func check(_ app: App) async throws {
         if let dashboardHost, let conflict = conflict(of: app, withDashboardAt: dashboardHost) {
-            throw DiskError(.alreadyExists, "\(conflict), which the published dashboard needs")
+            throw StellarError(.alreadyExists, "\(conflict), which the published dashboard needs")
         }
         guard app.hasHost else { return }
         let others = cache.current.apps.values.filter { $0.app.name != app.name }
@@ -277,7 +277,7 @@ actor NodeProxy {
         var routes = ProxyRoutes(others + [candidate])
         routes.use(added: certificates.added.all())
         guard let reason = try? await check(routes, newest: app.name).rejected[app.name] else { return }
-        throw DiskError(.invalidArgument, "caddy rejects the proxy settings of \(app.name): \(reason)")
+        throw StellarError(.invalidArgument, "caddy rejects the proxy settings of \(app.name): \(reason)")
     }
 
     /// Describes how an app conflicts with the dashboard's host name; nil if it does not.
@@ -322,7 +322,7 @@ actor NodeProxy {
             unwritten = nil
             return true
         } catch {
-            let reason = Cause(of: error).message
+            let reason = StellarError(of: error).message
             if unwritten != reason {
                 logger.error("cannot write the proxy's list of replicas", metadata: ["reason": "\(reason)"])
             }
@@ -353,7 +353,7 @@ actor NodeProxy {
     private func installedCaddy() async throws -> CaddyBinary {
         var file = stat()
         guard let path = parts.caddyPath(), stat(path, &file) == 0 else {
-            throw DiskError(.failedPrecondition, "caddy is not installed on this node; install it: apt install caddy")
+            throw StellarError(.failedPrecondition, "caddy is not installed on this node; install it: apt install caddy")
         }
         let changed = [file.st_ctim.tv_sec, file.st_ctim.tv_nsec]
         if let installed, installed.caddy.path == path, installed.changed == changed { return installed.caddy }
@@ -380,16 +380,16 @@ actor NodeProxy {
 
     /// Retries everything that failed, and reloads the configuration even if it has not changed.
     ///
-    /// - Throws: ``DiskError``. Caddy then keeps its previous configuration.
+    /// - Throws: `StellarError`. Caddy then keeps its previous configuration.
     func reload() async throws {
         backoff = CaddyBackoff()
         await checkAgain()
         await keepRunning()
         await loadIfNew(always: true)
         if case .failed(let reason) = status {
-            throw DiskError(.failedPrecondition, "the proxy is not running: \(reason)")
+            throw StellarError(.failedPrecondition, "the proxy is not running: \(reason)")
         }
-        if let refused { throw DiskError(.failedPrecondition, refused.reason) }
+        if let refused { throw StellarError(.failedPrecondition, refused.reason) }
         await certificates.retry()
         await orderCertificates()
     }
@@ -484,7 +484,7 @@ actor NodeProxy {
         do {
             try await start()
         } catch {
-            fail(Cause(of: error).message)
+            fail(StellarError(of: error).message)
         }
     }
 
@@ -516,18 +516,18 @@ actor NodeProxy {
             if await admin.isConfigured(), !isNew || acceptsConnections { return await adopt(process) }
             guard clock.now - start < Self.startLimit else {
                 process.signal(SIGKILL)
-                throw DiskError(.unavailable, "caddy did not start within \(GoDuration.format(Self.startLimit))")
+                throw StellarError(.unavailable, "caddy did not start within \(GoDuration.format(Self.startLimit))")
             }
             // On a slow machine, frequent checks would take the processor away from Caddy.
             try await clock.sleep(for: max(.milliseconds(25), (clock.now - start) / 20))
         }
-        throw DiskError(.unavailable, exitReason)
+        throw StellarError(.unavailable, exitReason)
     }
 
     private func checkPorts() throws {
         for (port, flag) in [(settings.httpPort, "--proxy-http-port"), (settings.httpsPort, "--proxy-https-port")] {
             guard let holder = PortHolder.ofTCP(port: port) else { continue }
-            throw DiskError(
+            throw StellarError(
                 .failedPrecondition,
                 "port \(port) is in use by \(holder); stop that process, or change \(flag)"
             )
@@ -616,7 +616,7 @@ actor NodeProxy {
             do {
                 try await self.load()
             } catch {
-                let reason = Cause(of: error).message
+                let reason = StellarError(of: error).message
                 if self.refused?.reason != reason {
                     self.logger.error("the proxy keeps its previous configuration", metadata: ["reason": "\(reason)"])
                 }

@@ -1,3 +1,4 @@
+import StellarCore
 import Glibc
 import StellarNet
 import StellarState
@@ -75,7 +76,7 @@ struct ProxyProcesses: Sendable {
 
     /// Starts the nameserver, and waits until it has bound its port, exited or timed out.
     ///
-    /// - Throws: `DetachedProcess.Failure`, ``DiskError``.
+    /// - Throws: `DetachedProcess.Failure`, `StellarError`.
     func startNames(clock: HostClock) async throws {
         running(.formerNames)?.signal(PortHandover.signal)
         try start(.names, program: ownProgram, try namesArguments())
@@ -98,7 +99,7 @@ struct ProxyProcesses: Sendable {
 
     /// Starts Caddy as its own user.
     ///
-    /// - Throws: `DetachedProcess.Failure`, ``DiskError``.
+    /// - Throws: `DetachedProcess.Failure`, `StellarError`.
     func startCaddy(_ caddy: CaddyBinary, configuration: CaddyConfiguration) throws {
         try Disk.replace(configurationFile, with: configuration.text, mode: 0o600)
         try Disk.replace(versionFile, with: "\(caddy.version)\n")
@@ -149,7 +150,7 @@ struct ProxyProcesses: Sendable {
         guard let names = Self.freePort(SOCK_DGRAM, hosts: [1]),
             let pages = Self.freePort(SOCK_STREAM, hosts: [1, 2, 3, 5])
         else {
-            throw DiskError(.unavailable, "no free port in \(Self.privilegedPorts) on 127.0.0.1")
+            throw StellarError(.unavailable, "no free port in \(Self.privilegedPorts) on 127.0.0.1")
         }
         try Disk.replace(portsFile, with: "\(names) \(pages)\n")
         return .init(names: names, pages: pages)

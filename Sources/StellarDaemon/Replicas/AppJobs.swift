@@ -16,12 +16,12 @@ struct AppJobs {
     }
 
     /// The replica of the selected job, and the node that starts its runs.
-    func jobToStart(in selection: Selection) throws(Cause) -> (replica: ContainerID, node: String) {
+    func jobToStart(in selection: Selection) throws(StellarError) -> (replica: ContainerID, node: String) {
         let jobs = services(in: selection).filter { desired.app.service(named: $0)?.job != nil }
         let replica = ContainerID(app: selection.app, service: try only(jobs, in: selection), replica: 0)
         guard let node = desired.assignment[replica] else {
             let name = "\(replica.app).\(replica.service)"
-            throw Cause(.failedPrecondition, "\(name) is stopped; start it with: sctl start \(name)")
+            throw StellarError(.failedPrecondition, "\(name) is stopped; start it with: sctl start \(name)")
         }
         return (replica, node)
     }
@@ -31,7 +31,7 @@ struct AppJobs {
     /// - Parameters:
     ///   - number: nil for the latest run.
     ///   - node: nil for any node.
-    func run(in selection: Selection, number: Int?, node: String?) throws(Cause) -> JobRun {
+    func run(in selection: Selection, number: Int?, node: String?) throws(StellarError) -> JobRun {
         let service = try only(services(in: selection), in: selection)
         let match = runs.last {
             $0.replica.service == service && $0.number == number ?? $0.number && $0.node == node ?? $0.node
@@ -39,7 +39,7 @@ struct AppJobs {
         guard let match else {
             let name = "\(selection.app).\(service)"
             let problem = number.map { "has no run \($0) (see: sctl jobs list \(name))" } ?? "has not run yet"
-            throw Cause(.notFound, "\(name) \(problem)")
+            throw StellarError(.notFound, "\(name) \(problem)")
         }
         return match
     }
@@ -64,19 +64,19 @@ struct AppJobs {
         do {
             if let next = try desired.nextRun(of: name, runs: runs, now: now) { message.nextRun.seconds = next }
         } catch {
-            message.warning = Cause(of: error).message
+            message.warning = StellarError(of: error).message
         }
         return message
     }
 
-    private func only(_ services: [String], in selection: Selection) throws(Cause) -> String {
+    private func only(_ services: [String], in selection: Selection) throws(StellarError) -> String {
         guard let first = services.first else {
             let problem = selection.service == nil ? "has no jobs" : "is not a job"
-            throw Cause(.notFound, "\(selection) \(problem) (see: sctl jobs list)")
+            throw StellarError(.notFound, "\(selection) \(problem) (see: sctl jobs list)")
         }
         guard services.count == 1 else {
             let names = services.map { "\(selection.app).\($0)" }.joined(separator: ", ")
-            throw Cause(.invalidArgument, "\(selection) has several jobs; specify one: \(names)")
+            throw StellarError(.invalidArgument, "\(selection) has several jobs; specify one: \(names)")
         }
         return first
     }

@@ -66,7 +66,7 @@ final class RemoteLog: LogSource {
     }
 
     private func record(_ error: any Error) {
-        let cause = Cause(of: error)
+        let cause = StellarError(of: error)
         state.withLock { state in
             if cause.code == .notFound {
                 state.hasNoLogs = true

@@ -78,12 +78,12 @@ extension ReplicaCommands {
 
     /// Returns the id for a new `sctl run` container. Its number is longer than a replica's, so the service name may be shortened.
     /// The app name never is: roles, isolation and logs go by it, and a shorter name could be another app's.
-    static func newID(app: String, service: String) throws(ClusterError) -> ContainerID {
+    static func newID(app: String, service: String) throws(StellarError) -> ContainerID {
         let number = Int.random(in: numbers)
         let room = ContainerID.maximumLength - "\(app)..\(numbers.upperBound - 1)".utf8.count
         guard room > 0 else {
             let most = app.utf8.count + room - 1
-            throw ClusterError(
+            throw StellarError(
                 .invalidArgument,
                 "sctl run needs an app name of at most \(most) characters; use sctl exec, or rename the app"
             )
@@ -105,7 +105,7 @@ extension ReplicaCommands {
         do {
             image = try ImageReference.parse(start.image)
         } catch {
-            throw ClusterError(.invalidArgument, error.description)
+            throw StellarError(.invalidArgument, error.description)
         }
         if let owner = image.owner {
             try Requester.current.requireAdmin(because: "image \(image) belongs to app \(owner)")
@@ -125,13 +125,13 @@ extension ReplicaCommands {
     private func container(likeThatOf start: inout ReplicaExecStart) throws -> Separate {
         let selection = try ReplicaSearch.selections([start.name])[0]
         guard let desired = search.cache.current.apps[selection.app] else {
-            throw ClusterError(.notFound, "application \(selection.app) not found")
+            throw StellarError(.notFound, "application \(selection.app) not found")
         }
         // During a rollout, a replica may still run the previous spec.
         try Requester.current.checkAccess(toExisting: desired)
         let services = desired.app.services.map(\.name).filter { (selection.service ?? $0) == $0 }
         guard services.count == 1 else {
-            throw ClusterError(
+            throw StellarError(
                 services.isEmpty ? .notFound : .invalidArgument,
                 services.isEmpty ? "\(start.name) not found" : "\(start.name) has several services; specify one"
             )
@@ -143,7 +143,7 @@ extension ReplicaCommands {
             found?.id ?? placed
             ?? ContainerID(app: selection.app, service: services[0], replica: selection.replica ?? 0)
         start.name = replica.description
-        guard var service = form(of: start.name) else { throw ClusterError(.notFound, "\(start.name) not found") }
+        guard var service = form(of: start.name) else { throw StellarError(.notFound, "\(start.name) not found") }
         // The app may have changed since the check above.
         try Requester.current.checkAccess(to: App(name: replica.app, services: [service]))
         // The image's own volumes stay with the replica, so that the command starts with the image's files there.

@@ -30,7 +30,7 @@ struct ReplicaCommands: Sendable {
         let caller = call.caller
         var iterator = requests.makeAsyncIterator()
         guard case .start(var start)? = try await iterator.next()?.content else {
-            throw ClusterError(.invalidArgument, "the first request must be the start of a command")
+            throw StellarError(.invalidArgument, "the first request must be the start of a command")
         }
         call.subject = start.image.isEmpty ? start.name : start.image
         try caller.checkApps(start.image.isEmpty ? [start.name] : [])
@@ -38,7 +38,7 @@ struct ReplicaCommands: Sendable {
             return try await runSeparately(start, requests, responses)
         }
         guard !start.command.isEmpty else {
-            throw ClusterError(
+            throw StellarError(
                 .invalidArgument,
                 "no command specified; to open a shell: sctl exec -it \(start.name) -- sh"
             )
@@ -107,7 +107,7 @@ struct ReplicaCommands: Sendable {
             case .end: try await command.endInput()
             case .size(let size): try await command.resize(.init(columns: size.columns, rows: size.rows))
             case .signal(let number): try await command.signal(number)
-            case .start, nil: throw ClusterError(.invalidArgument, "the command has already started")
+            case .start, nil: throw StellarError(.invalidArgument, "the command has already started")
             }
         }
         try await command.endInput()

@@ -25,12 +25,12 @@ struct ReplicaConnections: Sendable {
     func run(_ requests: Requests, _ responses: Responses, _ call: RPCServerCall) async throws {
         var iterator = requests.makeAsyncIterator()
         guard case .start(var start)? = try await iterator.next()?.content else {
-            throw ClusterError(.invalidArgument, "the first request must specify the target to connect to")
+            throw StellarError(.invalidArgument, "the first request must specify the target to connect to")
         }
         call.subject = "\(start.name):\(start.port)"
         try call.caller.checkApps([start.name])
         guard let port = UInt16(exactly: start.port), port > 0 else {
-            throw ClusterError(.invalidArgument, "invalid port \(start.port): use 1 to 65535")
+            throw StellarError(.invalidArgument, "invalid port \(start.port): use 1 to 65535")
         }
         let replica = try separate(start) ?? search.find(start.name, on: start.node)
         try Requester.current.checkAccess(toExisting: search.cache.current.apps[replica.id.app])
@@ -48,7 +48,7 @@ struct ReplicaConnections: Sendable {
             ReplicaCommands.isSeparate(replica.id)
             ? await temporary.address(replica.id) : directory.replica(replica.id, on: replica.node)?.address
         guard let address else {
-            throw ClusterError(.failedPrecondition, "\(replica.id) has no IP address: its service has no network")
+            throw StellarError(.failedPrecondition, "\(replica.id) has no IP address: its service has no network")
         }
         try await runtime.checkAccess(to: replica.id, by: .current)
         try await Self.connect(
@@ -85,7 +85,7 @@ struct ReplicaConnections: Sendable {
                 }
                 .connect(to: address).get()
         } catch {
-            throw ClusterError(
+            throw StellarError(
                 .unavailable,
                 "nothing is listening on \(address.port.map { "port \($0)" } ?? "the socket") of \(id)"
             )

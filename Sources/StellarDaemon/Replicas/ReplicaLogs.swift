@@ -37,17 +37,17 @@ struct ReplicaLogs: Sendable {
 
     /// Sends the requested lines. With `follow`, it continues until cancelled.
     ///
-    /// - Throws: ``ClusterError``, with `notFound` if the app does not exist and has no logs.
+    /// - Throws: `StellarError`, with `notFound` if the app does not exist and has no logs.
     func read(_ request: ReplicaLogsRequest, to send: @escaping Send) async throws {
         defer { Self.readers.subtract(1, ordering: .relaxed) }
         guard Self.readers.add(1, ordering: .relaxed).newValue <= Self.maximumReaders else {
-            throw ClusterError(.resourceExhausted, "this node already has \(Self.maximumReaders) log readers")
+            throw StellarError(.resourceExhausted, "this node already has \(Self.maximumReaders) log readers")
         }
         let isAboutAll = content == .events && request.names.isEmpty
         let selections = isAboutAll ? [] : try ReplicaSearch.selections(request.names)
         let all = await cluster.nodes()
         let nodes = request.node.isEmpty ? all : all.filter { $0.id == request.node }
-        guard !nodes.isEmpty else { throw ClusterError(.notFound, "node \(request.node) not found") }
+        guard !nodes.isEmpty else { throw StellarError(.notFound, "node \(request.node) not found") }
         let own = nodes.contains(where: \.isSelf) ? try logs(selections, request.span) : []
         // A deleted app still has events.
         let unknown = content == .events ? [] : selections.filter { !isKnown($0) }.map(\.description)
@@ -55,7 +55,7 @@ struct ReplicaLogs: Sendable {
         // The first response shows the caller that the call works, however long the search takes.
         try await send(ReplicaLogsResponse())
         guard nodes.contains(where: \.isReachable) else {
-            if own.isEmpty, let name = unknown.first { throw ClusterError(.notFound, "\(name) not found") }
+            if own.isEmpty, let name = unknown.first { throw StellarError(.notFound, "\(name) not found") }
             try await LogMerge(sources: own).run { records in try await send(.with { $0.records = records }) }
             if request.follow {
                 try await send(.with { $0.live = true })
@@ -152,7 +152,7 @@ struct ReplicaLogs: Sendable {
                 if let failure { try await send(.with { $0.warning = failure }) }
             }
             if let name = unknown.first, !hasLines {
-                throw ClusterError(.notFound, "\(name) not found")
+                throw StellarError(.notFound, "\(name) not found")
             }
             if request.follow {
                 try await send(.with { $0.live = true })

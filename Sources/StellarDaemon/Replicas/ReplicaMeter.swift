@@ -27,7 +27,7 @@ struct ReplicaMeter: Sendable {
             }
         }
         guard selections == nil || !response.replicas.isEmpty || !response.missing.isEmpty else {
-            throw ClusterError(.notFound, "no running replica of \(request.names.joined(separator: ", "))")
+            throw StellarError(.notFound, "no running replica of \(request.names.joined(separator: ", "))")
         }
         return response
     }

@@ -13,13 +13,13 @@ struct ReplicaSearch: Sendable {
     var own: String
     var cache: LiveAppCache
 
-    /// - Throws: ``ClusterError`` with `invalidArgument`.
+    /// - Throws: `StellarError` with `invalidArgument`.
     static func selections(_ names: [String]) throws -> [Selection] {
-        guard !names.isEmpty else { throw ClusterError(.invalidArgument, "an app name is required") }
+        guard !names.isEmpty else { throw StellarError(.invalidArgument, "an app name is required") }
         return try names.map { name in
             guard let selection = Selection(name) else {
                 let advice = "names use lower case and hyphens instead of underscores, as shown by sctl ps"
-                throw ClusterError(
+                throw StellarError(
                     .invalidArgument,
                     "\(quoted(name)) is not APP, APP.SERVICE or APP.SERVICE.REPLICA; \(advice)"
                 )
@@ -32,14 +32,14 @@ struct ReplicaSearch: Sendable {
     ///   - name: A replica, service or app. For a service or app, any running replica matches, and one on this node is
     ///     preferred.
     ///   - node: The node to search; empty for all nodes.
-    /// - Throws: ``ClusterError`` if no running replica matches.
+    /// - Throws: `StellarError` if no running replica matches.
     func find(_ name: String, on node: String) throws -> Found {
         let selection = try Self.selections([name])[0]
         guard let desired = cache.current.apps[selection.app] else {
-            throw ClusterError(.notFound, "application \(selection.app) not found")
+            throw StellarError(.notFound, "application \(selection.app) not found")
         }
         let assigned = desired.assignment.entries.filter { selection.contains($0.slot) }
-        guard !assigned.isEmpty else { throw ClusterError(.notFound, "\(name) not found, or it has 0 replicas") }
+        guard !assigned.isEmpty else { throw StellarError(.notFound, "\(name) not found, or it has 0 replicas") }
         let running = assigned.map(\.slot).flatMap { id in
             Set([own, desired.assignment[id], desired.moves[id]?.from].compactMap { $0 }).filter {
                 isRunning(id, on: $0)
@@ -50,7 +50,7 @@ struct ReplicaSearch: Sendable {
             let found = running.min(by: { ($0.node == own ? 0 : 1, $0.id) < ($1.node == own ? 0 : 1, $1.id) })
         else {
             let place = node.isEmpty ? "" : " on \(node)"
-            throw ClusterError(.failedPrecondition, "no running replica of \(name)\(place); see: sctl why \(name)")
+            throw StellarError(.failedPrecondition, "no running replica of \(name)\(place); see: sctl why \(name)")
         }
         return found
     }

@@ -35,13 +35,13 @@ struct RunLog {
     mutating func read(follows: Bool, store: any StorePort, clock: HostClock, to send: Send) async throws {
         defer { Self.readers.subtract(1, ordering: .relaxed) }
         guard Self.readers.add(1, ordering: .relaxed).newValue <= Self.maximumReaders else {
-            throw Cause(.resourceExhausted, "\(Self.maximumReaders) clients are already reading job logs on this node")
+            throw StellarError(.resourceExhausted, "\(Self.maximumReaders) clients are already reading job logs on this node")
         }
         try await sendNewRecords(follows: follows, to: send)
         while follows, run.state == .running {
             try await clock.sleep(for: Self.period)
             guard let latest = store.get(run.key, from: Tables.jobRuns) else {
-                throw Cause(.aborted, "the job was deleted during run \(run.number)")
+                throw StellarError(.aborted, "the job was deleted during run \(run.number)")
             }
             run = latest
             try await sendNewRecords(follows: follows, to: send)

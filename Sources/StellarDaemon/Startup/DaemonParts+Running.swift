@@ -12,7 +12,7 @@ extension DaemonParts {
     func prepareHost() async throws {
         do { try context.helperPrograms.install() } catch {
             // The node still works, and reports the features that the missing helpers break.
-            context.logger("runtime").error("\(Cause(of: error).message)")
+            context.logger("runtime").error("\(StellarError(of: error).message)")
         }
         try await network.prepare(context)
         try await network.files.prepareDirectory()

@@ -133,7 +133,7 @@ struct NetworkArea: Sendable {
     func prepare(_ context: DaemonContext) async throws {
         do {
             try await network.prepare()
-        } catch let error as NetworkError {
+        } catch let error as StellarError {
             // Each container that needs the network retries this and reports the error. Loopback-only containers still
             // work.
             context.logger("network").error("network not ready", metadata: ["reason": "\(error.message)"])

@@ -58,7 +58,7 @@ struct HostVolumes: VolumePort {
     }
 
     private func warn(_ error: any Error) {
-        logger.warning("cannot clean up the volumes directory", metadata: ["reason": "\(Cause(of: error).message)"])
+        logger.warning("cannot clean up the volumes directory", metadata: ["reason": "\(StellarError(of: error).message)"])
     }
 
     // MARK: VolumePort
@@ -159,13 +159,13 @@ struct HostVolumes: VolumePort {
     /// Unpacks a tar archive, which may be compressed with gzip or zstd, into a volume's staging directory.
     ///
     /// - Parameter next: returns the next bytes of the archive, and finally its end.
-    /// - Throws: ``Cause``, whose message tells the user that the volume is unchanged.
+    /// - Throws: `StellarError`, whose message tells the user that the volume is unchanged.
     func unpack(_ id: VolumeID, token: String, _ next: () async throws -> ArchivePart?) async throws {
         do {
             try await stageArchive(of: id, token: token, next)
         } catch {
-            let cause = Cause(of: error)
-            throw Cause(cause.code, "cannot restore volume \(id), so nothing was changed: \(cause.message)")
+            let cause = StellarError(of: error)
+            throw StellarError(cause.code, "cannot restore volume \(id), so nothing was changed: \(cause.message)")
         }
     }
 
@@ -188,7 +188,7 @@ struct HostVolumes: VolumePort {
         }
         let digest = hasher.finish()
         guard hasEndMarker, hasEnded, expected ?? digest == digest else {
-            throw Cause(.dataLoss, "the archive is incomplete")
+            throw StellarError(.dataLoss, "the archive is incomplete")
         }
     }
 }

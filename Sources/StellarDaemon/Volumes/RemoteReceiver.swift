@@ -51,8 +51,8 @@ private struct RemoteReceiver: TransferReceiver {
             return try await body()
         } catch {
             try Task.checkCancellation()
-            let cause = Cause(of: error)
-            throw Cause(cause.code, "cannot copy volume \(transfer.volume) to \(node.id): \(cause.message)")
+            let cause = StellarError(of: error)
+            throw StellarError(cause.code, "cannot copy volume \(transfer.volume) to \(node.id): \(cause.message)")
         }
     }
 }

@@ -29,7 +29,7 @@ struct VolumeDisk: Sendable {
     func diskID() throws -> String {
         let path = "\(directory)/.disk"
         if let id = ProcFile.read(path), !id.isEmpty { return id }
-        guard access(path, F_OK) != 0 else { throw Cause(.failedPrecondition, "cannot read \(path)") }
+        guard access(path, F_OK) != 0 else { throw StellarError(.failedPrecondition, "cannot read \(path)") }
         let id = String(UInt64.random(in: 1 << 63 ... .max), radix: 16)
         try folders.create()
         try write(Array(id.utf8), to: path)
@@ -103,7 +103,7 @@ struct VolumeDisk: Sendable {
         case .volume(let old): new = folders.home(old)
         }
         guard VolumeFolders.isDirectory("\(new)/data") else {
-            throw Cause(.aborted, "the new data of volume \(id) is no longer on the disk; try again")
+            throw StellarError(.aborted, "the new data of volume \(id) is no longer on the disk; try again")
         }
         try write(status.encoded, to: "\(new)/volume.json")
 
@@ -166,7 +166,7 @@ struct VolumeDisk: Sendable {
                 let path = "\(folders.staging)/\(token)/\(name)"
                 guard access("\(path)/trash.json", F_OK) == 0 else { continue }
                 guard let item: TrashedVolume = read("\(path)/trash.json") else {
-                    throw Cause(.failedPrecondition, "cannot read \(path)/trash.json")
+                    throw StellarError(.failedPrecondition, "cannot read \(path)/trash.json")
                 }
                 try move(path, to: "\(trash)/\(item.id)")
             }
@@ -191,7 +191,7 @@ struct VolumeDisk: Sendable {
 
     private func requireExisting(_ id: VolumeID) throws {
         guard status(in: folders.home(id))?.volume != id else { return }
-        throw Cause(.failedPrecondition, "volume \(id) is no longer in \(directory); check that its disk is mounted")
+        throw StellarError(.failedPrecondition, "volume \(id) is no longer in \(directory); check that its disk is mounted")
     }
 
     private func requireAbsent(_ id: VolumeID) throws {
@@ -203,7 +203,7 @@ struct VolumeDisk: Sendable {
             for name in names { unlink("\(home)/\(name)") }
             if rmdir(home) == 0 { return }
         }
-        throw Cause(
+        throw StellarError(
             .failedPrecondition,
             "\(home) exists but has no valid volume.json, so Stellar does not use or replace it. Move it away and try again"
         )
@@ -259,7 +259,7 @@ struct VolumeDisk: Sendable {
         do {
             try FileReplacement.replace(path, with: bytes, mode: 0o600, isDurable: true)
         } catch {
-            throw Cause(.failedPrecondition, "cannot \(error.operation) \(error.path): \(error.reason)")
+            throw StellarError(.failedPrecondition, "cannot \(error.operation) \(error.path): \(error.reason)")
         }
     }
 

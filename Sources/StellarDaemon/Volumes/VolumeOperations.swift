@@ -72,7 +72,7 @@ struct VolumeOperations: Sendable {
             }
         }
         guard let status = try await keeper.disk.volumes(of: id.app).first(where: { $0.volume == id }) else {
-            throw ClusterError(.notFound, "\(own) has no data for volume \(id) (see: sctl volumes list)")
+            throw StellarError(.notFound, "\(own) has no data for volume \(id) (see: sctl volumes list)")
         }
         // The volume may be marked as privileged on disk before the store shows it.
         try status.checkAccess(by: Requester.current)
@@ -112,9 +112,9 @@ extension ArchivePart {
         case .data(let data): self = .data(ByteBuffer(bytes: data))
         case .digest(""): self = .end(nil)
         case .digest(let text):
-            guard let digest = ContentDigest(text) else { throw ClusterError(.invalidArgument, "invalid digest") }
+            guard let digest = ContentDigest(text) else { throw StellarError(.invalidArgument, "invalid digest") }
             self = .end(digest)
-        case .start: throw ClusterError(.invalidArgument, "only the first request may name the volume")
+        case .start: throw StellarError(.invalidArgument, "only the first request may name the volume")
         }
     }
 }

@@ -21,7 +21,7 @@ package struct Bridge: Sendable, Hashable {
     /// Removes the gateway address of any previous subnet of this node, because another node may own that subnet now.
     /// Other addresses are kept, because the host may use the bridge too.
     ///
-    /// - Throws: ``NetworkError`` `failedPrecondition` if the interface exists but is not a bridge, or if it has
+    /// - Throws: `StellarError` `failedPrecondition` if the interface exists but is not a bridge, or if it has
     ///   another address in the node's subnet, which would make CNI fail.
     package func ensure() async throws {
         try await RouteSession.open { session in try ensure(in: &session) }
@@ -29,14 +29,14 @@ package struct Bridge: Sendable, Hashable {
 
     func ensure(in session: inout RouteSession) throws {
         guard let gateway = subnet.gateway else {
-            throw NetworkError(.invalidArgument, "\(subnet) has no room for a gateway; configure a larger Subnet")
+            throw StellarError(.invalidArgument, "\(subnet) has no room for a gateway; configure a larger Subnet")
         }
         let bridge = try find(in: &session) ?? make(in: &session)
         let address = InterfaceAddress(link: bridge.index, address: gateway, prefixLength: subnet.prefixLength)
         let others = try session.addresses(of: bridge).filter { $0 != address }
         for other in others where isEarlierGateway(other) { try session.deleteAddress(other) }
         if let conflict = others.first(where: { !isEarlierGateway($0) && $0.subnet?.overlaps(subnet) == true }) {
-            throw NetworkError(
+            throw StellarError(
                 .failedPrecondition,
                 "bridge \(name) has the address \(conflict), which is in this node's subnet \(subnet); remove it "
                     + "(ip address del \(conflict) dev \(name)), or choose another Bridge or Subnet"
@@ -83,7 +83,7 @@ package struct Bridge: Sendable, Hashable {
     private func find(in session: inout RouteSession) throws -> Link? {
         guard let link = try session.link(named: name) else { return nil }
         guard link.kind == "bridge" else {
-            throw NetworkError(
+            throw StellarError(
                 .failedPrecondition,
                 "interface \(name) exists but is not a bridge (type: \(link.kind ?? "hardware")); "
                     + "rename or remove it, or choose another Bridge"

@@ -1,3 +1,4 @@
+import StellarCore
 import FoundationEssentials
 
 /// A CNI plugin and its configuration.
@@ -82,7 +83,7 @@ extension CNIPlugin {
     /// Returns the newest CNI version that all the plugins support.
     static func commonVersion(
         of plugins: [(name: String, versions: Set<CNIVersion>)]
-    ) throws(NetworkError) -> CNIVersion {
+    ) throws(StellarError) -> CNIVersion {
         if let best = CNIVersion.offered.first(where: { version in plugins.allSatisfy { $0.versions.contains(version) }
         }) {
             return best
@@ -90,7 +91,7 @@ extension CNIPlugin {
         let supported = plugins.map { plugin in
             "\(plugin.name): \(plugin.versions.sorted().map(\.rawValue).joined(separator: ", "))"
         }
-        throw NetworkError(
+        throw StellarError(
             .failedPrecondition,
             "the CNI plugins have no version from 0.3.1 to 1.0.0 in common (\(supported.joined(separator: "; "))); "
                 + "install CNI plugins 0.6 or newer"

@@ -12,7 +12,7 @@ struct CNINetworks: Sendable {
 
     /// Finds the plugins and the newest CNI version they have in common.
     ///
-    /// - Throws: ``NetworkError`` if a plugin is missing or does not report its versions.
+    /// - Throws: `StellarError` if a plugin is missing or does not report its versions.
     static func find(for configuration: ContainerNetworkConfiguration, mtu: UInt32?) async throws -> CNINetworks {
         let own = configuration.ownPluginDirectory.map { [$0] } ?? []
         // CNI_PATH. The bridge plugin uses it only to find the IPAM plugin.

@@ -1,3 +1,4 @@
+import StellarCore
 import FoundationEssentials
 import StellarSystem
 
@@ -44,7 +45,7 @@ struct CNIPlugin: Sendable, Hashable {
     /// Runs the plugin and returns its standard output.
     ///
     /// On ``timeout`` or cancellation, kills the plugin and any `iptables` process that it started.
-    /// - Throws: ``NetworkError`` with the plugin's name, the command, and the plugin's error or output.
+    /// - Throws: `StellarError` with the plugin's name, the command, and the plugin's error or output.
     func run(_ invocation: CNIInvocation) async throws -> [UInt8] {
         let program = ProgramRun(
             path: path,
@@ -56,25 +57,25 @@ struct CNIPlugin: Sendable, Hashable {
         let what = "CNI plugin \(name) (\(path)) \(invocation.command.rawValue) \(invocation.containerID)"
         switch try await program.outcome() {
         case .timedOut:
-            throw NetworkError(
+            throw StellarError(
                 .deadlineExceeded,
                 "\(what): timed out after \(timeout) and was killed; "
                     + "if the plugin is just slow, raise CNITimeout (--cni-timeout)"
             )
         case .failed(let reason):
-            throw NetworkError(.unavailable, "\(what): \(reason); \(CNIPluginPaths.remedy(name))")
+            throw StellarError(.unavailable, "\(what): \(reason); \(CNIPluginPaths.remedy(name))")
         case .ended(.exited(0), let output, _):
             return output
         case .ended(let end, let output, let errors):
-            throw NetworkError(.internalError, "\(what): \(reason(end, output, errors))")
+            throw StellarError(.internalError, "\(what): \(reason(end, output, errors))")
         }
     }
 
     /// The error for a plugin that exits with success and prints no result.
-    func misbehaved(_ what: String, _ output: [UInt8]) -> NetworkError {
+    func misbehaved(_ what: String, _ output: [UInt8]) -> StellarError {
         let printed = Self.printed(output)
         let remedy = CNIPluginPaths.remedy(name)
-        return NetworkError(.internalError, "CNI plugin \(name) (\(path)) \(what) and \(printed); \(remedy)")
+        return StellarError(.internalError, "CNI plugin \(name) (\(path)) \(what) and \(printed); \(remedy)")
     }
 
     /// Describes a failure using the plugin's error object or, failing that, its output.

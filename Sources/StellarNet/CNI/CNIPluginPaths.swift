@@ -7,15 +7,15 @@ package enum CNIPluginPaths {
 
     /// Returns the path of the first executable named `plugin` in `directories`.
     ///
-    /// - Throws: ``NetworkError`` `failedPrecondition` with the directories searched and how to install the plugin.
-    static func find(_ plugin: String, in directories: [String]) throws(NetworkError) -> String {
+    /// - Throws: `StellarError` `failedPrecondition` with the directories searched and how to install the plugin.
+    static func find(_ plugin: String, in directories: [String]) throws(StellarError) -> String {
         let isPlainName = !plugin.isEmpty && !plugin.hasSlash && plugin != "." && plugin != ".."
         if isPlainName {
             for directory in directories where FileSystem.isExecutable("\(directory)/\(plugin)") {
                 return "\(directory)/\(plugin)"
             }
         }
-        throw NetworkError(
+        throw StellarError(
             .failedPrecondition,
             "CNI plugin \(plugin) not found in \(directories.joined(separator: ", ")); \(remedy(plugin))"
         )

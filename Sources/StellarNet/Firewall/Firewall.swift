@@ -1,3 +1,5 @@
+import StellarCore
+
 /// Reads and changes the host's firewall with `iptables-save` and `iptables-restore`.
 ///
 /// Works with both the nftables and the legacy backend, whichever the host's `iptables` uses.
@@ -32,12 +34,12 @@ struct Firewall: Sendable {
                     do {
                         _ = try await run("-restore", ["--noflush", "--wait=\(Self.lockSeconds)"], input: change.text)
                         hasChanged = true
-                    } catch is NetworkError where change.isOptional {
+                    } catch is StellarError where change.isOptional {
                         continue
                     }
                 }
                 return hasChanged
-            } catch let error as NetworkError where attempt < Self.attempts && error.code == .internalError {
+            } catch let error as StellarError where attempt < Self.attempts && error.code == .internalError {
                 attempt += 1
             }
         }

@@ -5,18 +5,18 @@ package enum SubnetPlan {
     /// The lowest of the 1024 node subnets of `network` that overlaps none of `taken`.
     ///
     /// - Parameter skipped: The number of free subnets to leave for other nodes. The last free subnet is never skipped.
-    /// - Throws: ``NetworkError`` `invalidArgument` if the network is too small to divide, or `resourceExhausted` if
+    /// - Throws: `StellarError` `invalidArgument` if the network is too small to divide, or `resourceExhausted` if
     ///   every subnet is taken.
     package static func lowestFree(
         of network: IPv4Subnet,
         taken: some Sequence<IPv4Subnet>,
         after skipped: Int = 0
-    ) throws(NetworkError) -> IPv4Subnet {
+    ) throws(StellarError) -> IPv4Subnet {
         let subnets: [IPv4Subnet]
         do {
             subnets = try network.nodeSubnets()
         } catch {
-            throw NetworkError(.invalidArgument, error.description)
+            throw StellarError(.invalidArgument, error.description)
         }
         let taken = Array(taken)
         // Most claims are exactly one of the subnets; the others come from an earlier `Subnet` setting.
@@ -30,7 +30,7 @@ package enum SubnetPlan {
             last = subnet
         }
         if let last { return last }
-        throw NetworkError(
+        throw StellarError(
             .resourceExhausted,
             "no available subnets in network configuration: all \(subnets.count) subnets of \(network) are in use; "
                 + "free the subnets of retired nodes (sctl cluster forget NODE), or configure a larger Subnet"

@@ -97,7 +97,7 @@ package final class Nameserver: Sendable {
 
     /// Binds both sockets, starts serving and returns the port. ``run()`` calls this if necessary.
     ///
-    /// - Throws: ``NetworkError`` `unavailable` if the port is in use or no interface has the address, or
+    /// - Throws: `StellarError` `unavailable` if the port is in use or no interface has the address, or
     ///   `permissionDenied` if binding is not permitted. No socket stays bound after an error.
     @discardableResult
     package func start() async throws -> Int {
@@ -111,7 +111,7 @@ package final class Nameserver: Sendable {
             logger.log(level: before == nil ? .debug : .notice, "nameserver listening", metadata: place)
             return port
         } catch {
-            let reason = (error as? NetworkError)?.message ?? "\(error)"
+            let reason = (error as? StellarError)?.message ?? "\(error)"
             let isNews = state.withLock { state in
                 defer { state.problem = reason }
                 return state.problem != reason
@@ -128,18 +128,18 @@ package final class Nameserver: Sendable {
     /// - Parameters:
     ///   - type: The record type, such as `A` or `TYPE65`.
     ///   - app: The app to query as, or nil to query as the host.
-    /// - Throws: ``NetworkError``: `invalidArgument` for an invalid name or type.
+    /// - Throws: `StellarError`: `invalidArgument` for an invalid name or type.
     package func ask(_ name: String, type: String, app: String?) async throws -> NameserverAnswer {
         guard let owner = DNSName(name) else {
-            throw NetworkError(.invalidArgument, "invalid DNS name \"\(name)\"")
+            throw StellarError(.invalidArgument, "invalid DNS name \"\(name)\"")
         }
         guard let type = DNSType(text: type) else {
-            throw NetworkError(.invalidArgument, "invalid record type \"\(type)\": use a type such as A or SRV")
+            throw StellarError(.invalidArgument, "invalid record type \"\(type)\": use a type such as A or SRV")
         }
         let answer = eventLoop.makePromise(of: NameserverAnswer?.self)
         eventLoop.execute { [driver] in driver.value.ask(owner, type, app: app) { answer.succeed($0) } }
         guard let found = try await answer.futureResult.get() else {
-            throw NetworkError(.internalError, "cannot decode the response")
+            throw StellarError(.internalError, "cannot decode the response")
         }
         return found
     }
@@ -225,24 +225,24 @@ package final class Nameserver: Sendable {
             let place = "\(configuration.address):\(port)/\(transport)"
             switch error.errnoCode {
             case EADDRINUSE:
-                throw NetworkError(
+                throw StellarError(
                     .unavailable,
                     "nameserver: \(place) is in use by another process; find it with "
                         + "`ss -lnp\(transport == "udp" ? "u" : "t") 'sport = :\(port)'` and stop it, or bind it to other addresses"
                 )
             case EADDRNOTAVAIL:
-                throw NetworkError(
+                throw StellarError(
                     .unavailable,
                     "nameserver: \(configuration.address) is not assigned to any interface on this host: "
                         + "the bridge is missing or has a different address; the daemon restores it within 30 seconds"
                 )
             case EACCES, EPERM:
-                throw NetworkError(
+                throw StellarError(
                     .permissionDenied,
                     "nameserver: cannot bind \(place): the daemon must run as root (or have CAP_NET_BIND_SERVICE)"
                 )
             default:
-                throw NetworkError(
+                throw StellarError(
                     .internalError,
                     "nameserver: cannot bind \(place): \(SystemCallError.text(error.errnoCode))"
                 )

@@ -16,7 +16,7 @@ package struct RouteSession {
 
     /// Opens a session in the network namespace bound at `namespace`, or in the daemon's own, and runs `body` on it.
     ///
-    /// - Throws: ``NetworkError`` with the operation, the errno text and any message from the kernel.
+    /// - Throws: `StellarError` with the operation, the errno text and any message from the kernel.
     package static func open<Result: Sendable>(
         namespace: String? = nil,
         _ body: @escaping @Sendable (inout RouteSession) throws -> Result
@@ -233,7 +233,7 @@ package struct RouteSession {
             $0 <= 0x20 || $0 == UInt8(ascii: "/") || $0 == UInt8(ascii: ":") || $0 == 0x7f
         }
         guard !name.isEmpty, name.utf8.count <= Link.maximumNameBytes, !forbidden, name != ".", name != ".." else {
-            throw NetworkError(
+            throw StellarError(
                 .invalidArgument,
                 "invalid interface name \"\(name)\": use 1 to \(Link.maximumNameBytes) bytes "
                     + "without spaces, \"/\" or \":\""

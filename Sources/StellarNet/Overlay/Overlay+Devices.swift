@@ -24,7 +24,7 @@ extension Overlay {
         case .wireguard:
             let isReplaced = try removeDevice(vxlanName, in: &session)
             guard let device = try device(named: wireguardName, in: &session) else {
-                throw NetworkError(.internalError, "interface \(wireguardName) was removed; it will be recreated")
+                throw StellarError(.internalError, "interface \(wireguardName) was removed; it will be recreated")
             }
             let mtu = try carrierMTU(plan, local: nil, in: &session) - WireGuardTunnel.overheadBytes
             let isChanged = try set(device, mtu: mtu, in: &session) { try $0.setUp(device) }
@@ -45,13 +45,13 @@ extension Overlay {
 
     /// The device of this name, or nil.
     ///
-    /// - Throws: ``NetworkError`` if the interface has the wrong type.
+    /// - Throws: `StellarError` if the interface has the wrong type.
     func device(named name: String, in session: inout RouteSession) throws -> Link? {
         guard let link = try session.link(named: name) else { return nil }
         // A device of wireguard-go is a TUN device.
         let kinds = name == vxlanName ? ["vxlan"] : ["wireguard", "tun"]
         guard let kind = link.kind, kinds.contains(kind) else {
-            throw NetworkError(
+            throw StellarError(
                 .failedPrecondition,
                 "interface \(name) exists but is not a \(name == vxlanName ? "VXLAN" : "WireGuard") device "
                     + "(type: \(link.kind ?? "hardware")); rename or remove it"
@@ -104,7 +104,7 @@ extension Overlay {
         let place = try session.addresses().first { $0.address == local }
         let own = links.first { $0.index == place?.link }
         if let local, own == nil {
-            throw NetworkError(
+            throw StellarError(
                 .failedPrecondition,
                 "\(local) is not assigned to any interface on this host: VXLAN needs a local address "
                     + "that other nodes can reach (ClusterAddress, --bind-addr)"
@@ -121,7 +121,7 @@ extension Overlay {
         }
         let (mtu, what) = narrowest ?? (own?.mtu ?? Self.ordinaryMTU, own?.name ?? "")
         guard mtu >= Self.minimumCarrierMTU else {
-            throw NetworkError(
+            throw StellarError(
                 .failedPrecondition,
                 "\(what) has an MTU of \(mtu), but a tunnel needs at least \(Self.minimumCarrierMTU); raise the MTU, "
                     + "or use the overlay `routes` on all nodes"

@@ -1,3 +1,4 @@
+import StellarCore
 import Glibc
 
 /// The VXLAN device.
@@ -19,13 +20,13 @@ extension Overlay {
         } catch let error as SystemCallError where error.number == EEXIST {
             let (id, port) = (tunnel.networkID, tunnel.port)
             let other = try session.links().first { $0.vxlan?.networkID == id && $0.vxlan?.port == port }
-            throw NetworkError(
+            throw StellarError(
                 .failedPrecondition,
                 "another VXLAN device \(other.map { "(\($0.name)) " } ?? "")already uses ID \(id) on port \(port) "
                     + "(\(error)): remove it, or choose another ID or port on all nodes (VXLANID, VXLANPort)"
             )
         } catch let error as SystemCallError where error.number == EOPNOTSUPP {
-            throw NetworkError(
+            throw StellarError(
                 .failedPrecondition,
                 "\(error): the kernel has no VXLAN support; load the module "
                     + "(modprobe vxlan), or use the overlay `routes` on all nodes"
@@ -38,7 +39,7 @@ extension Overlay {
         do {
             try session.setUp(device)
         } catch let error as SystemCallError where error.number == EADDRINUSE {
-            throw NetworkError(
+            throw StellarError(
                 .failedPrecondition,
                 "VXLAN needs UDP port \(port), which is in use by another process or an incompatible VXLAN device "
                     + "(ss -lnup 'sport = :\(port)'; ip -d link show type vxlan): stop it, or choose another port on all "

@@ -14,7 +14,7 @@ extension Overlay {
     /// 5.1). If this host's clock was ahead, it therefore needs a new key. The key file's timestamp records when the
     /// key was last used.
     ///
-    /// - Throws: ``NetworkError``.
+    /// - Throws: `StellarError`.
     package func publicKey() async throws -> WireGuardKey {
         var status = stat()
         let isThere = stat(keyPath, &status) == 0
@@ -25,12 +25,12 @@ extension Overlay {
             do {
                 try FileReplacement.replace(keyPath, with: Array(key.utf8), mode: 0o600, isDurable: true)
             } catch {
-                throw NetworkError(.internalError, "\(error.operation) \(error.path): \(error.reason)")
+                throw StellarError(.internalError, "\(error.operation) \(error.path): \(error.reason)")
             }
         }
         let text = try await run("wg", ["pubkey"], input: ProcFile.read(keyPath) ?? "")
         guard let key = WireGuardKey(text.filter { !$0.isWhitespace }) else {
-            throw NetworkError(
+            throw StellarError(
                 .failedPrecondition,
                 "\(keyPath) is not a valid WireGuard key file; remove it and restart the daemon to create a new one"
             )
@@ -90,7 +90,7 @@ extension Overlay {
     private func run(_ program: String, _ arguments: [String], input: String = "") async throws -> String {
         guard let path = ProgramSearch.path(of: program, in: HostPrograms.searchPath) else {
             let kernel = program == "wg" ? "" : "the kernel has no WireGuard (modprobe wireguard), and "
-            throw NetworkError(
+            throw StellarError(
                 .failedPrecondition,
                 "\(kernel)\(program) is not installed; the overlay `wireguard` needs it: install the Debian package "
                     + "\(Self.packages[program] ?? program)"

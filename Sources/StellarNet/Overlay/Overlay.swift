@@ -51,7 +51,7 @@ package struct Overlay: Sendable, Hashable {
     /// Applies the plan. Failures of individual routes are reported in the outcome.
     ///
     /// - Parameter earlier: The previously applied plan, if any.
-    /// - Throws: ``NetworkError`` if the plan as a whole cannot be applied.
+    /// - Throws: `StellarError` if the plan as a whole cannot be applied.
     package func apply(_ plan: OverlayPlan, after earlier: OverlayPlan? = nil) async throws -> Outcome {
         guard let tunnel = plan.tunnel else { return try await RouteSession.open { try apply(plan, in: &$0) } }
         try await RouteSession.open { session in

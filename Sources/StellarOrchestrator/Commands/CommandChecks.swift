@@ -63,7 +63,7 @@ struct CommandChecks {
             throw AppError(.invalidArgument, "\(app).\(service.name): only sctl can build an image; \(advice)")
         }
         do { _ = try TimeZoneRules.named(service.job?.timeZone) } catch {
-            throw AppError(.failedPrecondition, "\(app).\(service.name): \(Cause(of: error).message)")
+            throw AppError(.failedPrecondition, "\(app).\(service.name): \(StellarError(of: error).message)")
         }
     }
 

@@ -209,7 +209,7 @@ package struct CommandRunner: Sendable {
         } catch {
             context.logger.warning(
                 "the command failed",
-                metadata: ["app": "\(name)", "reason": "\(Cause(of: error).message)"]
+                metadata: ["app": "\(name)", "reason": "\(StellarError(of: error).message)"]
             )
         }
     }

@@ -191,7 +191,7 @@ actor Rescheduler {
         } catch {
             context.logger.warning(
                 "cannot move replicas",
-                metadata: ["app": "\(name)", "reason": "\(Cause(of: error).message)"]
+                metadata: ["app": "\(name)", "reason": "\(StellarError(of: error).message)"]
             )
         }
     }

@@ -89,7 +89,7 @@ struct RolloutController: Sendable {
             } catch {
                 context.logger.notice(
                     "rollout ended",
-                    metadata: ["app": "\(name)", "reason": "\(Cause(of: error).message)"]
+                    metadata: ["app": "\(name)", "reason": "\(StellarError(of: error).message)"]
                 )
                 if !(error is AppError) { try await context.clock.sleep(for: Self.retryDelay) }
             }

@@ -17,7 +17,7 @@ struct RolloutEvidence {
     var changed: Set<String>
     var nodes: [NodeView]
     /// The errors of the nodes that did not confirm their routes.
-    var unconfirmed: [String: Cause]
+    var unconfirmed: [String: StellarError]
     private(set) var urls: [URLReport] = []
 
     private var app: String { desired.app.name }
@@ -34,7 +34,7 @@ struct RolloutEvidence {
     var untested: Set<String> { changed.intersection(absent) }
 
     /// The unconfirmed nodes that clients may go through.
-    var unrouted: [String: Cause] {
+    var unrouted: [String: StellarError] {
         let isExposed = desired.services.contains { $0.replicas > 0 && $0.isExposed }
         let hosts = Set(changed.flatMap { desired.nodes(of: $0) })
         let available = nodes.availableIDs

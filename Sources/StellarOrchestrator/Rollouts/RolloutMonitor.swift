@@ -161,14 +161,14 @@ struct RolloutMonitor {
         let plan = AppPlan(from: desired, to: desired)
         let outcome = await context.dispatcher.apply(records, plan, on: Set(replicas.map(\.node)), .noticed) { _ in }
         let silent = replicas.filter { outcome.unreachable.contains($0.id) }.map {
-            ($0.node, Cause(.unavailable, "no response"))
+            ($0.node, StellarError(.unavailable, "no response"))
         }
         if statusWait.continues(for: Dictionary(silent) { first, _ in first }, now: context.clock.now) { return false }
         for replica in replicas { refreshed[replica.id] = replica.node }
         return true
     }
 
-    private mutating func confirmRoutes(of desired: DesiredApp, includingStoppedDaemons: Bool) async -> [String: Cause]
+    private mutating func confirmRoutes(of desired: DesiredApp, includingStoppedDaemons: Bool) async -> [String: StellarError]
     {
         let errors = await context.environment.confirmRoutes(
             of: desired,
@@ -279,7 +279,7 @@ private struct NodeWait {
     var starts: [String: ContinuousClock.Instant] = [:]
 
     /// Whether any of the nodes with these errors has time left.
-    mutating func continues(for errors: [String: Cause], now: ContinuousClock.Instant) -> Bool {
+    mutating func continues(for errors: [String: StellarError], now: ContinuousClock.Instant) -> Bool {
         starts.merge(errors.mapValues { _ in now }) { first, _ in first }
         return errors.contains { now - (starts[$0] ?? now) < ($1.isOutage ? Self.silenceTimeout : Self.errorTimeout) }
     }

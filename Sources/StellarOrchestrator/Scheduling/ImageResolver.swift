@@ -89,7 +89,7 @@ struct ImageResolver {
             .prefix(Self.maximumFallbackNodes)
             // In parallel, ask the other nodes for a cached copy of the image. Its digest is used only if no node can reach
             // the registry.
-            let cause = Cause(of: error)
+            let cause = StellarError(of: error)
             async let copy = policy == nil && cause.isOutage ? firstDigest(of: service.image, .never, on: nodes) : nil
             if let found = await firstDigest(of: service.image, policy ?? .always, on: nodes) {
                 report("resolved image \(service.image) on \(found.node)", false)

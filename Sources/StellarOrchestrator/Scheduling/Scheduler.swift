@@ -12,7 +12,7 @@ struct Scheduler {
         /// The node cannot pull an image.
         case failed(SlotFailure)
         /// The node or its containerd does not respond.
-        case unavailable(Cause)
+        case unavailable(StellarError)
     }
 
     /// Places an app and pulls its images on the chosen nodes. Nothing is written.
@@ -25,10 +25,10 @@ struct Scheduler {
         _ progress: @escaping ProgressHandler,
         place: (PlacementInput) throws -> DesiredApp
     ) async throws -> DesiredApp {
-        var excluded: [String: Cause] = [:]
+        var excluded: [String: StellarError] = [:]
         var platforms: [String: Set<String>] = [:]
         var imageVolumes: [String: [String]] = [:]
-        do { try await context.agent.recover() } catch { excluded[context.node.id] = Cause(of: error) }
+        do { try await context.agent.recover() } catch { excluded[context.node.id] = StellarError(of: error) }
         while true {
             let nodes = await context.nodes()
             var input = input(for: name, nodes: nodes, excluding: excluded)
@@ -57,7 +57,7 @@ struct Scheduler {
                 platforms[image] = others
                 continue
             }
-            var unavailable: [Cause] = []
+            var unavailable: [StellarError] = []
             for case (let node, .unavailable(let cause)) in pulls {
                 excluded[node] = cause
                 unavailable.append(cause)
@@ -71,7 +71,7 @@ struct Scheduler {
                 // One node is unavailable, so probe all remaining nodes in parallel before placing again. Otherwise each
                 // unresponsive node would be found in a separate attempt, with its own timeout.
                 for node in await silent(nodes.filter { excluded[$0.id] == nil }) {
-                    excluded[node] = Cause(.unavailable, "it is not responding")
+                    excluded[node] = StellarError(.unavailable, "it is not responding")
                 }
                 continue
             }
@@ -87,7 +87,7 @@ struct Scheduler {
     /// The nodes that can take replicas, with their capacity and the load of all apps except `app`.
     func input(for app: String) async -> PlacementInput { input(for: app, nodes: await context.nodes()) }
 
-    func input(for app: String, nodes: [NodeView], excluding excluded: [String: Cause] = [:]) -> PlacementInput {
+    func input(for app: String, nodes: [NodeView], excluding excluded: [String: StellarError] = [:]) -> PlacementInput {
         let (store, apps) = (context.store, context.cache.current.apps)
         func node(_ view: NodeView) -> Node {
             Node(id: view.id, address: view.address, labels: view.labels, capacity: store.capacity(of: view.id))
@@ -145,7 +145,7 @@ struct Scheduler {
                         )
                     } catch {
                         try Task.checkCancellation()
-                        return (node.id, .unavailable(Cause(of: error)))
+                        return (node.id, .unavailable(StellarError(of: error)))
                     }
                 }
             }

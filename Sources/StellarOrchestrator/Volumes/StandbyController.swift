@@ -86,7 +86,7 @@ actor StandbyController {
             failures[copy] = nil
         } catch {
             guard !Task.isCancelled else { return }
-            let reason = Cause(of: error).message
+            let reason = StellarError(of: error).message
             due[copy] = context.clock.now + min(interval, Self.retryDelay)
             if failures.updateValue(reason, forKey: copy) != reason {
                 context.logger.warning(

@@ -57,7 +57,7 @@ final class ScriptRun: @unchecked Sendable {  // why: one thread runs a simulati
         for node in script.nodes { cluster.add(node) }
         cluster.run(for: Self.warmUp)
         for app in script.apps {
-            var outcome: Cause??
+            var outcome: StellarError??
             give(.create(app), on: 0) { outcome = $0 }
             _ = cluster.run(within: Self.createLimit) { outcome != nil }
             if let failure = outcome ?? nil {
@@ -127,9 +127,9 @@ final class ScriptRun: @unchecked Sendable {  // why: one thread runs a simulati
 
     /// Starts a command on a node. `ended` is called with the error, or with nil on success. It is not called if the
     /// daemon crashes first.
-    private func give(_ command: FailureScript.Command, on index: Int, ended: @escaping (Cause?) -> Void) {
+    private func give(_ command: FailureScript.Command, on index: Int, ended: @escaping (StellarError?) -> Void) {
         guard let life = cluster.lives[index], let apps = life.daemon?.apps else {
-            return ended(Cause(.unavailable, "the daemon is not running"))
+            return ended(StellarError(.unavailable, "the daemon is not running"))
         }
         nonisolated(unsafe) let ended = ended  // why: one thread runs a simulation
         cluster.task(life) {
@@ -142,7 +142,7 @@ final class ScriptRun: @unchecked Sendable {  // why: one thread runs a simulati
                 }
                 ended(nil)
             } catch {
-                ended(Cause(of: error))
+                ended(StellarError(of: error))
             }
         }
     }

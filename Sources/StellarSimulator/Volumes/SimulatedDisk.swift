@@ -41,7 +41,7 @@ struct SimulatedDisk: Sendable {
     func contents(of volume: VolumeID) -> VolumeContents? { volumes[volume].flatMap { contents[$0.inode] } }
 
     func checkSpace() throws {
-        if isFull { throw Cause(.resourceExhausted, "no space left on device") }
+        if isFull { throw StellarError(.resourceExhausted, "no space left on device") }
     }
 
     /// - Returns: the inode of the new directory.

@@ -112,8 +112,8 @@ struct SimulatedVolumes: VolumePort {
         return UInt64(contents.writeCount)
     }
 
-    fileprivate static func notFound(_ what: some CustomStringConvertible) -> Cause {
-        Cause(.notFound, "\(what): no such file or directory")
+    fileprivate static func notFound(_ what: some CustomStringConvertible) -> StellarError {
+        StellarError(.notFound, "\(what): no such file or directory")
     }
 }
 
@@ -122,7 +122,7 @@ extension SimulatedHost.State {
     {
         let volume = status.volume
         let old = disk.volumes[volume]
-        if old != nil, displaced == .none { throw Cause(.alreadyExists, "\(volume): file exists") }
+        if old != nil, displaced == .none { throw StellarError(.alreadyExists, "\(volume): file exists") }
         let inode = try take(source, for: status)
         if case .trash(let item) = displaced, old != nil { try moveToTrash(item) }
         disk.volumes[volume] = SimulatedDisk.Directory(inode: inode, status: status)

@@ -68,7 +68,7 @@ package struct AppSecrets {
     /// Gives a secret a new version, unless it already has this value.
     ///
     /// - Parameter now: seconds since 1970.
-    package mutating func set(_ name: String, to bytes: [UInt8], now: Int64, random: inout RandomSource) throws(Cause) {
+    package mutating func set(_ name: String, to bytes: [UInt8], now: Int64, random: inout RandomSource) throws(StellarError) {
         guard value(of: name, version: versions[name])?.bytes != bytes else { return }
         try add(name, version: Self.text(random.bytes(8)), SecretValue(bytes: bytes, createdAt: now))
     }
@@ -77,21 +77,21 @@ package struct AppSecrets {
     ///
     /// The value is derived from the cluster's key. Nodes that generate it at the same time, or on both sides of a network
     /// partition, therefore agree, and no database is initialized with a password that is later replaced.
-    package mutating func generate(_ name: String, key: GossipKey, now: Int64) throws(Cause) {
+    package mutating func generate(_ name: String, key: GossipKey, now: Int64) throws(StellarError) {
         let seed = key.derived(for: "secret/\(app)/\(name)/\(store.get(app, from: Tables.secretSalts) ?? "")")
         let value = SecretValue(bytes: Array(Self.text(seed.derived(for: "value").bytes).utf8), createdAt: now)
         try add(name, version: Self.text(seed.derived(for: "version").bytes.prefix(8)), value)
     }
 
     /// Deletes all versions of a secret that no service uses.
-    package mutating func delete(_ name: String, random: inout RandomSource) throws(Cause) {
+    package mutating func delete(_ name: String, random: inout RandomSource) throws(StellarError) {
         let users = users(of: name).map { "\(app).\($0)" }.joined(separator: ", ")
         guard users.isEmpty else {
             let advice = "remove it from the app file and deploy first"
-            throw Cause(.failedPrecondition, "secret \(app).\(name) is used by \(users); \(advice)")
+            throw StellarError(.failedPrecondition, "secret \(app).\(name) is used by \(users); \(advice)")
         }
         guard versions.removeValue(forKey: name) != nil else {
-            throw Cause(.notFound, "secret \(app).\(name) not found")
+            throw StellarError(.notFound, "secret \(app).\(name) not found")
         }
         changes += store.entries(in: Tables.secretValues, prefix: "\(app)/\(name)/").map { StoreChange($0.key, nil) }
         changes.append(Tables.secrets.delete(NestedKey(app, name)))
@@ -104,15 +104,15 @@ package struct AppSecrets {
         return String(decoding: bytes.map { alphabet[Int($0 % 32)] }, as: UTF8.self)
     }
 
-    private mutating func add(_ name: String, version: String, _ value: SecretValue) throws(Cause) {
-        if let problem = Secret.problem(withName: name) { throw Cause(.invalidArgument, problem) }
+    private mutating func add(_ name: String, version: String, _ value: SecretValue) throws(StellarError) {
+        if let problem = Secret.problem(withName: name) { throw StellarError(.invalidArgument, problem) }
         guard value.bytes.count <= Secret.maximumSize else {
             let size = "\(value.bytes.count) bytes; the limit is \(Secret.maximumSize)"
-            throw Cause(.invalidArgument, "secret \(app).\(name) is \(size)")
+            throw StellarError(.invalidArgument, "secret \(app).\(name) is \(size)")
         }
         guard versions[name] != nil || versions.count < Secret.maximumCount else {
             let advice = "remove one with: sctl secrets rm \(app).NAME"
-            throw Cause(.resourceExhausted, "an app can have at most \(Secret.maximumCount) secrets; \(advice)")
+            throw StellarError(.resourceExhausted, "an app can have at most \(Secret.maximumCount) secrets; \(advice)")
         }
         let stored = store.rows(in: Tables.secretValues, under: app)
         let specs = (desired?.specs ?? []) + AppHistory(of: app, in: store).revisions.map(\.app)
@@ -121,7 +121,7 @@ package struct AppSecrets {
             !needed.contains($0.key.child) && $0.value.createdAt < value.createdAt - Self.retention
         }
         guard stored.count - expired.count < Self.maximumVersions else {
-            throw Cause(.resourceExhausted, "the secrets of \(app) have changed too often; try again in an hour")
+            throw StellarError(.resourceExhausted, "the secrets of \(app) have changed too often; try again in an hour")
         }
         let key = NestedKey(app, "\(name)/\(version)")
         changes += expired.filter { $0.key != key }.map { Tables.secretValues.delete($0.key) }.filter {
@@ -174,7 +174,7 @@ extension AppSecrets {
     ///
     /// - Parameter isRollback: if true, a deleted secret is not generated again.
     /// - Throws: if a service uses a secret that has no value.
-    package mutating func pin(_ spec: App, isRollback: Bool, input: SecretInput, now: Int64) throws(Cause) -> App {
+    package mutating func pin(_ spec: App, isRollback: Bool, input: SecretInput, now: Int64) throws(StellarError) -> App {
         var random = input.random
         for (name, bytes) in input.values.sorted(by: { $0.key < $1.key }) {
             try set(name, to: bytes, now: now, random: &random)
@@ -182,7 +182,7 @@ extension AppSecrets {
         for (name, source) in spec.secrets.sorted(by: { $0.key < $1.key }) {
             guard source == .generate else {
                 let advice = "deploy the file with sctl, or send the value in the request's \"secrets\""
-                throw Cause(.invalidArgument, "secrets.\(name): only sctl can read a file or a variable; \(advice)")
+                throw StellarError(.invalidArgument, "secrets.\(name): only sctl can read a file or a variable; \(advice)")
             }
             // A pinned value that is missing here may still arrive, and must not be replaced.
             guard !isRollback, versions[name] == nil, desired?.app.secretVersions[name] == nil else { continue }
@@ -191,7 +191,7 @@ extension AppSecrets {
         let missing = Set(spec.services.flatMap(\.secretNames)).subtracting(versions.keys).sorted()
         guard missing.isEmpty else {
             let problems = missing.map { "secret \($0) is not set; set it with: sctl secrets set \(app).\($0)" }
-            throw Cause(.failedPrecondition, problems.joined(separator: "; "))
+            throw StellarError(.failedPrecondition, problems.joined(separator: "; "))
         }
         var pinned = spec.withoutSecretVersions
         pinned.pinSecrets(to: versions)

@@ -45,7 +45,7 @@ extension StorePort {
             if let tree = fileTree(digest: digest, app: app) { return tree }
             try await clock.sleep(for: .milliseconds(100))
         }
-        throw Cause(
+        throw StellarError(
             .unavailable,
             "the content of \(file.destination) has not reached this node; if this persists, deploy the app again"
         )

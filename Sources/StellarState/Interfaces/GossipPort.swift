@@ -14,7 +14,7 @@ package protocol GossipPort: Sendable {
     func roundTrips() async -> [String: Duration]
     /// Removes a node that is dead or has left from the member list.
     ///
-    /// - Throws: ``ClusterError``: NotFound for an unknown node, FailedPrecondition for a live one.
+    /// - Throws: `StellarError`: NotFound for an unknown node, FailedPrecondition for a live one.
     func forget(_ name: String) async throws
     /// Pings the node `name` immediately instead of waiting for its turn. Call this when there is a sign that the node has
     /// failed.

@@ -35,7 +35,7 @@ package struct NodeAnnouncement: Sendable, Hashable {
         (peer.address, peer.unfit) = (address, isUnfit)
         var bytes: [UInt8] = try peer.serializedBytes(options: options)
         guard bytes.count <= limit else {
-            throw Cause(.invalidArgument, "GRPCAddress: \"\(address)\" is too long to advertise")
+            throw StellarError(.invalidArgument, "GRPCAddress: \"\(address)\" is too long to advertise")
         }
         var left: [String] = []
         for (key, value) in labels.dictionary.sorted(by: { $0.key < $1.key }) {

@@ -76,7 +76,7 @@ extension DesiredApp {
     /// - Parameter runs: the app's runs, from ``StorePort/jobRuns(of:)``.
     /// - Parameter now: the current time, in seconds since 1970.
     /// - Returns: nil if the service has no schedule, or is stopped.
-    /// - Throws: ``Cause`` if this node does not know the job's time zone.
+    /// - Throws: `StellarError` if this node does not know the job's time zone.
     package func nextRun(of service: String, runs: [JobRun], now: Int64) throws -> Int64? {
         guard let service = app.service(named: service), service.replicas > 0, let schedule = service.job?.schedule
         else { return nil }

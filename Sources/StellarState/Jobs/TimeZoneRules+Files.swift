@@ -8,7 +8,7 @@ extension TimeZoneRules {
         guard isValidName(name), let bytes = ProcFile.bytes("/usr/share/zoneinfo/\(name)", limit: maximumFileBytes),
             let rules = TimeZoneRules(tzif: bytes)
         else {
-            throw Cause(
+            throw StellarError(
                 .failedPrecondition,
                 "unknown time zone \"\(name)\": check the name (such as Europe/Berlin), or install tzdata on the node"
             )

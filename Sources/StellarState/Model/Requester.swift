@@ -51,11 +51,11 @@ package struct Requester: Sendable {
 
     /// Checks that this client may deploy `app`.
     ///
-    /// - Throws: ``Cause`` if the client is limited to other apps, or if the app has settings that require the admin role.
-    package func checkAccess(to app: App) throws(Cause) {
+    /// - Throws: `StellarError` if the client is limited to other apps, or if the app has settings that require the admin role.
+    package func checkAccess(to app: App) throws(StellarError) {
         guard !isAdmin else { return }
         guard identity.covers(app: app.name) else {
-            throw Cause(
+            throw StellarError(
                 .permissionDenied,
                 "the login \(identity.name) is limited to the apps \(apps.joined(separator: ", "))"
             )
@@ -65,7 +65,7 @@ package struct Requester: Sendable {
         }
         if !privileges.isEmpty { try requireAdmin(because: privileges.joined(separator: "; ")) }
         for network in app.services.flatMap(\.networks) where network.isExternal && !covers(network: network.name) {
-            throw Cause(
+            throw StellarError(
                 .permissionDenied,
                 "the login \(identity.name) is limited to the apps \(apps.joined(separator: ", ")), and \(network.name) may "
                     + "belong to another app, because it has the form APP_NETWORK; use a name without an underscore"
@@ -73,7 +73,7 @@ package struct Requester: Sendable {
         }
         for network in app.services.flatMap(\.networks)
         where !apps.isEmpty && network.isExternal && network.isInternal && !network.name.contains("_") {
-            throw Cause(
+            throw StellarError(
                 .permissionDenied,
                 "the login \(identity.name) is limited to the apps \(apps.joined(separator: ", ")), and making the shared network "
                     + "\(network.name) internal would affect other apps; remove \"internal\", or use a network of the app"
@@ -93,12 +93,12 @@ package struct Requester: Sendable {
     ///
     /// - Parameter desired: nil if the app does not exist, which always passes. A deleted app's containers and volumes may
     ///   remain, so the caller must also check whether those are marked as admin-only.
-    package func checkAccess(toExisting desired: DesiredApp?) throws(Cause) {
+    package func checkAccess(toExisting desired: DesiredApp?) throws(StellarError) {
         for app in desired?.specs ?? [] { try checkAccess(to: app) }
     }
 
-    package func requireAdmin(because reason: @autoclosure () -> String) throws(Cause) {
-        guard isAdmin else { throw Cause(.permissionDenied, "\(reason()); this requires the admin role") }
+    package func requireAdmin(because reason: @autoclosure () -> String) throws(StellarError) {
+        guard isAdmin else { throw StellarError(.permissionDenied, "\(reason()); this requires the admin role") }
     }
 }
 

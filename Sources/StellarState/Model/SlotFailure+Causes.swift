@@ -6,7 +6,7 @@ extension SlotFailure {
         if let failure = error as? SlotFailure {
             self = failure
         } else {
-            let cause = Cause(of: error)
+            let cause = StellarError(of: error)
             self.init(id: id, code: cause.code, reason: cause.message)
         }
     }

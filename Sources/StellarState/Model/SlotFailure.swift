@@ -6,7 +6,7 @@ package struct SlotFailure: DaemonError, Sendable, Hashable {
     package static let logLines = 20
 
     package var id: ContainerID
-    package var code: ErrorCode
+    package var code: StellarError.Code
     /// One line that says what failed and how to fix it.
     package var reason: String
     /// The container's last lines of output, oldest first.
@@ -20,7 +20,7 @@ package struct SlotFailure: DaemonError, Sendable, Hashable {
 
     package init(
         id: ContainerID,
-        code: ErrorCode,
+        code: StellarError.Code,
         reason: String,
         log: [String] = [],
         hasRun: Bool = false,
@@ -40,7 +40,7 @@ package struct SlotFailure: DaemonError, Sendable, Hashable {
     /// replicas. Returns nil if `failures` is empty.
     ///
     /// - Parameter withLog: whether to append the first replica's last lines of output.
-    package static func error(_ failures: [SlotFailure], withLog: Bool) -> Cause? {
+    package static func error(_ failures: [SlotFailure], withLog: Bool) -> StellarError? {
         let sorted = failures.sorted { $0.id < $1.id }
         guard let first = sorted.first else { return nil }
         var message = "\(first.id): \(first.reason)"
@@ -48,6 +48,6 @@ package struct SlotFailure: DaemonError, Sendable, Hashable {
             message += "; also not running: \(sorted.dropFirst().map(\.id.description).joined(separator: ", "))"
         }
         if withLog, !first.log.isEmpty { message += FailureText.output + first.log.joined(separator: "\n") }
-        return Cause(first.code, message)
+        return StellarError(first.code, message)
     }
 }

@@ -1,3 +1,4 @@
+import StellarCore
 import Synchronization
 
 /// Runs tasks that other code can cancel by key.
@@ -39,11 +40,11 @@ package final class CancellableTasks<Key: Hashable & Sendable>: Sendable {
         defer {
             all.withLock { $0[key] = $0[key]?.hasParts == true ? Work(ended: $0[key]?.ended, hasParts: true) : nil }
         }
-        if let ended { throw Cause(.aborted, ended ?? reason) }
+        if let ended { throw StellarError(.aborted, ended ?? reason) }
         return try await withThrowingTaskGroup(of: Result?.self) { group in
             group.addTask { try await body() }
             group.addTask {
-                for await own in end { throw Cause(.aborted, own ?? reason) }
+                for await own in end { throw StellarError(.aborted, own ?? reason) }
                 return nil
             }
             defer { group.cancelAll() }

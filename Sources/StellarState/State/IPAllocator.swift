@@ -143,7 +143,7 @@ package actor IPAllocator {
         alongside: (@Sendable (Connection) throws -> Void)? = nil
     ) async throws -> [String: IPv4Address] {
         guard node == self.node else {
-            throw AddressError(
+            throw StellarError(
                 .failedPrecondition,
                 "node \(self.node) cannot allocate an address for node \(node); send the request to node \(node)"
             )
@@ -180,17 +180,17 @@ package actor IPAllocator {
         var new: [(key: String, value: [UInt8])] = []
         for id in ids {
             guard !id.isEmpty else {
-                throw AddressError(.invalidArgument, "a container id is required")
+                throw StellarError(.invalidArgument, "a container id is required")
             }
             guard let had = after.map({ $0.address(of: id) != nil }) else {
-                throw AddressError(.unavailable, "node \(node) has no subnet yet; try again in a moment")
+                throw StellarError(.unavailable, "node \(node) has no subnet yet; try again in a moment")
             }
             do {
                 let address = try after?.allocate(id)
                 addresses[id] = address
                 if !had, let address { new.append((key(id), Array(address.description.utf8))) }
             } catch {
-                throw AddressError(
+                throw StellarError(
                     .resourceExhausted,
                     "node \(node): \(error); delete apps, or configure a larger Subnet"
                 )
@@ -264,12 +264,6 @@ package actor IPAllocator {
     private func key(_ id: String) -> String {
         "ips.\(node.replacing("%", with: "%25").replacing(".", with: "%2E")).\(id)"
     }
-}
-
-/// An IP address could not be allocated.
-struct AddressError: DomainError {
-    var code: ErrorCode
-    var message: String
 }
 
 /// Maps this node's allocated addresses to their containers.

@@ -1,3 +1,4 @@
+import StellarCore
 import Synchronization
 
 /// Runs jobs in a long-lived task instead of the caller's task, so that a client disconnect cannot cancel a deploy halfway.
@@ -44,7 +45,7 @@ package final class JobQueue: Sendable {
                             continuation.resume(throwing: error)
                         }
                     },
-                    drop: { continuation.resume(throwing: Cause(.unavailable, "the daemon is stopping")) }
+                    drop: { continuation.resume(throwing: StellarError(.unavailable, "the daemon is stopping")) }
                 )
             )
         }

@@ -80,7 +80,7 @@ package actor NetworkMembers {
 
     /// Returns when the firewall and the zone reflect the current apps and containers.
     ///
-    /// - Throws: ``NetworkError`` if the firewall cannot be changed. No container may start then.
+    /// - Throws: `StellarError` if the firewall cannot be changed. No container may start then.
     package func update() async throws {
         try await lock.withUncancelledLock(0) {
             guard let subnet = owners.subnet, subnet == network.subnet else { return }

@@ -318,7 +318,7 @@ package final class ServiceDirectory: Sendable {
         let (userRecords, isReplica) = state.withLock { ($0.userRecords[key], Self.ofReplicas($0)[key] != nil) }
         guard let userRecords else {
             guard !isReplica else {
-                throw NameserverError(
+                throw StellarError(
                     .failedPrecondition,
                     "the records of \(name) are managed by its app; delete the app to remove them"
                 )
@@ -358,10 +358,4 @@ package final class ServiceDirectory: Sendable {
         }
         return byName
     }
-}
-
-/// An invalid change to the nameserver's records.
-struct NameserverError: DomainError {
-    var code: ErrorCode
-    var message: String
 }

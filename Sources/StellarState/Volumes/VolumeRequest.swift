@@ -59,7 +59,7 @@ package struct VolumeRequest: StoredValue {
     /// Validates a request received from another node, and throws InvalidArgument if it is malformed.
     ///
     /// - Returns: the name of the app that the volumes belong to.
-    package func validatedApp() throws(Cause) -> String {
+    package func validatedApp() throws(StellarError) -> String {
         var named = volumes + known.volumes
         var isValid = (1...Self.maximumVolumes).contains(volumes.count) && Set(volumes).count == volumes.count
         switch action {
@@ -74,7 +74,7 @@ package struct VolumeRequest: StoredValue {
                 && transfer.copies.allSatisfy { $0.role == .copy && $0.handover.isEmpty }
         case .create, .delete, .promote, .reset, .copy, .move, .accept: break
         }
-        guard isValid, Set(named.map(\.app)).count == 1 else { throw Cause(.invalidArgument, "invalid volume request") }
+        guard isValid, Set(named.map(\.app)).count == 1 else { throw StellarError(.invalidArgument, "invalid volume request") }
         return volumes[0].app
     }
 }

@@ -42,7 +42,7 @@ package struct VolumeStatus: StoredValue {
     package var volume: VolumeID { claim.volume }
 
     /// Throws if the volume is marked as admin-only and `requester`, the calling client, is not an admin.
-    package func checkAccess(by requester: Requester) throws(Cause) {
+    package func checkAccess(by requester: Requester) throws(StellarError) {
         guard needsAdmin else { return }
         try requester.requireAdmin(because: "volume \(volume) contains data of a privileged service")
     }

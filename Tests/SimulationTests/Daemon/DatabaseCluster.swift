@@ -74,7 +74,7 @@ final class DatabaseCluster: @unchecked Sendable {  // why: one thread runs a si
                 try await body(apps)
                 result.withLock { $0 = .some(nil) }
             } catch {
-                result.withLock { $0 = Cause(of: error).message }
+                result.withLock { $0 = StellarError(of: error).message }
             }
         }
         _ = cluster.run(within: .seconds(300)) { !life.isAlive || result.withLock { $0 != nil } }

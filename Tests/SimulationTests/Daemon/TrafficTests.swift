@@ -54,7 +54,7 @@ struct TrafficTests {
                 do {
                     try await apps.create(app) { _ in }
                 } catch {
-                    message.withLock { $0 = Cause(of: error).message }
+                    message.withLock { $0 = StellarError(of: error).message }
                 }
             }
             let refused = cluster.versions

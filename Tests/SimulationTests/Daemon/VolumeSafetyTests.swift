@@ -358,7 +358,7 @@ struct VolumeSafetyTests {
             test.expect([test.writes(on: 1), test.writes(on: 2)], [before[1], before[2]])
             test.expect(test.writes(on: 0) > before[0], true)
             test.run(on: 0, refusal: "cannot update the standby copy") {
-                throw Cause(.aborted, await $0.problems.joined())
+                throw StellarError(.aborted, await $0.problems.joined())
             }
             for host in test.cluster.hosts { host.faults.broken = [] }
             test.wait(30)

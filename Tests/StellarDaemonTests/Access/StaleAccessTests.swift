@@ -32,12 +32,12 @@ struct StaleAccessTests {
             let replacement = await #expect(throws: (any Error).self) {
                 try await asDeploy { _ = try await other.create(app(privileged: false)) { _ in } }
             }
-            #expect(replacement.map { Cause(of: $0).code } == .permissionDenied)
+            #expect(replacement.map { StellarError(of: $0).code } == .permissionDenied)
             for name in ["agent", "agent.main", "agent.main.0"] {
                 let deletion = await #expect(throws: (any Error).self) {
                     try await asDeploy { _ = try await other.delete(name) { _ in } }
                 }
-                #expect(deletion.map { Cause(of: $0).code } == .permissionDenied)
+                #expect(deletion.map { StellarError(of: $0).code } == .permissionDenied)
             }
         }
     }
@@ -51,7 +51,7 @@ struct StaleAccessTests {
             try await asDeploy { _ = try await node.apps.create(app) { _ in } }
             // The mark was not known when the deploy was accepted.
             node.host.disk.volumes[volume]?.status.needsAdmin = true
-            let refusal = await #expect(throws: Cause.self) { try await node.reconciler.volumes.using([volume]) {} }
+            let refusal = await #expect(throws: StellarError.self) { try await node.reconciler.volumes.using([volume]) {} }
             #expect(refusal?.code == .permissionDenied)
             try await node.apps.create(app) { _ in }
             try await node.reconciler.volumes.using([volume]) {}

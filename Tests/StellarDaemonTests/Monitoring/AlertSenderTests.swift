@@ -15,7 +15,7 @@ import Testing
         let texts = Mutex<[String]>([])
 
         func send(_ request: HTTPRequest) async throws {
-            guard !isDown.withLock({ $0 }) else { throw ClusterError(.unavailable, "connection refused") }
+            guard !isDown.withLock({ $0 }) else { throw StellarError(.unavailable, "connection refused") }
             texts.withLock { $0.append(String(decoding: request.body ?? Data(), as: UTF8.self)) }
         }
     }
@@ -125,7 +125,7 @@ import Testing
                 ]
             )
             for url in ["ntfy.sh/a", "file:///etc/passwd", "http://127.0.0.1:9000/"] {
-                await #expect(throws: ClusterError.self) { try await receivers.add(url: url, format: "") }
+                await #expect(throws: StellarError.self) { try await receivers.add(url: url, format: "") }
             }
         }
     }

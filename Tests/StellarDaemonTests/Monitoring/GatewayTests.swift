@@ -83,7 +83,7 @@ import Testing
 
     @Test func aViewerCannotFillTheStore() async throws {
         try await withTokens { tokens, store in
-            await #expect(throws: AccessError.self) { for _ in 0..<100 { _ = try await link(tokens) } }
+            await #expect(throws: StellarError.self) { for _ in 0..<100 { _ = try await link(tokens) } }
             #expect(store.rows(in: Tables.bearerTokens).count == BearerTokens.maximumSessions)
         }
     }

@@ -1,3 +1,4 @@
+import StellarCore
 import Glibc
 import StellarTestKit
 import Testing
@@ -59,7 +60,7 @@ private func invocation(_ command: CNICommand = .add, input: [UInt8] = Array("{}
     func errorsNamePluginCommandAndReason(script: String, expected: String) async throws {
         try await TemporaryDirectory.with { directory in
             let failing = try plugin(script, in: directory)
-            let error = await #expect(throws: NetworkError.self) { try await failing.run(invocation()) }
+            let error = await #expect(throws: StellarError.self) { try await failing.run(invocation()) }
             #expect(error?.message.contains(expected) == true, "\(error?.message ?? "")")
             #expect(error?.message.hasPrefix("CNI plugin fake (\(directory)/fake) ADD demo.web.0: ") == true)
         }
@@ -73,7 +74,7 @@ private func invocation(_ command: CNICommand = .add, input: [UInt8] = Array("{}
                 version: .v1_0_0,
                 pluginPaths: [directory]
             )
-            let error = await #expect(throws: NetworkError.self) {
+            let error = await #expect(throws: StellarError.self) {
                 try await network.add("demo.web.0", namespace: "/nowhere", interface: "eth0")
             }
             #expect(error?.message.contains(#"returned no CNI result and printed "this is no JSON?""#) == true)
@@ -85,7 +86,7 @@ private func invocation(_ command: CNICommand = .add, input: [UInt8] = Array("{}
         try await TemporaryDirectory.with { directory in
             let script = "trap '' TERM; sleep 1000 & echo $! > \(directory)/child; echo $$ > \(directory)/self; wait"
             let hanging = try plugin(script, in: directory, timeout: .seconds(5))
-            let error = await #expect(throws: NetworkError.self) { try await hanging.run(invocation()) }
+            let error = await #expect(throws: StellarError.self) { try await hanging.run(invocation()) }
             #expect(error?.code == .deadlineExceeded)
             for file in ["self", "child"] {
                 let text = try FileSystem.read("\(directory)/\(file)")
@@ -117,14 +118,14 @@ private func invocation(_ command: CNICommand = .add, input: [UInt8] = Array("{}
             try FileSystem.makeDirectories("\(directory)/two")
             try TemporaryDirectory.write([], to: "\(directory)/two/bridge")
             let paths = ["\(directory)/one", "\(directory)/two"]
-            let error = #expect(throws: NetworkError.self) { try CNIPluginPaths.find("bridge", in: paths) }
+            let error = #expect(throws: StellarError.self) { try CNIPluginPaths.find("bridge", in: paths) }
             #expect(error?.code == .failedPrecondition)
             for part in ["CNI plugin bridge", paths[0], paths[1], "containernetworking-plugins"] {
                 #expect(error?.message.contains(part) == true)
             }
             chmod("\(directory)/two/bridge", 0o755)
             #expect(try CNIPluginPaths.find("bridge", in: paths) == "\(directory)/two/bridge")
-            #expect(throws: NetworkError.self) { try CNIPluginPaths.find("../two/bridge", in: paths) }
+            #expect(throws: StellarError.self) { try CNIPluginPaths.find("../two/bridge", in: paths) }
         }
     }
 

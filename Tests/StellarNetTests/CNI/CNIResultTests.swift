@@ -77,7 +77,7 @@ struct CNIResultTests {
         #expect(
             try CNIPlugin.commonVersion(of: [("a", [.v0_3_1, .v0_4_0, .v1_0_0]), ("b", [.v0_3_1, .v0_4_0])]) == .v0_4_0
         )
-        let error = #expect(throws: NetworkError.self) {
+        let error = #expect(throws: StellarError.self) {
             try CNIPlugin.commonVersion(of: [("a", [.v0_1_0, .v0_2_0]), ("b", [.v1_0_0])])
         }
         #expect(error?.message.contains("a: 0.1.0, 0.2.0; b: 1.0.0") == true)

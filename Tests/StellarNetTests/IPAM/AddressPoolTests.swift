@@ -98,10 +98,10 @@ struct AddressPoolTests {
         let odd = try #require(IPv4Subnet("172.16.0.0/20"))
         #expect(try SubnetPlan.lowestFree(of: network, taken: [odd]).description == "172.16.16.0/22")
         let all = try network.nodeSubnets()
-        let full = #expect(throws: NetworkError.self) { try SubnetPlan.lowestFree(of: network, taken: all) }
+        let full = #expect(throws: StellarError.self) { try SubnetPlan.lowestFree(of: network, taken: all) }
         #expect(full?.code == .resourceExhausted)
         let small = try #require(IPv4Subnet("10.0.0.0/22"))
-        let tooSmall = #expect(throws: NetworkError.self) { try SubnetPlan.lowestFree(of: small, taken: []) }
+        let tooSmall = #expect(throws: StellarError.self) { try SubnetPlan.lowestFree(of: small, taken: []) }
         #expect(tooSmall?.code == .invalidArgument)
     }
 }

@@ -148,7 +148,7 @@ private func dig(_ port: Int, _ arguments: String...) async throws -> String {
         let first = Nameserver(configuration, NameserverSources(), logger: logger)
         let second = Nameserver(configuration, NameserverSources(), logger: logger)
         #expect(try await first.start() == port)
-        let error = await #expect(throws: NetworkError.self) { try await second.start() }
+        let error = await #expect(throws: StellarError.self) { try await second.start() }
         #expect(error?.code == .unavailable)
         #expect(error?.message.contains("127.0.0.1:\(port)/udp is in use") == true)
         #expect(error?.message.contains("ss -lnpu") == true)

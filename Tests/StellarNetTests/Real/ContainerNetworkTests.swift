@@ -264,7 +264,7 @@ struct ContainerNetworkTests {
                 try TemporaryDirectory.write("#!/bin/sh\n\(versions)\(script)\n".utf8, to: "\(directory)/bridge")
                 chmod("\(directory)/bridge", 0o755)
                 try await withNetwork(plugins: [directory], timeout: .seconds(script == hang ? 10 : 120)) { fixture in
-                    let error = await #expect(throws: NetworkError.self) { try await fixture.network.attach("bad") }
+                    let error = await #expect(throws: StellarError.self) { try await fixture.network.attach("bad") }
                     #expect(error?.message.contains(expected) == true, "\(error?.message ?? "")")
                     #expect(error?.message.contains("\(directory)/bridge") == true)
                     try await fixture.network.detach("bad")
@@ -276,10 +276,10 @@ struct ContainerNetworkTests {
     @Test func nonBridgeInterfaceIsRejected() async throws {
         let bridge = Bridge("stltestv0", subnet: try #require(IPv4Subnet("10.213.9.0/24")))
         try await RouteSession.open { try $0.createVeth("stltestv0", peer: "stltestv1") }
-        let error = await #expect(throws: NetworkError.self) { try await bridge.ensure() }
+        let error = await #expect(throws: StellarError.self) { try await bridge.ensure() }
         #expect(error?.code == .failedPrecondition)
         #expect(error?.message.contains("stltestv0") == true)
-        await #expect(throws: NetworkError.self) { try await bridge.remove() }
+        await #expect(throws: StellarError.self) { try await bridge.remove() }
         try await RouteSession.open { session in
             let link = try #require(try session.link(named: "stltestv0"))
             try session.delete(link)
@@ -350,7 +350,7 @@ struct ContainerNetworkTests {
 
         // Another address in the node's own subnet is an error.
         let third = Bridge(first.name, subnet: try #require(IPv4Subnet("10.213.6.0/24")), network: network)
-        let error = await #expect(throws: NetworkError.self) { try await third.ensure() }
+        let error = await #expect(throws: StellarError.self) { try await third.ensure() }
         #expect(error?.code == .failedPrecondition)
         #expect(error?.message.contains("ip address del 10.213.6.7/24 dev stltest1") == true)
         try await first.remove()
@@ -400,7 +400,7 @@ struct ContainerNetworkTests {
                     try session.setMaster(of: port, to: nil)
                 }
             }
-            await #expect(throws: NetworkError.self) { try await network.verify("unplugged") }
+            await #expect(throws: StellarError.self) { try await network.verify("unplugged") }
             _ = try await network.attach("unplugged")
             try await network.verify("unplugged")
             try await ChildProcess.check("nsenter", ping)
@@ -443,7 +443,7 @@ struct ContainerNetworkTests {
     }
 
     @Test func missingIptablesIsReported() throws {
-        let error = #expect(throws: NetworkError.self) { try HostPrograms.requireIptables(in: ["/nowhere", "/here"]) }
+        let error = #expect(throws: StellarError.self) { try HostPrograms.requireIptables(in: ["/nowhere", "/here"]) }
         #expect(error?.code == .failedPrecondition)
         for part in ["iptables", "/nowhere, /here", "install the Debian package iptables"] {
             #expect(error?.message.contains(part) == true)
@@ -459,7 +459,7 @@ struct ContainerNetworkTests {
             peerAddress: ""
         )
         let network = ContainerNetwork(configuration, logger: Logger(label: "test") { _ in SwiftLogNoOpLogHandler() })
-        let error = await #expect(throws: NetworkError.self) { try await network.makeNamespace(id) }
+        let error = await #expect(throws: StellarError.self) { try await network.makeNamespace(id) }
         #expect(error?.code == .invalidArgument)
     }
 }

@@ -1,3 +1,4 @@
+import StellarCore
 import Logging
 import StellarGossip
 import StellarRPC
@@ -72,7 +73,7 @@ actor SharedCertificates {
             } catch {
                 self.logger.error(
                     "cannot share the proxy's certificates",
-                    metadata: ["reason": "\(Cause(of: error).message)"]
+                    metadata: ["reason": "\(StellarError(of: error).message)"]
                 )
                 return false
             }
@@ -86,7 +87,7 @@ actor SharedCertificates {
     /// - Parameter text: the chain and its key, in PEM; nil deletes it.
     func setAdded(_ text: String?, for host: String) async throws {
         guard await !keys().isEmpty else {
-            throw DiskError(
+            throw StellarError(
                 .failedPrecondition,
                 "cannot encrypt the private key: the cluster has no gossip key; "
                     + "set the file paths in the app file instead"

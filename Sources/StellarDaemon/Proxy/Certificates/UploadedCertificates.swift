@@ -24,10 +24,10 @@ struct UploadedCertificates: Sendable {
     /// Checks that Caddy can use a certificate for a host name.
     ///
     /// - Parameter text: the chain and its key, in PEM.
-    /// - Throws: ``DiskError``.
+    /// - Throws: `StellarError`.
     func check(_ text: String, for host: String, by caddy: CaddyBinary) async throws {
-        func refusal(_ reason: String) -> DiskError {
-            DiskError(.invalidArgument, "cannot add the certificate for \(host): \(reason)")
+        func refusal(_ reason: String) -> StellarError {
+            StellarError(.invalidArgument, "cannot add the certificate for \(host): \(reason)")
         }
         guard text.utf8.count < CaddyStorage.maximumBytes else {
             throw refusal("the certificate and key must total less than \(CaddyStorage.maximumBytes >> 10) KiB")
@@ -47,10 +47,10 @@ struct UploadedCertificates: Sendable {
     /// - Parameter text: nil deletes the certificate.
     func set(_ text: String?, for host: String) throws {
         guard text != nil || all()[host] != nil else {
-            throw DiskError(.notFound, "no certificate was added for \(host) (see: sctl proxy certs)")
+            throw StellarError(.notFound, "no certificate was added for \(host) (see: sctl proxy certs)")
         }
         guard let place = SharedStoragePath("added/\(host)") else {
-            throw DiskError(.invalidArgument, "invalid host name \"\(host)\"")
+            throw StellarError(.invalidArgument, "invalid host name \"\(host)\"")
         }
         // The new file must be newer even if another node's clock is ahead. The proxy compares whole seconds.
         let written = max(WallClock.nanoseconds(), (storage.date(of: place) ?? 0) + 1_000_000_000)

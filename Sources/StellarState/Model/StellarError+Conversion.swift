@@ -1,15 +1,14 @@
 import StellarCore
-import StellarNet
 import StellarStorage
 import StellarStore
 
-/// An error that can convert itself to a ``Cause``. The daemon conforms error types from modules that StellarState does not
-/// import, so that `Cause(of:)` can handle them.
-package protocol CauseConvertible: Error {
-    var asCause: Cause { get }
+/// An error that can convert itself to a `StellarError`. The daemon conforms error types from modules that StellarState does not
+/// import, so that `StellarError(of:)` can handle them.
+package protocol StellarErrorConvertible: Error {
+    var stellarError: StellarError { get }
 }
 
-extension Cause {
+extension StellarError {
     /// Whether a server could not answer, as opposed to refusing the request.
     package var isOutage: Bool { code == .unavailable || code == .deadlineExceeded }
 
@@ -17,8 +16,7 @@ extension Cause {
     package init(of error: any Error) {
         switch error {
         case let error as any DaemonError: self.init(error.code, error.message)
-        case let error as any CauseConvertible: self = error.asCause
-        case let error as NetworkError: self.init(Self.code(error.code), error.message)
+        case let error as any StellarErrorConvertible: self = error.stellarError
         case let error as AppFileErrors: self.init(.invalidArgument, error.description)
         case let error as PlacementErrors: self.init(.failedPrecondition, error.description)
         case let error as StorageError:
@@ -31,7 +29,7 @@ extension Cause {
         }
     }
 
-    private static func code(_ error: StoreError) -> ErrorCode {
+    private static func code(_ error: StoreError) -> StellarError.Code {
         switch error {
         case .full: .resourceExhausted
         case .stopping: .unavailable
@@ -39,25 +37,11 @@ extension Cause {
         }
     }
 
-    private static func code(_ code: StorePeerError.Code) -> ErrorCode {
+    private static func code(_ code: StorePeerError.Code) -> StellarError.Code {
         switch code {
         case .notFound: .notFound
         case .unavailable: .unavailable
         case .timedOut: .deadlineExceeded
-        }
-    }
-
-    private static func code(_ code: NetworkError.Code) -> ErrorCode {
-        switch code {
-        case .invalidArgument: .invalidArgument
-        case .notFound: .notFound
-        case .alreadyExists: .alreadyExists
-        case .permissionDenied: .permissionDenied
-        case .failedPrecondition: .failedPrecondition
-        case .resourceExhausted: .resourceExhausted
-        case .deadlineExceeded: .deadlineExceeded
-        case .unavailable: .unavailable
-        default: .internalError
         }
     }
 }

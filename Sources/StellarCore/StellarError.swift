@@ -1,0 +1,54 @@
+/// The error that Stellar's libraries throw when an operation fails.
+///
+/// Use ``code`` to decide what to do, and show ``message`` to the user. A cancelled task throws `CancellationError` instead.
+public struct StellarError: Error, Sendable, Hashable, CustomStringConvertible {
+    /// The kind of an error. The raw values are gRPC status codes (`doc/statuscodes.md` in gRPC).
+    public enum Code: Int, Sendable, Hashable {
+        /// The other side cancelled the operation.
+        case cancelled = 1
+        /// No other code fits.
+        case unknown = 2
+        /// An argument is invalid, regardless of the state of the system.
+        case invalidArgument = 3
+        /// The operation timed out. It may still have taken effect.
+        case deadlineExceeded = 4
+        /// The object does not exist.
+        case notFound = 5
+        /// The name, address or port is in use.
+        case alreadyExists = 6
+        /// The caller lacks a role or a privilege.
+        case permissionDenied = 7
+        /// A limit was reached, or the disk is full.
+        case resourceExhausted = 8
+        /// The system is in the wrong state. A retry fails until that changes.
+        case failedPrecondition = 9
+        /// The operation was rolled back or superseded.
+        case aborted = 10
+        /// A position is outside the valid range.
+        case outOfRange = 11
+        /// The other side does not support the operation.
+        case unimplemented = 12
+        /// A program or system call failed unexpectedly.
+        case internalError = 13
+        /// The other side is unreachable or shutting down. A retry may succeed.
+        case unavailable = 14
+        /// Data is corrupt or lost.
+        case dataLoss = 15
+        /// The credentials are missing or invalid.
+        case unauthenticated = 16
+    }
+
+    /// The kind of the error.
+    public var code: Code
+    /// What failed, why, and how to fix it.
+    public var message: String
+
+    /// Creates an error.
+    public init(_ code: Code, _ message: String) {
+        self.code = code
+        self.message = message
+    }
+
+    /// The message.
+    public var description: String { message }
+}
