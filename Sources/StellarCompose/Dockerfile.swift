@@ -1,3 +1,5 @@
+import StellarCore
+
 /// The little that a deploy needs to know about a Dockerfile (https://docs.docker.com/reference/dockerfile/).
 package struct Dockerfile: Sendable {
     /// The instructions, each on one line.
@@ -46,7 +48,7 @@ package struct Dockerfile: Sendable {
     package var withArgumentLabels: String? {
         guard isUnderstood else { return nil }
         // FNV-1a of the declarations so far, and of the values given for them.
-        var hash: UInt64 = 14_695_981_039_346_656_037
+        var hash = ""
         var isInStage = false
         var text = ""
         for instruction in instructions {
@@ -54,10 +56,8 @@ package struct Dockerfile: Sendable {
             isInStage = isInStage || Self.keyword(of: instruction) == "FROM"
             guard Self.keyword(of: instruction) == "ARG" else { continue }
             let values = arguments.filter { instruction.contains(Self.split($0).name) }.sorted()
-            hash = ([instruction] + values).joined(separator: "\0").utf8.reduce(hash) {
-                ($0 ^ UInt64($1)) &* 1_099_511_628_211
-            }
-            if isInStage { text += "LABEL stellar.build-arguments=\(String(hash, radix: 16))\n" }
+            hash = fingerprint(of: ([hash, instruction] + values).joined(separator: "\0"))
+            if isInStage { text += "LABEL stellar.build-arguments=\(hash)\n" }
         }
         return text
     }

@@ -104,11 +104,7 @@ final class PeerContent: ImagePeers {
             }
             return await group.reduce(into: []) { $0 += [$1].compactMap(\.self) }
         }
-        return found.sorted { order(of: $0, for: digest) < order(of: $1, for: digest) }
-    }
-
-    private func order(of node: NodeView, for digest: ContentDigest) -> String {
-        fingerprint(of: "\(cluster.own.id) \(digest) \(node.id)")
+        return found.ranked(for: "\(cluster.own.id) \(digest)", by: \.id)
     }
 
     /// The nodes that are most likely to have the image: those that keep its repository, and those that run a version of it.

@@ -162,10 +162,8 @@ extension [NodeView] {
     /// The ids of the nodes that commands can be sent to; see ``NodeView/isAvailable``.
     package var availableIDs: Set<String> { Set(filter(\.isAvailable).map(\.id)) }
 
-    /// The healthy nodes, in an order that depends on `key`. Nodes that see the same members get the same order, so they can
-    /// divide work without an election (rendezvous hashing; Thaler and Ravishankar, 1998).
+    /// The healthy nodes, in their rendezvous order for `key`.
     package func ranked(for key: String) -> [NodeView] {
-        filter { $0.isAvailable && !$0.isUnfit }.map { (hash: fingerprint(of: "\(key) \($0.id)"), node: $0) }
-            .sorted { ($0.hash, $0.node.id) < ($1.hash, $1.node.id) }.map(\.node)
+        filter { $0.isAvailable && !$0.isUnfit }.ranked(for: key, by: \.id)
     }
 }

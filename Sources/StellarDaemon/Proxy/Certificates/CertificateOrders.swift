@@ -1,4 +1,4 @@
-import StellarStore
+import StellarCore
 
 /// Elects one node to order each host name's certificate, so that the CA does not get duplicate orders. The other nodes
 /// wait.
@@ -53,17 +53,8 @@ struct CertificateOrders {
     /// Lets failed orders be retried immediately.
     mutating func reset() { ordered = [:] }
 
-    /// Returns the node with the highest weight for a host name (rendezvous hashing, Thaler and Ravishankar 1998).
-    /// Nodes with the same member list agree on the result.
+    /// Returns the node that orders a host's certificate. Nodes with the same member list agree on the result.
     static func node(for host: String, among nodes: some Collection<String>, turn: Int64) -> String? {
-        nodes.max { (weight(host, $0, turn), $0) < (weight(host, $1, turn), $1) }
-    }
-
-    private static func weight(_ host: String, _ node: String, _ turn: Int64) -> UInt64 {
-        var hash = StoreHash()
-        hash.add(host)
-        hash.add(UInt64(bitPattern: turn))
-        hash.add(node)
-        return hash.value
+        nodes.ranked(for: "\(host) \(turn)", by: \.self).first
     }
 }
