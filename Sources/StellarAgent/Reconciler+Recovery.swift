@@ -10,7 +10,7 @@ extension Reconciler {
     /// - Throws: Unavailable if containerd does not respond.
     package func recover() async throws {
         guard !isRecovered else { return }
-        try await recoveryLock.withUncancelledLock(0) { try await self.recoverLocked() }
+        try await recoveryLock.withLock { try await self.recoverLocked() }
     }
 
     private func recoverLocked() async throws {

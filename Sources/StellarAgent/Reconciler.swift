@@ -37,7 +37,7 @@ package actor Reconciler {
     package nonisolated let start: ContinuousClock.Instant
     package nonisolated let logger: Logger
     package nonisolated let queue = JobQueue()
-    let recoveryLock = KeyedLock<Int>()
+    let recoveryLock = AsyncLock()
     let watchers = SlotWatchers()
     /// The leases of replicas with `"availability": "once"`.
     package nonisolated let leases: Leases

@@ -23,7 +23,7 @@ package final class ContainerNetwork: Sendable {
     private let place: Mutex<Place>
     private let policy: PolicyFirewall
     /// Held while the host is prepared or repaired.
-    private let turn = KeyedLock<Int>()
+    private let turn = AsyncLock()
     private let lastProblem = Mutex<String?>(nil)
 
     /// The settings that change at runtime, such as the node's subnet and MTU.
@@ -118,7 +118,7 @@ package final class ContainerNetwork: Sendable {
             return before.reachable != reachable || before.guards != guards
         }
         guard isNew, let subnet, isPrepared else { return }
-        _ = try await turn.withUncancelledLock(0) { try await self.ensureFirewall(subnet) }
+        _ = try await turn.withLock { try await self.ensureFirewall(subnet) }
     }
 
     /// Rejects new connections to these subnets, and closes the host's own connections to them, such as the proxy's.
@@ -135,7 +135,7 @@ package final class ContainerNetwork: Sendable {
         guard before != after, let subnet, isPrepared else { return }
         do {
             // In a separate task, so that the rules are also removed while the daemon shuts down.
-            let update = Task { try await self.turn.withUncancelledLock(0) { try await self.ensureFirewall(subnet) } }
+            let update = Task { try await self.turn.withLock { try await self.ensureFirewall(subnet) } }
             _ = try await update.value
             let added = after.filter { !before.contains($0) }
             if !added.isEmpty { try await BlockingThreads.run { try HostConnections.close(to: added) } }
@@ -153,7 +153,7 @@ package final class ContainerNetwork: Sendable {
             return place.forwards
         }
         guard before != forwards, let subnet, isPrepared else { return }
-        _ = try await turn.withUncancelledLock(0) { try await self.ensureFirewall(subnet) }
+        _ = try await turn.withLock { try await self.ensureFirewall(subnet) }
         guard let flows = StaleFlows(from: before ?? [], to: forwards) else { return }
         try await BlockingThreads.run { try flows.end() }
     }
@@ -164,7 +164,7 @@ package final class ContainerNetwork: Sendable {
     package func forward(_ services: [ServiceForward]) async throws {
         let before = place.withLock { exchange(&$0.services, with: services) }
         guard let subnet, isPrepared else { return }
-        _ = try await turn.withUncancelledLock(0) { try await self.ensureFirewall(subnet) }
+        _ = try await turn.withLock { try await self.ensureFirewall(subnet) }
         guard let flows = StaleFlows(servicesFrom: before ?? [], to: services) else { return }
         try await BlockingThreads.run { try flows.end() }
     }
@@ -261,7 +261,7 @@ package final class ContainerNetwork: Sendable {
 
     func prepareHost() async throws {
         guard !isPrepared else { return }
-        try await turn.withUncancelledLock(0) {
+        try await turn.withLock {
             guard !isPrepared else { return }
             let subnet = try requireSubnet()
             let (bridge, directory) = (bridge(subnet), directory)
@@ -292,7 +292,7 @@ package final class ContainerNetwork: Sendable {
             try await self.prepareHost()
             try await self.bridge(subnet).ensure()
             let wasOpen = try await self.policy.repair()
-            let changed = try await self.turn.withUncancelledLock(0) { try await self.ensureFirewall(subnet) }
+            let changed = try await self.turn.withLock { try await self.ensureFirewall(subnet) }
             if changed || wasOpen { self.logger.warning("restored missing firewall rules") }
             _ = try await self.foundNetworks()
         }

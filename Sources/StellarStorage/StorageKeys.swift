@@ -1,3 +1,4 @@
+import SystemPackage
 import Glibc
 import StellarSystem
 
@@ -20,7 +21,7 @@ package struct StorageKeys: Sendable {
         path = Self.path(forDatabase: database)
         guard let text = ProcFile.read(path) else {
             if errno == ENOENT { return }
-            throw StorageError(.key, "cannot read \(path): \(String(cString: strerror(errno)))")
+            throw StorageError(.key, "cannot read \(path): \(Errno(rawValue: errno))")
         }
         for line in text.split(whereSeparator: \.isWhitespace) {
             let digits = line.compactMap(\.hexDigitValue)

@@ -1,3 +1,4 @@
+import SystemPackage
 import Glibc
 import Synchronization
 
@@ -45,7 +46,7 @@ private final class Queue: Sendable {
         guard pipe(&ends) == 0 else {
             throw StorageError(
                 .thread,
-                "cannot create a pipe for the storage thread: \(String(cString: strerror(errno)))"
+                "cannot create a pipe for the storage thread: \(Errno(rawValue: errno))"
             )
         }
         for end in ends { _ = fcntl(end, F_SETFD, FD_CLOEXEC) }
@@ -85,7 +86,7 @@ private final class Queue: Sendable {
         )
         guard result == 0 else {
             reference.release()
-            throw StorageError(.thread, "cannot start the storage thread: \(String(cString: strerror(result)))")
+            throw StorageError(.thread, "cannot start the storage thread: \(Errno(rawValue: result))")
         }
         pthread_detach(thread)
     }

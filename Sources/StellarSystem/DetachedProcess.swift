@@ -1,3 +1,4 @@
+import SystemPackage
 import CStellarLinux
 import Glibc
 
@@ -53,7 +54,7 @@ package struct DetachedProcess: Sendable, Hashable {
         var pid: pid_t = 0
         let number = posix_spawn(&pid, program, &actions, &attributes, &words, &variables)
         guard number == 0 else {
-            throw Failure(description: "cannot start \(program): \(String(cString: strerror(number)))")
+            throw Failure(description: "cannot start \(program): \(Errno(rawValue: number))")
         }
         return DetachedProcess(pid: pid, startedAt: startTime(pid) ?? 0)
     }

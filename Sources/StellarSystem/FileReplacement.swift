@@ -1,3 +1,4 @@
+import SystemPackage
 import Glibc
 
 /// Replaces a file atomically, by writing a temporary file and renaming it (rename(2)). Readers see either the old or
@@ -9,7 +10,7 @@ package enum FileReplacement {
         package let path: String
         package let code: Int32
 
-        package var reason: String { String(cString: strerror(code)) }
+        package var reason: String { Errno(rawValue: code).description }
     }
 
     /// Replaces the file.

@@ -1,3 +1,4 @@
+import SystemPackage
 import CStellarLinux
 import Glibc
 
@@ -25,7 +26,7 @@ package enum HostMounts {
             var job: () -> Void = { outcome = Result(catching: body) }
             let result = withUnsafeMutablePointer(to: &job) { call($0, in: namespace) }
             guard let outcome else {
-                let reason = String(cString: strerror(-result))
+                let reason = Errno(rawValue: -result).description
                 throw Failure(description: "\(variable): cannot enter the mount namespace \(namespace): \(reason)")
             }
             return try outcome.get()

@@ -111,3 +111,18 @@ package final class KeyedLock<Key: Hashable & Sendable>: Sendable {
         next?.continuation.resume()
     }
 }
+
+/// An async lock that tasks acquire in FIFO order.
+package struct AsyncLock: Sendable {
+    private let lock = KeyedLock<Int>()
+
+    package init() {}
+
+    /// Runs `body` while holding the lock, even if the task is cancelled.
+    package func withLock<R>(
+        isolation: isolated (any Actor)? = #isolation,
+        _ body: () async throws -> R
+    ) async rethrows -> R {
+        try await lock.withUncancelledLock(0, body)
+    }
+}

@@ -1,3 +1,4 @@
+import SystemPackage
 import FoundationEssentials
 import Glibc
 
@@ -59,5 +60,5 @@ package struct FileFailure: Error, CustomStringConvertible {
         self.number = number
     }
 
-    package var description: String { "\(operation)(\(path)): \(String(cString: strerror(number)))" }
+    package var description: String { "\(operation)(\(path)): \(Errno(rawValue: number))" }
 }

@@ -1,3 +1,4 @@
+import SystemPackage
 import ArgumentParser
 import Glibc
 import StellarGossip
@@ -82,10 +83,10 @@ struct Report: ParsableCommand {
 
     private func write(_ plot: Plot, to name: String) throws {
         let path = "\(folder)/\(name)"
-        guard let file = fopen(path, "w") else { throw ValidationError("\(path): \(String(cString: strerror(errno)))") }
+        guard let file = fopen(path, "w") else { throw ValidationError("\(path): \(Errno(rawValue: errno))") }
         let isWritten = fputs(plot.svg, file) >= 0
         guard fclose(file) == 0, isWritten else {
-            throw ValidationError("\(path): \(String(cString: strerror(errno)))")
+            throw ValidationError("\(path): \(Errno(rawValue: errno))")
         }
     }
 }

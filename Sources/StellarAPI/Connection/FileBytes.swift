@@ -1,3 +1,4 @@
+import SystemPackage
 import StellarPlatform
 
 /// Blocking file and stream I/O for command-line tools.
@@ -15,7 +16,7 @@ package enum FileBytes {
     /// - Throws: `ReadError` with the system's error message, or if the file is larger than `limit` bytes.
     package static func read(_ path: String, limit: Int) throws(ReadError) -> [UInt8] {
         let descriptor = open(path, O_RDONLY | O_CLOEXEC)
-        guard descriptor >= 0 else { throw ReadError(description: String(cString: strerror(errno))) }
+        guard descriptor >= 0 else { throw ReadError(description: Errno(rawValue: errno).description) }
         defer { close(descriptor) }
         return try readAll(descriptor, limit: limit)
     }
@@ -28,7 +29,7 @@ package enum FileBytes {
             let count = StellarPlatform.read(descriptor, &chunk, chunk.count)
             if count < 0 {
                 if errno == EINTR { continue }
-                throw ReadError(description: String(cString: strerror(errno)))
+                throw ReadError(description: Errno(rawValue: errno).description)
             }
             if count == 0 { return bytes }
             bytes.append(contentsOf: chunk[..<count])
@@ -49,7 +50,7 @@ package enum FileBytes {
             if count < 0 {
                 if errno == EINTR { continue }
                 if errno == EPIPE { return false }
-                throw WriteError(description: String(cString: strerror(errno)))
+                throw WriteError(description: Errno(rawValue: errno).description)
             }
             written += count
         }

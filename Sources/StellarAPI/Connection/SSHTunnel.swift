@@ -1,3 +1,4 @@
+import SystemPackage
 import StellarPlatform
 import Synchronization
 
@@ -45,7 +46,7 @@ package struct SSHHost: Sendable, Equatable, CustomStringConvertible {
         guard mkdtemp(&template) != nil else {
             throw StellarEndpointError(
                 .invalid,
-                "cannot create a directory in /tmp: \(String(cString: strerror(errno)))"
+                "cannot create a directory in /tmp: \(Errno(rawValue: errno))"
             )
         }
         return String(decoding: template.dropLast().map { UInt8(bitPattern: $0) }, as: UTF8.self)
@@ -92,7 +93,7 @@ package final class SSHTunnel: @unchecked Sendable {  // why: the FILE is only p
         let script = "trap : INT TERM HUP; \(command) > '\(folder)/ready'; rm -rf '\(folder)'"
         guard let input = popen(script, "w") else {
             rmdir(folder)
-            throw StellarEndpointError(.invalid, "cannot start ssh: \(String(cString: strerror(errno)))")
+            throw StellarEndpointError(.invalid, "cannot start ssh: \(Errno(rawValue: errno))")
         }
         // If another child process inherited the pipe, it would keep ssh running.
         _ = fcntl(fileno(input), F_SETFD, FD_CLOEXEC)

@@ -1,3 +1,4 @@
+import SystemPackage
 import StellarPlatform
 
 /// A saved connection to a cluster: a file in `~/.config/stellar/contexts` that holds a login or an address.
@@ -147,7 +148,7 @@ package struct SavedContext: Sendable {
         unlink(new)
         let descriptor = open(new, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0o600)
         guard descriptor >= 0 else {
-            throw StellarEndpointError(.invalid, "cannot write \(path): \(String(cString: strerror(errno)))")
+            throw StellarEndpointError(.invalid, "cannot write \(path): \(Errno(rawValue: errno))")
         }
         defer { close(descriptor) }
         do {
@@ -156,7 +157,7 @@ package struct SavedContext: Sendable {
             throw StellarEndpointError(.invalid, "cannot write \(path): \(error)")
         }
         guard rename(new, path) == 0 else {
-            throw StellarEndpointError(.invalid, "cannot write \(path): \(String(cString: strerror(errno)))")
+            throw StellarEndpointError(.invalid, "cannot write \(path): \(Errno(rawValue: errno))")
         }
     }
 
@@ -167,7 +168,7 @@ package struct SavedContext: Sendable {
         let new = "\(folder)/login.new"
         unlink(new)
         guard symlink("contexts/\(name)", new) == 0, rename(new, "\(folder)/login") == 0 else {
-            throw StellarEndpointError(.invalid, "cannot write \(folder)/login: \(String(cString: strerror(errno)))")
+            throw StellarEndpointError(.invalid, "cannot write \(folder)/login: \(Errno(rawValue: errno))")
         }
     }
 
@@ -175,7 +176,7 @@ package struct SavedContext: Sendable {
     package func remove() throws(StellarEndpointError) {
         let isCurrent = Self.currentName == name || Self.currentName == nil
         guard unlink(path) == 0 else {
-            throw StellarEndpointError(.invalid, "cannot remove \(path): \(String(cString: strerror(errno)))")
+            throw StellarEndpointError(.invalid, "cannot remove \(path): \(Errno(rawValue: errno))")
         }
         if isCurrent, let folder = Self.folder {
             unlink("\(folder)/login")

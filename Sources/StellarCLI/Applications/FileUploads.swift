@@ -1,3 +1,4 @@
+import SystemPackage
 import StellarAPI
 import StellarCompose
 import StellarCore
@@ -74,7 +75,7 @@ private struct TreeReader {
             )
         }
 
-        static func unreadable(_ name: String, reason: String = String(cString: strerror(errno))) -> Self {
+        static func unreadable(_ name: String, reason: String = Errno(rawValue: errno).description) -> Self {
             Self(message: "cannot read \(name): \(reason)")
         }
     }

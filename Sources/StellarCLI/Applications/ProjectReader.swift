@@ -1,3 +1,4 @@
+import SystemPackage
 import StellarAPI
 import StellarCompose
 import StellarCore
@@ -52,7 +53,7 @@ final class ProjectReader: ProjectFiles {
     func resolve(_ path: String) throws(Problem) -> String {
         guard let real = path.realPath else {
             // A pipe, such as the shell's <(…), has no real path.
-            let reason = String(cString: strerror(errno))
+            let reason = Errno(rawValue: errno).description
             if typed.contains(path) { return path }
             throw Problem(description: reason)
         }

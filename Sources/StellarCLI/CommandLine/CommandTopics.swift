@@ -1,3 +1,4 @@
+import StellarCore
 import ArgumentParser
 
 /// Finds the subcommand that the arguments name, before ArgumentParser sees them.
@@ -66,25 +67,15 @@ enum CommandTopics {
         }
         // Break ties in favour of the shorter path.
         let found = all(Self.command(at: group, root: root), group).map { path in
-            (path: path, distance: distance(Array(path[path.count - 1]), Array(word)))
+            (path: path, distance: distance(Array(path[path.count - 1].utf8), Array(word.utf8)))
         }
         let best = found.min { ($0.distance, $0.path.count) < ($1.distance, $1.path.count) }
         return best.flatMap { $0.distance <= min(2, word.count / 3) ? $0.path.joined(separator: " ") : nil }
     }
 
     /// Returns the Levenshtein distance, except that any reordering of the same letters counts as one edit.
-    private static func distance(_ one: [Character], _ other: [Character]) -> Int {
-        if one != other, one.sorted() == other.sorted() { return 1 }
-        var row = Array(0...other.count)
-        for (index, letter) in one.enumerated() {
-            var diagonal = row[0]
-            row[0] = index + 1
-            for (column, second) in other.enumerated() {
-                let next = min(row[column] + 1, row[column + 1] + 1, diagonal + (letter == second ? 0 : 1))
-                (diagonal, row[column + 1]) = (row[column + 1], next)
-            }
-        }
-        return row[other.count]
+    private static func distance(_ one: [UInt8], _ other: [UInt8]) -> Int {
+        one != other && one.sorted() == other.sorted() ? 1 : Suggestion.distance(one, other)
     }
 
     private static func takesNext(_ option: String) -> Bool {

@@ -1,3 +1,4 @@
+import SystemPackage
 import StellarAPI
 import StellarCore
 import StellarPlatform
@@ -66,7 +67,7 @@ struct Program {
         defer { for word in words { free(word) } }
         var pid = pid_t()
         let error = posix_spawnp(&pid, name, &actions, nil, words + [nil], environ)
-        guard error == 0 else { throw Failure("cannot run \(name): \(String(cString: strerror(error)))") }
+        guard error == 0 else { throw Failure("cannot run \(name): \(Errno(rawValue: error))") }
         Self.child.store(pid, ordering: .relaxed)
         Self.forwardedSignal.store(0, ordering: .relaxed)
         let signals = [SIGINT, SIGTERM, SIGHUP]

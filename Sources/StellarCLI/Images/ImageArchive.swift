@@ -1,3 +1,4 @@
+import SystemPackage
 import StellarCore
 import StellarPlatform
 import StellarRPC
@@ -119,7 +120,7 @@ extension ImageArchive {
     static func open(_ path: String) throws -> Self {
         var status = stat()
         guard stat(path, &status) == 0 else {
-            throw Failure("cannot read \(path): \(String(cString: strerror(errno)))")
+            throw Failure("cannot read \(path): \(Errno(rawValue: errno))")
         }
         do {
             guard status.st_mode & S_IFMT != S_IFDIR else { return try Self(files: files(in: path)) }
@@ -164,7 +165,7 @@ func withTemporaryDirectory<Result>(_ body: (String) throws -> Result) throws ->
             $0.baseAddress.flatMap { mkdtemp($0) }.map { String(cString: $0) }
         })
     else {
-        throw Failure("cannot create a temporary directory: \(String(cString: strerror(errno))); set TMPDIR")
+        throw Failure("cannot create a temporary directory: \(Errno(rawValue: errno)); set TMPDIR")
     }
     defer { try? FileManager.default.removeItem(atPath: path) }
     return try body(path)

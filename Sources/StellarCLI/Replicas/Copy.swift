@@ -1,3 +1,4 @@
+import SystemPackage
 import ArgumentParser
 import StellarAPI
 import StellarPlatform
@@ -136,7 +137,7 @@ struct Copy: Verb {
     }
 
     private func send(_ path: String, to name: String, _ target: String) async throws {
-        guard access(path, F_OK) == 0 else { throw Failure("\(path): \(String(cString: strerror(errno)))") }
+        guard access(path, F_OK) == 0 else { throw Failure("\(path): \(Errno(rawValue: errno))") }
         let parts = Self.parts(of: path)
         let stream = try local(Self.pack, [parts.folder, parts.name], mode: "r")
         try await finish(stream, name) {
@@ -148,7 +149,7 @@ struct Copy: Verb {
     private func local(_ script: String, _ arguments: [String], mode: String) throws -> UnsafeMutablePointer<FILE> {
         let words = (["sh", "-c", script] + arguments).map(\.shellQuoted)
         guard let stream = popen("exec " + words.joined(separator: " "), mode) else {
-            throw Failure("cannot start sh: \(String(cString: strerror(errno)))")
+            throw Failure("cannot start sh: \(Errno(rawValue: errno))")
         }
         return stream
     }

@@ -1,3 +1,4 @@
+import SystemPackage
 import ArgumentParser
 import StellarAPI
 import StellarPlatform
@@ -87,7 +88,7 @@ struct VolumesRestore: Verb {
                 while true {
                     let count = read(STDIN_FILENO, &bytes, bytes.count)
                     if count < 0, errno == EINTR { continue }
-                    guard count >= 0 else { throw Failure("stdin: \(String(cString: strerror(errno)))") }
+                    guard count >= 0 else { throw Failure("stdin: \(Errno(rawValue: errno))") }
                     guard count > 0 else { break }
                     try await call.send(.with { $0.data = Data(bytes[..<count]) })
                 }

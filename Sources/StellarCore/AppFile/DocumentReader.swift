@@ -287,7 +287,7 @@ package enum Suggestion {
     }
 
     /// Returns the Levenshtein distance between two byte strings.
-    private static func distance(_ a: [UInt8], _ b: [UInt8]) -> Int {
+    package static func distance(_ a: [UInt8], _ b: [UInt8]) -> Int {
         var previous = Array(0...b.count)
         for (i, x) in a.enumerated() {
             var current = [i + 1]

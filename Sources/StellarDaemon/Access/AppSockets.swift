@@ -13,7 +13,7 @@ actor AppSockets {
     private let cache: LiveAppCache
     private var listen: Listen?
     private var servers: [AppSocket: RPCServer] = [:]
-    private let turn = KeyedLock<Int>()
+    private let turn = AsyncLock()
 
     init(stateDirectory: String, cache: LiveAppCache) {
         (self.stateDirectory, self.cache) = (stateDirectory, cache)
@@ -25,7 +25,7 @@ actor AppSockets {
 
     /// Opens a socket, and returns once it is listening.
     func open(_ socket: AppSocket) async throws {
-        try await turn.withUncancelledLock(0) { try await self.openInTurn(socket) }
+        try await turn.withLock { try await self.openInTurn(socket) }
     }
 
     private func openInTurn(_ socket: AppSocket) async throws {
@@ -42,7 +42,7 @@ actor AppSockets {
     /// Reopens the sockets of containers that an earlier daemon started. Closes the sockets that no app uses any more,
     /// and ends their calls.
     func update() async throws {
-        try await turn.withUncancelledLock(0) { try await self.updateInTurn() }
+        try await turn.withLock { try await self.updateInTurn() }
     }
 
     private func updateInTurn() async throws {

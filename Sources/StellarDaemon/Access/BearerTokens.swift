@@ -22,7 +22,7 @@ struct BearerTokens: Sendable {
     private let clock: HostClock
     private let random: RandomSource
     /// Keeps two simultaneous requests from using the same link.
-    private let lock = KeyedLock<Int>()
+    private let lock = AsyncLock()
     private let recentLinks = RecentLinks()
 
     /// - Parameter cluster: The cluster's id; nil for an open cluster. Tokens from before it was secured are not valid.
@@ -50,7 +50,7 @@ struct BearerTokens: Sendable {
         link.needsTunnel = needsTunnel
         try recentLinks.count(link)
         link.certificate = caller.certificate?.fingerprint
-        return try await lock.withUncancelledLock(0) { [link] in
+        return try await lock.withLock { [link] in
             let own = store.rows(in: Tables.bearerTokens)
                 .filter { $0.value.kind != .api && $0.value.identity == link.identity }.sorted { $0.stamp > $1.stamp }
             return try await add(link, deleting: own.dropFirst(Self.maximumSessions - 1).map(\.key))
@@ -60,7 +60,7 @@ struct BearerTokens: Sendable {
     /// Exchanges the code of a link for a session token; nil if the code is unknown, expired or used.
     func startSession(code: String) async throws -> String? {
         guard record(of: code)?.kind == .link else { return nil }
-        return try await lock.withUncancelledLock(0) {
+        return try await lock.withLock {
             guard var session = record(of: code) else { return nil }
             session.kind = .session
             return try await add(session, deleting: [Self.key(of: code)])

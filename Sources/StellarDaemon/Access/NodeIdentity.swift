@@ -1,3 +1,4 @@
+import SystemPackage
 import Glibc
 import Logging
 import StellarAPI
@@ -50,7 +51,7 @@ struct NodeIdentity: Sendable {
 
     private static func read(_ name: String, in directory: String) throws -> String {
         guard let text = ProcFile.read("\(directory)/\(name)") else {
-            let reason = String(cString: strerror(errno))
+            let reason = Errno(rawValue: errno).description
             throw StartError(
                 "cannot read \(directory)/\(name), which this node needs to connect to its cluster: \(reason)",
                 status: .badConfiguration

@@ -1,3 +1,4 @@
+import SystemPackage
 import Glibc
 import StellarAPI
 import StellarGossip
@@ -43,7 +44,7 @@ enum GossipKeySource {
         }
         try Disk.requireSecret(text, option: "--gossip-key")
         guard let content = ProcFile.read(text) else {
-            throw StartError("--gossip-key: cannot read \(text): \(String(cString: strerror(errno)))")
+            throw StartError("--gossip-key: cannot read \(text): \(Errno(rawValue: errno))")
         }
         do throws(GossipKeyText.Problem) {
             return try checked(try GossipKeyText.read(content))

@@ -1,3 +1,4 @@
+import SystemPackage
 import Glibc
 import StellarAPI
 import StellarCore
@@ -18,7 +19,7 @@ struct KeyringFile: Sendable {
         guard access(path, F_OK) == 0 else { return nil }
         try Disk.requireSecret(path)
         guard let text = ProcFile.read(path, limit: Self.maximumBytes) else {
-            throw StartError("cannot read the gossip keys from \(path): \(String(cString: strerror(errno)))")
+            throw StartError("cannot read the gossip keys from \(path): \(Errno(rawValue: errno))")
         }
         guard let node = try? JSONReader.read(Array(text.utf8), maximumSize: Self.maximumBytes),
             case .array(let elements) = node.value

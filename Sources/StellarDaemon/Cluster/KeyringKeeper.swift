@@ -13,7 +13,7 @@ actor KeyringKeeper {
     private var keyring: Keyring?
     private let file: KeyringFile
     private let gossip: any GossipPort
-    private let turn = KeyedLock<Int>()
+    private let turn = AsyncLock()
 
     init(_ keyring: Keyring?, file: KeyringFile, gossip: any GossipPort) {
         self.keyring = keyring
@@ -29,7 +29,7 @@ actor KeyringKeeper {
     /// - Parameter key: The key, or nil to look up an installed key by `fingerprint`.
     /// - Returns: The key's fingerprint.
     func change(_ change: KeyChange, _ key: GossipKey?, fingerprint: String) async throws -> String {
-        try await turn.withUncancelledLock(0) { try await self.changeInTurn(change, key, fingerprint) }
+        try await turn.withLock { try await self.changeInTurn(change, key, fingerprint) }
     }
 
     private func changeInTurn(_ change: KeyChange, _ key: GossipKey?, _ fingerprint: String) async throws -> String {

@@ -1,3 +1,4 @@
+import SystemPackage
 import Glibc
 
 /// Builds this host's configuration from the defaults, the file and the flags.
@@ -49,7 +50,7 @@ package enum DefaultConfiguration {
     private static func read(_ path: String) throws(ConfigurationError) -> [UInt8] {
         let descriptor = open(path, O_RDONLY | O_CLOEXEC)
         guard descriptor >= 0 else {
-            throw ConfigurationError(["cannot read \(path): \(String(cString: strerror(errno)))"])
+            throw ConfigurationError(["cannot read \(path): \(Errno(rawValue: errno))"])
         }
         defer { close(descriptor) }
         var bytes: [UInt8] = []
@@ -57,7 +58,7 @@ package enum DefaultConfiguration {
         while bytes.count <= ConfigurationFile.maximumBytes {
             let count = Glibc.read(descriptor, &buffer, buffer.count)
             guard count >= 0 else {
-                throw ConfigurationError(["cannot read \(path): \(String(cString: strerror(errno)))"])
+                throw ConfigurationError(["cannot read \(path): \(Errno(rawValue: errno))"])
             }
             if count == 0 { break }
             bytes += buffer[..<count]

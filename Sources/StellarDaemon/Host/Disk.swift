@@ -1,3 +1,4 @@
+import SystemPackage
 package import Glibc
 import StellarCore
 package import StellarState
@@ -112,6 +113,6 @@ package enum Disk {
 
     package static func failure(_ verb: String, _ path: String, _ number: Int32 = errno) -> StellarError {
         let code: StellarError.Code = number == ENOSPC || number == EDQUOT ? .resourceExhausted : .failedPrecondition
-        return StellarError(code, "cannot \(verb) \(path): \(String(cString: strerror(number)))")
+        return StellarError(code, "cannot \(verb) \(path): \(Errno(rawValue: number))")
     }
 }

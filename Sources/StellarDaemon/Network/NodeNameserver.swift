@@ -19,7 +19,7 @@ actor NodeNameserver {
     private let controller: Controller
     private let clock: HostClock
     private let logger: Logger
-    private let turn = KeyedLock<Int>()
+    private let turn = AsyncLock()
 
     /// The settings for the node's subnet, and a resolver with the same settings for ``ask(_:type:app:)``.
     private var current: (settings: NameserverSettings, resolver: Nameserver)?
@@ -86,7 +86,7 @@ actor NodeNameserver {
     }
 
     private func check() async throws {
-        try await turn.withUncancelledLock(0) { try await self.checkInTurn() }
+        try await turn.withLock { try await self.checkInTurn() }
     }
 
     private func checkInTurn() async throws {

@@ -50,7 +50,7 @@ actor NodeNetwork {
     let logger: Logger
     let clock: HostClock
     let now: @Sendable () -> Duration
-    private let turn = KeyedLock<Int>()
+    private let turn = AsyncLock()
 
     var claims: SubnetClaims
     /// The confirmed claim that is saved on disk.
@@ -121,7 +121,7 @@ actor NodeNetwork {
         move = SubnetMove(recorded: subnet)
         claims = SubnetClaims(node: settings.node, network: settings.network, confirmed: claim, now: now())
         do {
-            try await turn.withUncancelledLock(0) { try await self.reconcileInTurn() }
+            try await turn.withLock { try await self.reconcileInTurn() }
         } catch let error as StellarError {
             await logFailure { throw error }
         }
@@ -202,7 +202,7 @@ actor NodeNetwork {
     }
 
     private func reconcile() async {
-        await logFailure { try await self.turn.withUncancelledLock(0) { try await self.reconcileInTurn() } }
+        await logFailure { try await self.turn.withLock { try await self.reconcileInTurn() } }
     }
 
     /// The order matters: the host is configured before the containers move, and the routes must match the host's

@@ -19,7 +19,7 @@ actor ServiceAddresses {
     private let controller: Controller
     private let clock: HostClock
     private let logger: Logger
-    private let turn = KeyedLock<Int>()
+    private let turn = AsyncLock()
 
     private var plan = ServiceAddressPlan()
     /// The forwards in the firewall; nil if they are unknown.
@@ -62,14 +62,14 @@ actor ServiceAddresses {
     func run() async {
         async let _ = members.run()
         await controller.run(on: [cache.changes(), directory.news(), allocator.subnetChanges]) {
-            try await turn.withUncancelledLock(0) { try await self.updateInTurn() }
+            try await turn.withLock { try await self.updateInTurn() }
         }
     }
 
     /// Returns when the firewall and DNS reflect the current apps and replicas. After an error, ``run()`` retries.
     func update() async throws {
         do {
-            try await turn.withUncancelledLock(0) { try await self.updateInTurn() }
+            try await turn.withLock { try await self.updateInTurn() }
         } catch {
             controller.wake()
             throw error

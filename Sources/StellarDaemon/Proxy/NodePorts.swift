@@ -20,7 +20,7 @@ actor NodePorts {
     private let holder: @Sendable (PublishedPort) -> String?
     private let controller: Controller
     private let logger: Logger
-    private let turn = KeyedLock<Int>()
+    private let turn = AsyncLock()
 
     /// The app versions from the last update, and the services that publish ports.
     private var basis: (versions: [String: AppVersion], services: Set<String>)?
@@ -76,7 +76,7 @@ actor NodePorts {
 
     /// Updates the firewall to forward to the replicas that are serving now.
     func update() async {
-        await turn.withUncancelledLock(0) { await self.updateInTurn() }
+        await turn.withLock { await self.updateInTurn() }
         if needsRetry { controller.wake(after: Self.period) }
     }
 

@@ -59,9 +59,9 @@ actor NodeProxy {
     private var gateway: ProxyTarget?
     private var log: CaddyLog
     /// Held while the routes and their files are updated.
-    private let updates = KeyedLock<Int>()
+    private let updates = AsyncLock()
     /// Held while Caddy loads a configuration.
-    private let turn = KeyedLock<Int>()
+    private let turn = AsyncLock()
     private var isStarting = false
     private var isStopped = false
     /// The number of consecutive checks that Caddy did not answer.
@@ -225,7 +225,7 @@ actor NodeProxy {
     /// Applies a change of apps or replicas.
     private func follow() async {
         scheduleCheck()
-        if await !updates.withUncancelledLock(0, { self.writeReplicas() }) { await update() }
+        if await !updates.withLock({ self.writeReplicas() }) { await update() }
     }
 
     /// - Returns: false if anything other than replicas changed, or if the write failed.
@@ -239,7 +239,7 @@ actor NodeProxy {
     func update() async {
         let wasUsed = !routes.routes.isEmpty
         // The lock keeps a slow update from overwriting a newer one.
-        guard await updates.withUncancelledLock(0, { await self.writeNewest() }) else { return }
+        guard await updates.withLock({ await self.writeNewest() }) else { return }
         guard wasUsed, !routes.routes.isEmpty else { return await keepRunning() }
         if loaded != nil { await loadIfNew() }
     }
@@ -290,7 +290,7 @@ actor NodeProxy {
     }
 
     private func checkAgain() async {
-        await updates.withUncancelledLock(0) {
+        await updates.withLock {
             self.checked.invalidate()
             _ = await self.writeNewest()
         }
@@ -604,7 +604,7 @@ actor NodeProxy {
 
     /// - Parameter always: reloads even if the apps' settings have not changed.
     private func loadIfNew(always: Bool = false) async {
-        await turn.withUncancelledLock(0) {
+        await turn.withLock {
             let wanted = self.checked.apps
             if !always, let refused = self.refused, refused.apps == wanted, refused.next > clock.now { return }
             // Caddy may have rejected something other than the apps' settings, such as new ports.
@@ -625,7 +625,7 @@ actor NodeProxy {
                 self.checked.invalidate()
             }
             // Removes the files that only the previous configuration needed, or closes the hosts that are now unprotected.
-            await self.updates.withUncancelledLock(0) { _ = self.write(self.routes) }
+            await self.updates.withLock { _ = self.write(self.routes) }
         }
     }
 

@@ -1,3 +1,4 @@
+import SystemPackage
 import Glibc
 import Logging
 import StellarNet
@@ -52,7 +53,7 @@ enum Confinement {
         let refused = SystemCallBan.install(bannedCalls)
         let kept = Capability.keep(capabilities + (HostMounts.areSeparate ? [.sysChroot] : []))
         for (what, number) in [("system calls", refused), ("capabilities", kept)] where number != 0 {
-            let reason = String(cString: strerror(number))
+            let reason = Errno(rawValue: number).description
             logger.warning("cannot drop the \(what) that the daemon does not need", metadata: ["reason": "\(reason)"])
         }
         execv(Disk.ownProgram, &arguments)

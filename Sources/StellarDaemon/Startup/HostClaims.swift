@@ -1,3 +1,4 @@
+import SystemPackage
 import Glibc
 import StellarRPC
 
@@ -45,7 +46,7 @@ final class HostClaims {
         let descriptor = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0o600)
         guard descriptor >= 0 else {
             throw StartError(
-                "\(member): cannot write \(path): \(String(cString: strerror(errno))); set another one with \(flag)"
+                "\(member): cannot write \(path): \(Errno(rawValue: errno)); set another one with \(flag)"
             )
         }
         descriptors.append(descriptor)
@@ -58,7 +59,7 @@ final class HostClaims {
 
     private func claim(name: String, _ thing: String, flag: String) throws {
         let descriptor = socket(AF_UNIX, Int32(SOCK_STREAM.rawValue) | Int32(SOCK_CLOEXEC.rawValue), 0)
-        guard descriptor >= 0 else { throw StartError("cannot create a socket: \(String(cString: strerror(errno)))") }
+        guard descriptor >= 0 else { throw StartError("cannot create a socket: \(Errno(rawValue: errno))") }
         descriptors.append(descriptor)
         var address = sockaddr_un()
         address.sun_family = sa_family_t(AF_UNIX)
@@ -73,7 +74,7 @@ final class HostClaims {
         }
         guard isBound else {
             guard errno == EADDRINUSE else {
-                throw StartError("cannot lock \(thing): \(String(cString: strerror(errno)))")
+                throw StartError("cannot lock \(thing): \(Errno(rawValue: errno))")
             }
             throw StartError("another Stellar daemon is using \(thing); stop it, or choose another with \(flag)")
         }

@@ -15,7 +15,7 @@ struct HostVolumes: VolumePort {
     private let uploader: VolumeUploader
     private let logger: Logger
     /// Serializes the calls to ``VolumeDisk``.
-    private let lock = KeyedLock<Int>()
+    private let lock = AsyncLock()
 
     init(
         directory: String,
@@ -45,7 +45,7 @@ struct HostVolumes: VolumePort {
     private func onDisk<Result: Sendable>(
         _ body: @escaping @Sendable (VolumeDisk) throws -> Result
     ) async throws -> Result {
-        try await lock.withUncancelledLock(0) {
+        try await lock.withLock {
             try await VolumeFolders.blocking { [folders] in try body(VolumeDisk(folders: folders)) }
         }
     }

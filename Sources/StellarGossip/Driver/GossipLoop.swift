@@ -1,3 +1,4 @@
+import SystemPackage
 import Glibc
 internal import Logging
 internal import NIOCore
@@ -254,7 +255,7 @@ final class GossipLoop {
         }
         guard let sent, sent >= 0 else {
             // Treat every error as packet loss, which the failure detector handles.
-            let reason = sent == nil ? "no address of the socket's family" : String(cString: strerror(errno))
+            let reason = sent == nil ? "no address of the socket's family" : Errno(rawValue: errno).description
             dropped(.sendFailed, from: endpoint, detail: reason)
             return false
         }

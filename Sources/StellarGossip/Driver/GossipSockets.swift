@@ -1,3 +1,4 @@
+import SystemPackage
 import Glibc
 internal import NIOCore
 internal import NIOPosix
@@ -132,7 +133,7 @@ struct GossipSockets: Sendable {
                 "cannot bind gossip to \(place): it needs root or CAP_NET_BIND_SERVICE; choose a port above 1023"
             )
         default:
-            return GossipNodeError(.unavailable, "cannot bind gossip to \(place): \(String(cString: strerror(number)))")
+            return GossipNodeError(.unavailable, "cannot bind gossip to \(place): \(Errno(rawValue: number))")
         }
     }
 }

@@ -1,3 +1,4 @@
+import SystemPackage
 import Glibc
 
 /// Why a name cannot be resolved.
@@ -13,7 +14,7 @@ enum NameLookup {
         var list: UnsafeMutablePointer<addrinfo>?
         let result = getaddrinfo(peer.host, nil, &hints, &list)
         guard result == 0 else {
-            let text = result == EAI_SYSTEM ? String(cString: strerror(errno)) : String(cString: gai_strerror(result))
+            let text = result == EAI_SYSTEM ? Errno(rawValue: errno).description : String(cString: gai_strerror(result))
             throw NameFailure(text: "cannot resolve \(peer.host): \(text)")
         }
         defer { freeaddrinfo(list) }

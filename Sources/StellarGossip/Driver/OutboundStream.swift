@@ -1,3 +1,4 @@
+import SystemPackage
 import Glibc
 internal import NIOCore
 internal import NIOPosix
@@ -78,7 +79,7 @@ enum StreamFailure: Error, Hashable {
         case StreamFailure.unexpected: "the response does not match the request"
         case StreamFailure.noAddress: "the peer has no address in an IP family that this node uses"
         case let error as WireError: DropReason(error).explanation
-        case let error as IOError: String(cString: strerror(error.errnoCode))
+        case let error as IOError: Errno(rawValue: error.errnoCode).description
         case let error as NIOConnectionError:
             error.connectionErrors.first.map { text($0.error) } ?? "no address could be reached"
         case ChannelError.connectTimeout: "timed out"

@@ -1,3 +1,4 @@
+import SystemPackage
 import Glibc
 import StellarSystem
 
@@ -83,7 +84,7 @@ package struct KnownPeersFile: KnownPeerStorage {
     }
 
     private func failure(_ operation: String, _ path: String) -> KnownPeerStorageError {
-        KnownPeerStorageError("cannot \(operation) \(path): \(String(cString: strerror(errno)))")
+        KnownPeerStorageError("cannot \(operation) \(path): \(Errno(rawValue: errno))")
     }
 }
 

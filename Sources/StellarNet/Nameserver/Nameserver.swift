@@ -1,3 +1,4 @@
+import SystemPackage
 import Glibc
 package import Logging
 package import NIOCore
@@ -244,7 +245,7 @@ package final class Nameserver: Sendable {
             default:
                 throw StellarError(
                     .internalError,
-                    "nameserver: cannot bind \(place): \(SystemCallError.text(error.errnoCode))"
+                    "nameserver: cannot bind \(place): \(Errno(rawValue: error.errnoCode).description)"
                 )
             }
         }

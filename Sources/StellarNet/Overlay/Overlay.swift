@@ -1,3 +1,4 @@
+import SystemPackage
 import Glibc
 package import StellarCore
 
@@ -141,7 +142,7 @@ package struct Overlay: Sendable, Hashable {
             let gateway = route.gateway, !route.isOnLink
         else { return error.description }
         return
-            "\(gateway) is not on the same link as this host (\(SystemCallError.text(error.number))); "
+            "\(gateway) is not on the same link as this host (\(Errno(rawValue: error.number).description)); "
             + "the overlay `routes` needs all nodes on one link; use `vxlan` instead"
     }
 }

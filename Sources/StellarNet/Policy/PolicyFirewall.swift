@@ -3,7 +3,7 @@ import StellarSystem
 /// Installs a ``NetworkPolicy`` with nft(8). Each update is one transaction, and contains only what has changed.
 actor PolicyFirewall {
     private let bridge: String
-    private let lock = KeyedLock<Int>()
+    private let lock = AsyncLock()
     private var policy: NetworkPolicy?
     /// The tables in the kernel; nil if their contents are unknown.
     private var installed: [NFTable]?
@@ -11,7 +11,7 @@ actor PolicyFirewall {
     init(bridge: String) { self.bridge = bridge }
 
     func apply(_ policy: NetworkPolicy) async throws {
-        try await lock.withUncancelledLock(0) {
+        try await lock.withLock {
             guard exchange(&self.policy, with: policy) != policy || installed == nil else { return }
             try await install(policy)
         }
@@ -19,7 +19,7 @@ actor PolicyFirewall {
 
     /// Installs the rules again if another program has removed them, and returns whether it did.
     func repair() async throws -> Bool {
-        try await lock.withUncancelledLock(0) {
+        try await lock.withLock {
             guard let policy, await !isIntact() else { return false }
             installed = nil
             try await install(policy)

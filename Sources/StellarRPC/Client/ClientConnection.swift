@@ -1,3 +1,4 @@
+import SystemPackage
 import Logging
 import NIOCore
 import NIOPosix
@@ -113,7 +114,7 @@ final class ClientConnection: HTTP2Connection {
             return "the name cannot be resolved"
         }
         // NIO's text names its internal call; the system's text ("Connection refused") is well known.
-        if let error = error as? IOError { return String(cString: strerror(error.errnoCode)) }
+        if let error = error as? IOError { return Errno(rawValue: error.errnoCode).description }
         return "\(error)"
     }
 }

@@ -1,3 +1,4 @@
+import SystemPackage
 import StellarPlatform
 
 /// Binds a Unix socket and sets its file mode before any client can connect.
@@ -56,6 +57,6 @@ enum UnixListenerSocket {
     private static func error(_ what: String) -> RPCError {
         let number = errno
         let code: RPCCode = number == EACCES || number == EPERM ? .permissionDenied : .unavailable
-        return RPCError(code, "\(what): \(String(cString: strerror(number)))")
+        return RPCError(code, "\(what): \(Errno(rawValue: number))")
     }
 }

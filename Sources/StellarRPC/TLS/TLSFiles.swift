@@ -1,3 +1,5 @@
+import SystemPackage
+
 internal import COpenSSL
 internal import StellarPlatform
 
@@ -104,7 +106,7 @@ enum TLSFiles {
     private static func checkReadable(_ path: String, _ what: String) throws(RPCTLSError) {
         var status = stat()
         guard stat(path, &status) == 0, access(path, R_OK) == 0 else {
-            throw RPCTLSError(.configuration, "\(what) \(path) cannot be read: \(String(cString: strerror(errno)))")
+            throw RPCTLSError(.configuration, "\(what) \(path) cannot be read: \(Errno(rawValue: errno))")
         }
         guard status.st_mode & S_IFMT == S_IFREG else {
             throw RPCTLSError(.configuration, "\(what) \(path) is not a file")
@@ -122,7 +124,7 @@ enum TLSFiles {
         guard let stream = opendir(directory) else {
             throw RPCTLSError(
                 .configuration,
-                "CA directory \(directory) cannot be read: \(String(cString: strerror(errno)))"
+                "CA directory \(directory) cannot be read: \(Errno(rawValue: errno))"
             )
         }
         defer { closedir(stream) }

@@ -1,3 +1,4 @@
+import SystemPackage
 import Glibc
 package import StellarCore
 
@@ -78,7 +79,7 @@ package struct ContainerFile: Sendable, Hashable {
     }
 
     private func failure(_ path: String) -> SpecError {
-        let reason = String(cString: strerror(errno))
+        let reason = Errno(rawValue: errno).description
         return SpecError(description: "file \(settings.destination): cannot write \(path): \(reason)")
     }
 }

@@ -1,3 +1,4 @@
+import SystemPackage
 import CStellarLinux
 import FoundationEssentials
 import Glibc
@@ -160,6 +161,6 @@ package struct ContainerSecrets: Sendable {
     }
 
     private static func failure(_ action: String, _ path: String, code: Int32 = errno) -> SpecError {
-        SpecError(description: "cannot \(action) \(path): \(String(cString: strerror(code)))")
+        SpecError(description: "cannot \(action) \(path): \(Errno(rawValue: code))")
     }
 }

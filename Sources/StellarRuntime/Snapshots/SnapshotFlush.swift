@@ -1,3 +1,4 @@
+import SystemPackage
 import CStellarLinux
 import Glibc
 import NIOPosix
@@ -19,7 +20,7 @@ enum SnapshotFlush {
             return 0
         }
         guard number == 0 else {
-            let reason = String(cString: strerror(number))
+            let reason = Errno(rawValue: number).description
             throw RPCError(.dataLoss, "cannot write \(name) to disk: \(reason); check the disk of containerd's root")
         }
     }

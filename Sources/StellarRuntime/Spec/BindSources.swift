@@ -1,3 +1,4 @@
+import SystemPackage
 import Glibc
 package import StellarCore
 
@@ -54,7 +55,7 @@ package enum BindSources {
     }
 
     private static func failure(_ action: String, _ path: String, _ mount: StellarCore.Mount) -> SpecError {
-        let reason = String(cString: strerror(errno))
+        let reason = Errno(rawValue: errno).description
         return SpecError(description: "mount \(mount.destination): cannot \(action) \(path): \(reason)")
     }
 }

@@ -1,3 +1,4 @@
+import SystemPackage
 import CStellarLinux
 import Glibc
 import NIOCore
@@ -15,7 +16,7 @@ struct ShimPipe {
         var ends: [Int32] = [-1, -1]
         let result = CStellar_pipe(&ends)
         guard result == 0 else {
-            throw RPCError(.resourceExhausted, "cannot create a pipe: \(String(cString: strerror(-result)))")
+            throw RPCError(.resourceExhausted, "cannot create a pipe: \(Errno(rawValue: -result))")
         }
         (reader, writer) = (ends[0], ends[1])
     }

@@ -1,3 +1,4 @@
+import SystemPackage
 import FoundationEssentials
 import Glibc
 import NIOPosix
@@ -154,7 +155,7 @@ extension ContainerRuntime {
             }
             let descriptor = open(path, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, Self.logMode)
             guard descriptor >= 0 else {
-                throw RPCError(.failedPrecondition, "log file \"\(path)\": \(String(cString: strerror(errno)))")
+                throw RPCError(.failedPrecondition, "log file \"\(path)\": \(Errno(rawValue: errno))")
             }
             Glibc.close(descriptor)
         }

@@ -1,3 +1,4 @@
+import SystemPackage
 import CStellarLinux
 import FoundationEssentials
 import Glibc
@@ -83,7 +84,7 @@ struct OrphanedBundle: Hashable {
     private static let killPause: useconds_t = 10_000
 
     private func failure(_ file: String) -> RPCError {
-        let reason = String(cString: strerror(errno))
+        let reason = Errno(rawValue: errno).description
         return RPCError(
             .failedPrecondition,
             "container \"\(container)\": cannot remove \(file) of a previous task: \(reason); remove it "

@@ -1,3 +1,4 @@
+import SystemPackage
 import CStellarLinux
 import Glibc
 import StellarCore
@@ -33,7 +34,7 @@ struct OwnerShift {
         guard folder >= 0 else {
             throw SpecError(
                 description:
-                    "userns needs an overlay with metacopy, which this node cannot mount: \(String(cString: strerror(-folder)))"
+                    "userns needs an overlay with metacopy, which this node cannot mount: \(Errno(rawValue: -folder))"
             )
         }
         try shift.shift(folder, "")
@@ -88,6 +89,6 @@ struct OwnerShift {
     }
 
     private func failure(_ path: String, _ number: Int32 = errno) -> SpecError {
-        SpecError(description: "userns: cannot change the owner of \(path): \(String(cString: strerror(number)))")
+        SpecError(description: "userns: cannot change the owner of \(path): \(Errno(rawValue: number))")
     }
 }

@@ -1,3 +1,4 @@
+import SystemPackage
 import CStellarLinux
 import Glibc
 
@@ -94,6 +95,6 @@ extension LayeredRoot {
     }
 
     private static func failure(_ path: String) -> SpecError {
-        SpecError(description: "cannot copy the image's files to \(path): \(String(cString: strerror(errno)))")
+        SpecError(description: "cannot copy the image's files to \(path): \(Errno(rawValue: errno))")
     }
 }

@@ -1,3 +1,4 @@
+import SystemPackage
 import CStellarLinux
 import FoundationEssentials
 import Glibc
@@ -99,7 +100,7 @@ package struct VolumeFolders: Sendable {
 
     /// The error for the system call that has just failed.
     package static func failure(_ action: String, _ path: String) -> SpecError {
-        SpecError(description: "cannot \(action) \(path): \(String(cString: strerror(errno)))")
+        SpecError(description: "cannot \(action) \(path): \(Errno(rawValue: errno))")
     }
 
     // MARK: Whole trees

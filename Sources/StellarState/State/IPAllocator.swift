@@ -28,7 +28,7 @@ package actor IPAllocator {
     /// The ids of services whose addresses differ from those on disk.
     private var unsavedServices: Set<String> = []
     private var waitForSubnet: (@Sendable () async throws -> Void)?
-    private let lock = KeyedLock<Int>()
+    private let lock = AsyncLock()
     /// Yields when the node gets its subnet, or another one. It supports one reader.
     package nonisolated let subnetChanges: AsyncStream<Void>
     private let subnetSignal: AsyncStream<Void>.Continuation
@@ -68,7 +68,7 @@ package actor IPAllocator {
     /// - Returns: Whether any allocations were dropped.
     @discardableResult
     package func use(_ subnet: IPv4Subnet) async throws -> Bool {
-        try await lock.withUncancelledLock(0) { try await self.useLocked(subnet) }
+        try await lock.withLock { try await self.useLocked(subnet) }
     }
 
     private func useLocked(_ subnet: IPv4Subnet) async throws -> Bool {
@@ -101,7 +101,7 @@ package actor IPAllocator {
     /// - Parameter services: As `app.service`. If there are too few addresses, the last ones get none.
     /// - Returns: The addresses by service; nil while the node has no subnet.
     package func assign(services: [String]) async -> [String: IPv4Address]? {
-        await lock.withUncancelledLock(0) { await self.assignLocked(services) }
+        await lock.withLock { await self.assignLocked(services) }
     }
 
     private func assignLocked(_ services: [String]) async -> [String: IPv4Address]? {
@@ -149,7 +149,7 @@ package actor IPAllocator {
             )
         }
         if !ids.isEmpty { try await waitForSubnet?() }
-        return try await lock.withUncancelledLock(0) { try await self.allocateLocked(ids, alongside: alongside) }
+        return try await lock.withLock { try await self.allocateLocked(ids, alongside: alongside) }
     }
 
     /// Throws the error that allocating these addresses would throw, but allocates nothing.
@@ -203,7 +203,7 @@ package actor IPAllocator {
     /// outside the subnet or conflicts with one that was already confirmed.
     package func keep(_ address: IPv4Address, of id: String, node: String) async throws {
         guard node == self.node else { return }
-        try await lock.withUncancelledLock(0) { try await self.keepLocked(address, of: id) }
+        try await lock.withLock { try await self.keepLocked(address, of: id) }
     }
 
     private func keepLocked(_ address: IPv4Address, of id: String) async throws {
@@ -242,7 +242,7 @@ package actor IPAllocator {
 
     /// Frees a container's address, if it has one.
     package func release(_ id: String, node: String) async throws {
-        try await lock.withUncancelledLock(0) { try await self.releaseLocked(id, node: node) }
+        try await lock.withLock { try await self.releaseLocked(id, node: node) }
     }
 
     private func releaseLocked(_ id: String, node: String) async throws {

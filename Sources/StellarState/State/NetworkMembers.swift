@@ -32,7 +32,7 @@ package actor NetworkMembers {
     private let owners: AddressOwners
     private let network: ContainerNetwork
     private let controller: Controller
-    private let lock = KeyedLock<Int>()
+    private let lock = AsyncLock()
 
     /// This node's containers. They are kept here too, because the store cannot be written while the disk is full.
     private var local: [ContainerID: NetworkMember] = [:]
@@ -82,7 +82,7 @@ package actor NetworkMembers {
     ///
     /// - Throws: `StellarError` if the firewall cannot be changed. No container may start then.
     package func update() async throws {
-        try await lock.withUncancelledLock(0) {
+        try await lock.withLock {
             guard let subnet = owners.subnet, subnet == network.subnet else { return }
             let topology = NetworkTopology(cache.current)
             readRows()

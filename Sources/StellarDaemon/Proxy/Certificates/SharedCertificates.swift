@@ -24,7 +24,7 @@ actor SharedCertificates {
     private let clock: HostClock
     private let logger: Logger
     /// Held while Caddy's storage is synchronized with the store.
-    private let turn = KeyedLock<Int>()
+    private let turn = AsyncLock()
 
     /// Caches the modification time of each decrypted store entry; `written` is nil if no key could decrypt it.
     private var known: [SharedStoragePath: (stamp: StoreStamp, written: Int64?)] = [:]
@@ -67,7 +67,7 @@ actor SharedCertificates {
     ///
     /// - Returns: Whether the CA for private names has changed, in which case Caddy must restart.
     func synchronize(only kind: SharedStoragePath.Kind? = nil) async -> Bool {
-        await turn.withUncancelledLock(0) {
+        await turn.withLock {
             do {
                 return try await self.synchronizeInTurn(only: kind)
             } catch {
@@ -93,7 +93,7 @@ actor SharedCertificates {
                     + "set the file paths in the app file instead"
             )
         }
-        try await turn.withUncancelledLock(0) {
+        try await turn.withLock {
             try self.added.set(text, for: host)
             _ = try await self.synchronizeInTurn(only: .added)
         }

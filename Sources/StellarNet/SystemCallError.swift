@@ -1,3 +1,4 @@
+import SystemPackage
 import StellarCore
 import Glibc
 
@@ -16,16 +17,8 @@ struct SystemCallError: Error, Hashable, CustomStringConvertible {
         self.detail = detail
     }
 
-    /// The error's text, without the operation: `Permission denied`.
-    static func text(_ number: Int32) -> String {
-        var buffer = [CChar](repeating: 0, count: 256)
-        let failed = strerror_r(number, &buffer, buffer.count) != 0
-        let bytes = buffer.prefix { $0 != 0 }.map { UInt8(bitPattern: $0) }
-        return failed || bytes.isEmpty ? "error \(number)" : String(decoding: bytes, as: UTF8.self)
-    }
-
     var description: String {
-        let reason = "\(operation): \(Self.text(number))"
+        let reason = "\(operation): \(Errno(rawValue: number))"
         guard let detail else { return reason }
         return "\(reason) (\(detail))"
     }
