@@ -4,10 +4,10 @@ ARG SWIFT_IMAGE=docker.io/library/swift:6.3-bookworm
 FROM $SWIFT_IMAGE AS build
 WORKDIR /src
 COPY scripts scripts
-RUN scripts/packages.sh build
+RUN scripts/build/packages.sh build
 COPY . .
 ARG STELLAR_COMMIT
-RUN scripts/release.sh
+RUN scripts/build/release.sh
 
 FROM scratch
 COPY --from=build /src/bin/ /

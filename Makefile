@@ -4,7 +4,7 @@ N ?= 3
 
 # The commit that --version reports (Package.swift).
 ifndef STELLAR_COMMIT
-STELLAR_COMMIT := $(shell scripts/commit.sh)
+STELLAR_COMMIT := $(shell scripts/build/commit.sh)
 endif
 export STELLAR_COMMIT
 
@@ -39,79 +39,79 @@ help:
 	@echo 'Each script in scripts/ and Benchmarks/ prints its usage with --help.'
 
 build:
-	@scripts/packages.sh build
-	@scripts/build.sh
+	@scripts/build/packages.sh build
+	@scripts/build/debug.sh
 
 release:
-	@scripts/release.sh
+	@scripts/build/release.sh
 
 docker-build:
 	$(or $(DOCKER),docker) build --build-arg STELLAR_COMMIT=$(STELLAR_COMMIT) --output type=local,dest=bin .
 
 package: release
-	@scripts/package.sh
+	@scripts/build/package.sh
 
 demo:
-	@scripts/demo.sh
+	@scripts/demo/demo.sh
 
 demo-clean:
-	@scripts/demo-clean.sh
+	@scripts/demo/demo-clean.sh
 
 lab:
-	@scripts/lab.sh $(if $(SERVERS),servers $(SERVERS),up $(N))
+	@scripts/lab/lab.sh $(if $(SERVERS),servers $(SERVERS),up $(N))
 
 lab-clean:
-	@scripts/lab.sh clean
+	@scripts/lab/lab.sh clean
 
 test-unit:
-	@scripts/test.py unit
+	@scripts/test/test.py unit
 
 check:
-	@scripts/packages.sh build run test
-	@scripts/test.py check
+	@scripts/build/packages.sh build run test
+	@scripts/test/test.py check
 
 test:
-	@scripts/packages.sh build run test
-	@scripts/test.py all
+	@scripts/build/packages.sh build run test
+	@scripts/test/test.py all
 
 test-asan:
-	@scripts/packages.sh build run test
-	@scripts/test.py asan
+	@scripts/build/packages.sh build run test
+	@scripts/test/test.py asan
 
 fuzz:
 	@Fuzz/run.sh $(or $(FUZZ),30) $(TARGETS)
 
 test-vm:
-	@scripts/release.sh stellar sctl
-	@scripts/test-vm.sh
+	@scripts/build/release.sh stellar sctl
+	@scripts/test/test-vm.sh
 
 soak:
-	@scripts/soak.sh $(or $(SOAK),10)
+	@scripts/test/soak.sh $(or $(SOAK),10)
 
 bench:
 	@Benchmarks/run.sh
 
 sim:
-	@scripts/gossip-sim.sh run $(if $(SEEDS),--seeds $(SEEDS)) $(if $(NODES),--nodes $(NODES))
-	@scripts/daemon-sim.sh $(SEEDS)
-	@scripts/daemon-sim.sh "$(SEEDS)" --volumes
+	@scripts/test/gossip-sim.sh run $(if $(SEEDS),--seeds $(SEEDS)) $(if $(NODES),--nodes $(NODES))
+	@scripts/test/daemon-sim.sh $(SEEDS)
+	@scripts/test/daemon-sim.sh "$(SEEDS)" --volumes
 
 sim-report:
-	@scripts/gossip-sim.sh report Docs/Internals
+	@scripts/test/gossip-sim.sh report Docs/Internals
 
 format:
-	@scripts/format.sh
+	@scripts/lint/format.sh
 
 lint:
-	@scripts/format.sh --lint
-	@scripts/tidy.sh
+	@scripts/lint/format.sh --lint
+	@scripts/lint/tidy.sh
 
 docs:
-	@scripts/docs.sh
+	@scripts/generate/docs.sh
 
 reference: build
-	@scripts/generate-schema.sh
-	@scripts/generate-reference.py
+	@scripts/generate/schema.sh
+	@scripts/generate/reference.py
 
 generate:
-	@scripts/generate-protos.sh
+	@scripts/generate/protos.sh

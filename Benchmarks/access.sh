@@ -10,7 +10,7 @@ bin=${STELLAR_BIN:-$root/bin}
 nodes=${1:-3} seconds=${2:-60} calls=301 warm_up=50
 work=$(mktemp -d /tmp/stellar-bench.XXXXXX)
 lab=$root/.build/debug/stellar-lab
-quietly "$root/scripts/build.sh" --product stellar-lab || fail "cannot build stellar-lab"
+quietly "$root/scripts/build/debug.sh" --product stellar-lab || fail "cannot build stellar-lab"
 teardown() {
     for kind in secured open; do
         "$lab" clean --directory "$work/$kind" --prefix "b${kind:0:1}$$" > /dev/null 2>&1 || true

@@ -39,7 +39,7 @@ lab_up() {
 }
 lab_down() { [ -z "$lab" ] || "$lab" clean --directory "$directory" --prefix "$prefix" > /dev/null || true; }
 if [ -z "$lab" ]; then
-    build=("$root/scripts/build.sh" --product stellar-lab)
+    build=("$root/scripts/build/debug.sh" --product stellar-lab)
     quietly "${build[@]}" || fail "cannot build stellar-lab"
     lab=$("${build[@]}" --show-bin-path 2> /dev/null)/stellar-lab
 fi

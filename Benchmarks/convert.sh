@@ -10,7 +10,7 @@ prepare
 trap 'rm -rf "$work"' EXIT
 compose=${STELLAR_COMPOSE-}
 if [ -z "$compose" ]; then
-    quietly "$root/scripts/newest-programs.sh" "$work" || fail "cannot download Docker Compose"
+    quietly "$root/scripts/test/newest-programs.sh" "$work" || fail "cannot download Docker Compose"
     compose=$(find "$work" -type f -name docker-compose -perm -u+x -print -quit)
 fi
 cd "${1:-$root/Examples/shop}"

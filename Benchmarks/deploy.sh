@@ -118,7 +118,7 @@ services:
   web: {<<: *server, environment: [VERSION=$2], depends_on: [api], ports: ["8081:8080"]}
 END
 }
-quietly "$root/scripts/newest-programs.sh" "$work/newest"
+quietly "$root/scripts/test/newest-programs.sh" "$work/newest"
 compose=(env DOCKER_HOST="unix://$work/docker.sock" "$work/newest/usr/bin/docker-compose" -f "$work/compose.yaml")
 declare -A samples
 for round in 1 2 3; do

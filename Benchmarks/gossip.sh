@@ -11,7 +11,7 @@ source "$(dirname "$0")/lib.sh"
 help_if_requested "$@"
 cd "$root"
 [ "$(id -u)" = 0 ] || fail "needs root for a network namespace"
-command -v serf > /dev/null || fail "serf is not installed; run: scripts/packages.sh bench"
+command -v serf > /dev/null || fail "serf is not installed; run: scripts/build/packages.sh bench"
 
 program=${GOSSIP_NODE:-}
 if [ -z "$program" ]; then

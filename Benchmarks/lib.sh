@@ -60,7 +60,7 @@ lab_setup() {
     prepare
     prefix=bst$$
     progress "building and starting the lab"
-    quietly within 1800 "$root/scripts/build.sh" --product stellar-lab || fail "cannot build stellar-lab"
+    quietly within 1800 "$root/scripts/build/debug.sh" --product stellar-lab || fail "cannot build stellar-lab"
     trap lab_teardown EXIT
     STELLAR_PROGRAMS=$bin lab up --nodes "$1" > "$work/lab.log" 2>&1 || { cat "$work/lab.log" >&2; fail "the lab does not start"; }
 }
@@ -120,7 +120,7 @@ END
 # Pushes a Redis image to the registry, and sets $image to its name.
 push_image() {
     image=127.0.0.1:5000/bench/redis:latest
-    inside "$root/scripts/make-image.sh" "$image" > /dev/null
+    inside "$root/scripts/demo/make-image.sh" "$image" > /dev/null
 }
 
 start_stellar() {

@@ -8,7 +8,7 @@ source "$(dirname "$0")/lib.sh"
 help_if_requested "$@"
 rounds=${1:-9} seconds=${2:-2} count=1000
 for program in dnsperf unbound dnsmasq; do
-    command -v "$program" > /dev/null || fail "$program is not installed; run: scripts/packages.sh bench"
+    command -v "$program" > /dev/null || fail "$program is not installed; run: scripts/build/packages.sh bench"
 done
 bench_setup
 printf 'far.example.org A\n' > "$work/cached"

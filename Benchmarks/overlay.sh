@@ -10,7 +10,7 @@ source "$(dirname "$0")/lib.sh"
 help_if_requested "$@"
 rounds=${1:-5}
 seconds=${2:-5}
-command -v iperf3 > /dev/null || fail "iperf3 is not installed; run: scripts/packages.sh bench"
+command -v iperf3 > /dev/null || fail "iperf3 is not installed; run: scripts/build/packages.sh bench"
 bench_setup
 names=()
 

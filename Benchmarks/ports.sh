@@ -5,7 +5,7 @@ set -euo pipefail
 source "$(dirname "$0")/lib.sh"
 help_if_requested "$@"
 rounds=${1:-3} seconds=${2:-5}
-command -v iperf3 > /dev/null || fail "iperf3 is not installed; run: scripts/packages.sh bench"
+command -v iperf3 > /dev/null || fail "iperf3 is not installed; run: scripts/build/packages.sh bench"
 bench_setup
 client=$netns-client
 trap 'ip netns delete "$client" 2> /dev/null; bench_teardown' EXIT

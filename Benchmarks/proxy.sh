@@ -5,7 +5,7 @@ set -euo pipefail
 source "$(dirname "$0")/lib.sh"
 help_if_requested "$@"
 rounds=${1:-15} seconds=${2:-2}
-command -v wrk > /dev/null || fail "wrk is not installed; run: scripts/packages.sh bench"
+command -v wrk > /dev/null || fail "wrk is not installed; run: scripts/build/packages.sh bench"
 bench_setup
 trap 'inside "$bin/sctl" apps delete web > /dev/null 2>&1; sleep 3; bench_teardown' EXIT
 start_containerd

@@ -5,7 +5,7 @@ set -euo pipefail
 source "$(dirname "$0")/lib.sh"
 help_if_requested "$@"
 rounds=${1:-5} seconds=${2:-3}
-command -v iperf3 > /dev/null || fail "iperf3 is not installed; run: scripts/packages.sh bench"
+command -v iperf3 > /dev/null || fail "iperf3 is not installed; run: scripts/build/packages.sh bench"
 bench_setup
 start_containerd
 start_registry

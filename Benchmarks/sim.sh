@@ -10,7 +10,7 @@ help_if_requested "$@"
 cd "$root"
 nodes=${1:-1000}
 seconds=${2:-60}
-sim=${GOSSIP_SIM:-$(scripts/gossip-sim.sh)}
+sim=${GOSSIP_SIM:-$(scripts/test/gossip-sim.sh)}
 
 # Strip the binary, because valgrind cannot read the debug information of some compilers.
 stripped=$(mktemp /tmp/stellar-bench-sim.XXXXXX)

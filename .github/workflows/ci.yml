@@ -25,7 +25,7 @@ jobs:
           git config --global --add safe.directory "$GITHUB_WORKSPACE"
           apt-get update
           apt-get install -y --no-install-recommends make
-          scripts/packages.sh build unit
+          scripts/build/packages.sh build unit
       - run: make lint
       - name: make test-unit
         # As an ordinary user, so that the tests that need root are skipped.

@@ -38,7 +38,7 @@ jobs:
       - uses: actions/checkout@v4
       - run: |
           brew install openssl@3 libnghttp2 libyaml pkgconf
-          STELLAR_COMMIT=$(scripts/commit.sh) swift build -c release --product sctl
+          STELLAR_COMMIT=$(scripts/build/commit.sh) swift build -c release --product sctl
           mkdir dist
           cp LICENSE .build/release
           tar -czf "dist/sctl-${GITHUB_REF_NAME#v}-macos-arm64.tar.gz" -C .build/release sctl LICENSE

@@ -2,15 +2,20 @@
 
 import PackageDescription
 
-let stellar: [Target.Dependency] = [.product(name: "StellarCore", package: "stellar")]
-let settings: [SwiftSetting] = [.swiftLanguageMode(.v6), .treatAllWarnings(as: .error)]
+func example(_ name: String, using libraries: String...) -> Target {
+    .executableTarget(
+        name: name,
+        dependencies: libraries.map { .product(name: $0, package: "stellar") },
+        swiftSettings: [.treatAllWarnings(as: .error)]
+    )
+}
 
 // In your own package, depend on the repository's URL instead of a local path.
 let package = Package(
     name: "Embedding",
     dependencies: [.package(name: "stellar", path: "../..")],
     targets: [
-        .executableTarget(name: "Embedding", dependencies: stellar, swiftSettings: settings),
-        .executableTarget(name: "AppInCode", dependencies: stellar, swiftSettings: settings),
+        example("Embedding", using: "StellarCore"),
+        example("AppInCode", using: "StellarCore"),
     ]
 )

@@ -1,6 +1,6 @@
-import SystemPackage
-import StellarCore
 import Glibc
+import StellarCore
+import SystemPackage
 
 /// A failed system call.
 struct SystemCallError: Error, Hashable, CustomStringConvertible {

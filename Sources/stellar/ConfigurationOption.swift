@@ -1,6 +1,7 @@
 import ArgumentParser
 import Glibc
 import StellarDaemon
+import StellarSystem
 
 /// Chooses the configuration for a command that examines this host.
 struct ConfigurationOption: ParsableArguments {
@@ -23,7 +24,7 @@ struct ConfigurationOption: ParsableArguments {
             return try DefaultConfiguration.load(file: file, flags: ServerFlags())
         } catch {
             StandardErrorLog.fatal("\(error)")
-            throw ExitCode(ExitStatus(of: error).rawValue)
+            throw ExitCode(DaemonExitStatus(of: error).rawValue)
         }
     }
 

@@ -1,5 +1,6 @@
 import ArgumentParser
 import StellarDaemon
+import StellarSystem
 
 /// `stellar doctor`: checks that this host meets the requirements for a node.
 struct DoctorCommand: AsyncParsableCommand {
@@ -22,6 +23,8 @@ struct DoctorCommand: AsyncParsableCommand {
             )
             if !finding.remedy.isEmpty { print("         → \(finding.remedy)") }
         }
-        guard !findings.contains(where: { $0.grade == .problem }) else { throw ExitCode(ExitStatus.failure.rawValue) }
+        guard !findings.contains(where: { $0.grade == .problem }) else {
+            throw ExitCode(DaemonExitStatus.failure.rawValue)
+        }
     }
 }

@@ -1,5 +1,6 @@
 import ArgumentParser
 import StellarDaemon
+import StellarSystem
 
 /// `stellar health`. Upgrades parse its output, with the binary of the previous version (Packaging/node.sh).
 struct HealthCommand: AsyncParsableCommand {
@@ -18,7 +19,7 @@ struct HealthCommand: AsyncParsableCommand {
         let health = await HostDoctor.health(of: try settings.load())
         if let peers = health.peers { print("peers: \(peers)") }
         for problem in health.problems { print("problem: \(problem)") }
-        guard health.problems.isEmpty else { throw ExitCode(ExitStatus.failure.rawValue) }
+        guard health.problems.isEmpty else { throw ExitCode(DaemonExitStatus.failure.rawValue) }
         print("healthy")
     }
 }

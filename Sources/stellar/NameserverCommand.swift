@@ -1,5 +1,6 @@
 import ArgumentParser
 import StellarDaemon
+import StellarNode
 
 /// `stellar nameserver`: the nameserver of this node's containers. The daemon starts it.
 struct NameserverCommand: AsyncParsableCommand {

@@ -1,5 +1,6 @@
 import ArgumentParser
 import StellarDaemon
+import StellarProxy
 
 /// `stellar proxy-names`: the nameserver of this node's proxy. The daemon starts it.
 struct ProxyNamesCommand: ParsableCommand {

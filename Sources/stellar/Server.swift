@@ -1,6 +1,7 @@
 import ArgumentParser
 import Logging
 import StellarDaemon
+import StellarSystem
 
 /// `stellar server`: runs the daemon.
 struct Server: AsyncParsableCommand {
@@ -291,7 +292,7 @@ struct Server: AsyncParsableCommand {
             try await Daemon(settings, logger: logger).run()
         } catch {
             StandardErrorLog.fatal("\(error)")
-            throw ExitCode(ExitStatus(of: error).rawValue)
+            throw ExitCode(DaemonExitStatus(of: error).rawValue)
         }
     }
 

@@ -37,7 +37,7 @@ struct APIDocumentTests {
     }
 
     /// Checks that the documented Swift example matches the copy in this file.
-    @Test(arguments: ["Docs/Reference/API.md", "Sources/StellarAPI/StellarAPI.docc/StellarAPI.md"])
+    @Test(arguments: ["Docs/Reference/API.md", "Sources/Internal/StellarAPI/StellarAPI.docc/StellarAPI.md"])
     func documentContainsTestedExample(_ document: String) throws {
         func compact(_ text: String) -> String { text.filter { !$0.isWhitespace } }
         let source = compact(try String(contentsOfFile: #filePath, encoding: .utf8))
@@ -50,7 +50,7 @@ struct APIDocumentTests {
         let file =
             #"{"name": "hello", "services": [{"name": "web", "image": "busybox", "process": {"args": ["httpd", "-f"]}}]}"#
         let request = ApplicationCreateRequest(try AppFile.parse(file))
-        try await StellarClient.connected(to: endpoint) { client in
+        try await APIClient.connected(to: endpoint) { client in
             try await client.application.create(request) { step in
                 if !step.slot.isEmpty { print(step.slot, step.state) }
             }

@@ -1,6 +1,5 @@
 import FoundationEssentials
 import StellarAPI
-import StellarStorage
 import StellarStore
 import StellarTestKit
 import Testing

@@ -11,7 +11,7 @@ struct CompatibilityTests {
         try await StellarHost.with { host in
             let root = #filePath.replacing("/Tests/IntegrationTests/CompatibilityTests.swift", with: "")
             try await ChildProcess.check(
-                "\(root)/scripts/make-image.sh",
+                "\(root)/scripts/demo/make-image.sh",
                 ["\(host.registry.host)/library/redis:alpine"]
             )
             let before = try await host.leftovers()

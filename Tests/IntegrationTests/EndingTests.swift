@@ -62,7 +62,7 @@ struct EndingTests {
         try await StellarHost.with { host in
             let root = #filePath.replacing("/Tests/IntegrationTests/EndingTests.swift", with: "")
             let image = "\(host.registry.host)/library/redis:bad"
-            try await ChildProcess.check("\(root)/scripts/make-image.sh", [image])
+            try await ChildProcess.check("\(root)/scripts/demo/make-image.sh", [image])
             let bad = app("bad", image, ["redis-server", "--no-such-option", "yes"])
             let result = try await host.run("apps", "create", "-f", host.file("bad.json", bad))
             #expect(result.status != 0)

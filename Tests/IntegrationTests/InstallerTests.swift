@@ -2,7 +2,7 @@ import FoundationEssentials
 import StellarTestKit
 import Testing
 
-/// The parts of the installer that need no systemd. `scripts/test-servers.sh` covers the rest.
+/// The parts of the installer that need no systemd. `scripts/test/test-servers.sh` covers the rest.
 @Suite(.requires(.root, .netns, .sshd), .timeLimit(.minutes(10)))
 struct InstallerTests {
     private static let script = #filePath.replacing(

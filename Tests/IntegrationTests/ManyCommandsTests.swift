@@ -16,7 +16,7 @@ struct ManyCommandsTests {
             let count = Soak.either(200, long: 1000)
 
             func run(_ number: Int) async throws {
-                try await StellarClient.connected(to: try StellarEndpoint(socket)) { client in
+                try await APIClient.connected(to: try StellarEndpoint(socket)) { client in
                     for _ in 0..<number {
                         let start = ReplicaExecStart.with { ($0.name, $0.command) = ("many", ["true"]) }
                         let status = try await client.replicas.exec(start) { call -> UInt32? in

@@ -11,10 +11,10 @@ import Testing
 struct RawClientTests {
     private typealias Request = ApplicationCreateRequest
 
-    private func withClient(_ host: StellarHost, _ body: (StellarClient) async throws -> Void) async throws {
+    private func withClient(_ host: StellarHost, _ body: (APIClient) async throws -> Void) async throws {
         let client = RPCClient(address: .unix(path: "\(host.stateDirectory)/stellar.sock"))
         do {
-            try await body(StellarClient(client))
+            try await body(APIClient(client))
         } catch {
             await client.close()
             throw error

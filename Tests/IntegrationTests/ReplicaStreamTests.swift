@@ -51,7 +51,7 @@ struct ReplicaStreamTests {
             let sockets = (first.socket, second.socket)
             let received = try await withThrowingTaskGroup(of: Set<String>.self) { group in
                 group.addTask {
-                    try await StellarClient.connected(to: StellarEndpoint(sockets.1)) { client in
+                    try await APIClient.connected(to: StellarEndpoint(sockets.1)) { client in
                         var subjects: Set<String> = []
                         do {
                             try await client.events.subscribe(to: ">") { message in
@@ -71,7 +71,7 @@ struct ReplicaStreamTests {
                 }
                 // Messages are not stored, and the subscriber may not have connected yet.
                 group.addTask {
-                    try await StellarClient.connected(to: StellarEndpoint(sockets.0)) { client in
+                    try await APIClient.connected(to: StellarEndpoint(sockets.0)) { client in
                         while true {
                             try await client.events.publish(.with { $0.subject = "shop.orders" })
                             let record = NameserverRecord.with { ($0.type, $0.value) = (.a, "10.0.0.1") }

@@ -1,6 +1,6 @@
 import Testing
 
-@testable import StellarSimulation
+@testable import SimulatedGossip
 @testable import StellarStore
 
 /// Every check of the stores can fail: each test breaks the rule of one check.

@@ -1,7 +1,7 @@
 import StellarStore
 import Testing
 
-@testable import StellarSimulation
+@testable import SimulatedGossip
 
 /// Seeded runs of clusters with stores: no surviving write is lost, no deleted key comes back, and connected nodes
 /// converge (``StoreScenario``).

@@ -1,6 +1,5 @@
 import StellarCompose
 import StellarCore
-import StellarYAML
 import Testing
 
 @Suite struct ComposeLoaderTests {

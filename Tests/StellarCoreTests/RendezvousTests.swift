@@ -2,7 +2,9 @@ import StellarCore
 import Testing
 
 struct RendezvousTests {
-    @Test(arguments: [(1...10).map { "node-\($0 / 10)\($0 % 10)" }, ["a", "b", "c"], (1...20).map { "\($0).example.org" }])
+    @Test(arguments: [
+        (1...10).map { "node-\($0 / 10)\($0 % 10)" }, ["a", "b", "c"], (1...20).map { "\($0).example.org" },
+    ])
     func everyNodeGetsItsShareOfEachRank(nodes: [String]) {
         let orders = (0..<500 * nodes.count).map { nodes.ranked(for: "app-\($0)", by: \.self) }
         for rank in 0...1 {

@@ -1,6 +1,5 @@
 import StellarAPI
 import StellarCore
-import StellarStorage
 import StellarStore
 import StellarSystem
 import StellarTestKit

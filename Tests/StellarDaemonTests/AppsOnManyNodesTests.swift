@@ -9,6 +9,7 @@ import Testing
 @testable import StellarAgent
 @testable import StellarDaemon
 @testable import StellarOrchestrator
+@testable import StellarPeers
 @testable import StellarSimulator
 @testable import StellarState
 

@@ -3,6 +3,7 @@ import StellarTestKit
 import Testing
 
 @testable import StellarDaemon
+@testable import StellarPeers
 @testable import StellarState
 
 /// Tests the clock problems that a node reports.

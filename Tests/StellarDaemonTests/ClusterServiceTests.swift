@@ -8,6 +8,7 @@ import SwiftProtobuf
 import Testing
 
 @testable import StellarDaemon
+@testable import StellarPeers
 @testable import StellarState
 
 @Suite(.timeLimit(.minutes(5)))

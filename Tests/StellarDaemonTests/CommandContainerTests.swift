@@ -2,6 +2,7 @@ import StellarCore
 import Testing
 
 @testable import StellarDaemon
+@testable import StellarNode
 @testable import StellarState
 
 /// The containers of `sctl run`.

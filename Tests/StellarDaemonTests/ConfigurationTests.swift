@@ -3,6 +3,7 @@ import Testing
 
 @testable import StellarDaemon
 @testable import StellarState
+@testable import StellarSystem
 
 @Suite struct ConfigurationTests {
     private func defaults() -> DaemonConfiguration { DaemonConfiguration(hostName: "host", address: "10.0.1.33") }

@@ -1,5 +1,5 @@
-import StellarCore
 import Logging
+import StellarCore
 import StellarSystem
 import Synchronization
 import Testing

@@ -3,19 +3,19 @@ import NIOCore
 import StellarAPI
 import StellarRPC
 import StellarRPCProtobuf
-import StellarStorage
 import StellarStore
 import StellarTestKit
 import SwiftProtobuf
 import Testing
 
 @testable import StellarDaemon
+@testable import StellarPeers
 
 /// Tests the Datastore service from the view of a client of the original Stellar.
 @Suite(.timeLimit(.minutes(10)))
 struct DatastoreServiceTests {
     private func with(
-        _ body: (StellarClient.Datastore, StellarClient, ReplicatedStore) async throws -> Void
+        _ body: (APIClient.Datastore, APIClient, ReplicatedStore) async throws -> Void
     ) async throws {
         try await TemporaryDirectory.with { path in
             let database = try await Database.open(path: path + "/test.db")
@@ -24,7 +24,7 @@ struct DatastoreServiceTests {
             let port = Int(try LoopbackPort.free())
             _ = try await server.bind(.tcp(host: "127.0.0.1", port: port))
             let rpc = RPCClient(address: .tcp(host: "127.0.0.1", port: port))
-            let client = StellarClient(rpc, options: RPCCallOptions(timeout: .seconds(120)))
+            let client = APIClient(rpc, options: RPCCallOptions(timeout: .seconds(120)))
             let outcome: Result<Void, any Error>
             do {
                 outcome = .success(try await body(client.datastore, client, store))

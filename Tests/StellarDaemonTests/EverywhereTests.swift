@@ -1,11 +1,12 @@
-import StellarCore
 import StellarAPI
+import StellarCore
 import StellarRPC
 import StellarStore
 import StellarTestKit
 import Testing
 
 @testable import StellarDaemon
+@testable import StellarPeers
 @testable import StellarState
 
 /// What all nodes do together.

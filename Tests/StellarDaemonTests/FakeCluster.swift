@@ -5,20 +5,21 @@ import StellarGossip
 import StellarRPC
 import StellarRPCProtobuf
 import StellarRuntime
-import StellarStorage
 import StellarStore
 import StellarTestKit
 import SwiftProtobuf
 
 @testable import StellarDaemon
+@testable import StellarPeers
 @testable import StellarState
+@testable import StellarSystem
 
 /// One node's real Cluster, Health and Node services on a loopback port. The test controls the gossip members.
 struct FakeClusterNode: Sendable {
     var name: String
     var address: String
     var gossip: FakeGossip
-    var client: StellarClient
+    var client: APIClient
     var cluster: ClusterOperations
     var keyringPath: String
 
@@ -103,7 +104,7 @@ struct FakeClusterNode: Sendable {
                     name: name,
                     address: address,
                     gossip: gossip,
-                    client: StellarClient(rpc, options: longTimeout),
+                    client: APIClient(rpc, options: longTimeout),
                     cluster: cluster,
                     keyringPath: path
                 )

@@ -4,6 +4,7 @@ import StellarRPC
 import Synchronization
 
 @testable import StellarDaemon
+@testable import StellarPeers
 @testable import StellarState
 
 /// Gossip whose members a test chooses; it records its calls.

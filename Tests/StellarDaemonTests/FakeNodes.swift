@@ -1,6 +1,5 @@
 import StellarCore
 import StellarRPC
-import StellarStorage
 import StellarStore
 import StellarTestKit
 import Synchronization

@@ -1,5 +1,4 @@
 import StellarCore
-import StellarStorage
 import StellarStore
 import StellarSystem
 import StellarTestKit

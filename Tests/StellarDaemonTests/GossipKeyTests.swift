@@ -6,7 +6,9 @@ import StellarTestKit
 import Testing
 
 @testable import StellarDaemon
+@testable import StellarPeers
 @testable import StellarState
+@testable import StellarSystem
 
 @Suite struct GossipKeyTests {
     private static let bytes = [UInt8](0..<32)

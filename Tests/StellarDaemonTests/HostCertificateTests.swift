@@ -5,7 +5,9 @@ import StellarTestKit
 import Testing
 
 @testable import StellarDaemon
+@testable import StellarProxy
 @testable import StellarState
+@testable import StellarSystem
 
 /// Tests reading certificates and errors from Caddy's files.
 struct HostCertificateTests {

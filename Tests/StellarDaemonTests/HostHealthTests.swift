@@ -1,6 +1,7 @@
 import Testing
 
 @testable import StellarDaemon
+@testable import StellarNode
 
 @Suite struct HostHealthTests {
     @Test func meminfoIsParsed() {

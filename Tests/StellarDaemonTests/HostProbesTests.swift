@@ -8,6 +8,7 @@ import Testing
 
 @testable import StellarAgent
 @testable import StellarDaemon
+@testable import StellarNode
 
 /// Tests network health checks against real servers.
 @Suite(.requires(.busybox), .timeLimit(.minutes(10))) struct HostProbesTests {

@@ -12,6 +12,7 @@ import Synchronization
 import Testing
 
 @testable import StellarDaemon
+@testable import StellarNode
 
 /// The adapter with real files, tar and rsync.
 @Suite(.requires(.root), .timeLimit(.minutes(10))) struct HostVolumesTests {
@@ -105,7 +106,9 @@ import Testing
             let host = host("\(folder)/volumes")
             try await host.install(.empty, as: status(), displaced: .none)
             try await shell(in: host.folders.data(id), "echo first > file")
-            await #expect(throws: StellarError.self) { try await host.install(.empty, as: status("two"), displaced: .none) }
+            await #expect(throws: StellarError.self) {
+                try await host.install(.empty, as: status("two"), displaced: .none)
+            }
             try await host.install(.empty, as: status("two"), displaced: .trash(item(1, status())))
             #expect(try await shell(in: host.folders.data(id), "ls; echo second > file") == "")
 

@@ -3,6 +3,7 @@ import StellarState
 import Testing
 
 @testable import StellarDaemon
+@testable import StellarNode
 
 struct ImageRetentionTests {
     private static let day: Int64 = 24 * 3600

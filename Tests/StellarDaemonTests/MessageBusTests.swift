@@ -1,10 +1,11 @@
-import StellarCore
 import FoundationEssentials
 import StellarAPI
+import StellarCore
 import SwiftProtobuf
 import Testing
 
 @testable import StellarDaemon
+@testable import StellarPeers
 @testable import StellarState
 
 /// Tests the publish/subscribe bus.

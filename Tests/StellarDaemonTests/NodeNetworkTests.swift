@@ -3,13 +3,13 @@ import StellarAPI
 import StellarCore
 import StellarNet
 import StellarRPC
-import StellarStorage
 import StellarStore
 import StellarTestKit
 import Synchronization
 import Testing
 
 @testable import StellarDaemon
+@testable import StellarNode
 @testable import StellarState
 
 /// Tests subnet claims and routes with real stores and a manual clock. The repair period is a day, so every reconcile

@@ -8,6 +8,7 @@ import SwiftProtobuf
 import Testing
 
 @testable import StellarDaemon
+@testable import StellarPeers
 @testable import StellarState
 
 /// Tests `io.stellar.peer.v1.Node`, whose methods act only on the called node.

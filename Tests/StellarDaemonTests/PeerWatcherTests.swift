@@ -6,6 +6,7 @@ import Synchronization
 import Testing
 
 @testable import StellarDaemon
+@testable import StellarPeers
 @testable import StellarState
 
 /// Tests that a broken connection makes gossip probe a node.

@@ -6,6 +6,7 @@ import StellarTestKit
 import Testing
 
 @testable import StellarDaemon
+@testable import StellarProxy
 @testable import StellarState
 
 /// The generated configuration, checked by the installed Caddy.

@@ -4,6 +4,7 @@ import StellarTestKit
 import Testing
 
 @testable import StellarDaemon
+@testable import StellarProxy
 @testable import StellarState
 
 @Suite struct ProxyRoutesTests {

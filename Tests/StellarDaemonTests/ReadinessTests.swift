@@ -6,9 +6,11 @@ import Testing
 
 @testable import StellarAgent
 @testable import StellarDaemon
+@testable import StellarNode
 @testable import StellarOrchestrator
 @testable import StellarSimulator
 @testable import StellarState
+@testable import StellarSystem
 
 /// Commands wait until their replicas are ready, and explain why a replica is not.
 @Suite(.timeLimit(.minutes(10)))

@@ -5,6 +5,7 @@ import StellarTestKit
 import Testing
 
 @testable import StellarDaemon
+@testable import StellarNode
 @testable import StellarState
 
 /// Tests merging the logs of several replicas.

@@ -1,6 +1,7 @@
 import Testing
 
 @testable import StellarDaemon
+@testable import StellarNode
 
 @Suite struct ReplicaMeterTests {
     /// A table of proc_pid_net(5).

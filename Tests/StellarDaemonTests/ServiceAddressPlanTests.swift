@@ -3,6 +3,7 @@ import StellarNet
 import Testing
 
 @testable import StellarDaemon
+@testable import StellarNode
 
 struct ServiceAddressPlanTests {
     @Test func connectionsWaitForAReplicaOnlyForAWhile() {

@@ -1,6 +1,5 @@
 import Logging
 import StellarGossip
-import StellarStorage
 import StellarStore
 import StellarSystem
 import StellarTestKit
@@ -8,6 +7,7 @@ import Synchronization
 import Testing
 
 @testable import StellarDaemon
+@testable import StellarProxy
 @testable import StellarState
 
 /// Tests sharing Caddy's storage between nodes.

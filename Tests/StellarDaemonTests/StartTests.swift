@@ -1,10 +1,10 @@
 import Glibc
 import StellarCore
-import StellarSystem
 import StellarTestKit
 import Testing
 
 @testable import StellarDaemon
+@testable import StellarSystem
 
 @Suite(.timeLimit(.minutes(5)))
 struct StartTests {
@@ -118,9 +118,9 @@ struct StartTests {
     }
 
     @Test func exitStatusShowsWhetherRestartCanHelp() {
-        #expect(ExitStatus(of: ConfigurationError(["x"])).rawValue == 78)
-        #expect(ExitStatus(of: StartError("x", status: .notPermitted)).rawValue == 77)
-        #expect(ExitStatus(of: StartError("x")).rawValue == 1)
-        #expect(ExitStatus(of: CancellationError()).rawValue == 1)
+        #expect(DaemonExitStatus(of: ConfigurationError(["x"])).rawValue == 78)
+        #expect(DaemonExitStatus(of: StartError("x", status: .notPermitted)).rawValue == 77)
+        #expect(DaemonExitStatus(of: StartError("x")).rawValue == 1)
+        #expect(DaemonExitStatus(of: CancellationError()).rawValue == 1)
     }
 }

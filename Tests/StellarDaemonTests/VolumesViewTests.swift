@@ -8,6 +8,7 @@ import Testing
 
 @testable import StellarAgent
 @testable import StellarDaemon
+@testable import StellarNode
 @testable import StellarOrchestrator
 @testable import StellarState
 

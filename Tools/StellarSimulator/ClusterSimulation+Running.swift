@@ -1,5 +1,5 @@
+import SimulatedGossip
 import StellarGossip
-import StellarSimulation
 import StellarStore
 import Synchronization
 

@@ -1,11 +1,10 @@
 import Glibc
+import SimulatedGossip
 import StellarAgent
 import StellarCore
 import StellarDaemon
 import StellarGossip
-import StellarSimulation
 import StellarState
-import StellarStorage
 import StellarStore
 import StellarSystem
 

@@ -1,4 +1,4 @@
-import StellarSimulation
+import SimulatedGossip
 
 /// Runs the jobs of all simulated daemons in one thread. The seed chooses which of the ready jobs runs next.
 final class JobScheduler: @unchecked Sendable {  // why: one thread runs a simulation

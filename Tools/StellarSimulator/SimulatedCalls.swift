@@ -1,8 +1,8 @@
+import SimulatedGossip
 import StellarAgent
 import StellarCore
 import StellarDaemon
 import StellarOrchestrator
-import StellarSimulation
 import StellarState
 import StellarStore
 

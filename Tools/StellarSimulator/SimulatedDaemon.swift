@@ -4,7 +4,6 @@ import StellarCore
 import StellarDaemon
 import StellarOrchestrator
 import StellarState
-import StellarStorage
 import StellarStore
 import StellarSystem
 

@@ -4,6 +4,7 @@ import StellarCore
 import StellarDaemon
 import StellarNet
 import StellarOrchestrator
+import StellarProxy
 import StellarState
 import StellarStore
 import StellarSystem

@@ -1,6 +1,6 @@
+import SimulatedGossip
 import StellarAgent
 import StellarCore
-import StellarSimulation
 import StellarState
 import StellarStore
 import StellarSystem

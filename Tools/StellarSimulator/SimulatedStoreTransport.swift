@@ -1,6 +1,7 @@
+import SimulatedGossip
 import StellarCore
 import StellarDaemon
-import StellarSimulation
+import StellarPeers
 import StellarState
 import StellarStore
 

@@ -1,7 +1,7 @@
+import SimulatedGossip
 import StellarCore
 import StellarDaemon
 import StellarOrchestrator
-import StellarSimulation
 import StellarState
 import StellarSystem
 

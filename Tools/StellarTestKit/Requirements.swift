@@ -108,7 +108,7 @@ extension Requirement {
     /// Docker Compose 2 or later, as a reference for the compose loader.
     package static let compose = Requirement(
         "compose",
-        remedy: "put the programs of scripts/newest-programs.sh in PATH"
+        remedy: "put the programs of scripts/test/newest-programs.sh in PATH"
     ) {
         await succeeds("docker-compose", ["ls", "--help"])
     }
@@ -131,12 +131,12 @@ extension Requirement {
     /// Chromium's WebDriver server, and the accessibility checker axe-core.
     package static let webDriver = Requirement(
         "webdriver",
-        remedy: "apt-get install chromium-driver, and run scripts/fetch-axe.sh"
+        remedy: "apt-get install chromium-driver, and run scripts/test/fetch-axe.sh"
     ) {
         finds(["chromedriver", "curl"]) && access(axePath, R_OK) == 0
     }
 
-    package static let axePath = "\(#filePath.dropLast("Sources/StellarTestKit/Requirements.swift".count)).build/axe.js"
+    package static let axePath = "\(#filePath.dropLast("Tools/StellarTestKit/Requirements.swift".count)).build/axe.js"
 
     /// Prometheus, with its tool that checks metrics and rules.
     package static let prometheus = Requirement("prometheus", remedy: "apt-get install prometheus") {

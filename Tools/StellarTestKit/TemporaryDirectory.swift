@@ -1,6 +1,6 @@
-import SystemPackage
 import FoundationEssentials
 import Glibc
+import SystemPackage
 
 /// A directory that exists as long as a test runs.
 package enum TemporaryDirectory {

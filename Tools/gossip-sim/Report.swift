@@ -1,8 +1,8 @@
-import SystemPackage
 import ArgumentParser
 import Glibc
 import StellarGossip
 import StellarTestKit
+import SystemPackage
 
 /// Plots how fast clusters of growing size converge and notice a crash, beside the formulas.
 struct Report: ParsableCommand {

@@ -2,7 +2,7 @@
 # bundle.sh STELLAR STELLAR_LOG OUTPUT: writes the single binary that a node needs, which is the daemon followed by its log
 # writer. The daemon unpacks the log writer when it starts (HelperBinaries.swift). Stripping the result removes the log writer.
 set -euo pipefail
-source "$(dirname "$0")/lib.sh"
+source "$(dirname "$0")/../lib.sh"
 help_if_requested "$@"
 {
     cat "$1" "$2"

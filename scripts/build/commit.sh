@@ -2,9 +2,9 @@
 # commit.sh: prints the commit of this checkout, with "-dirty" if tracked files were modified. Prints nothing outside a git
 # checkout. The build reads it from STELLAR_COMMIT; set that variable yourself to build from a source archive.
 set -euo pipefail
-source "$(dirname "$0")/lib.sh"
+source "$(dirname "$0")/../lib.sh"
 help_if_requested "$@"
-cd "$(dirname "$0")/.."
+cd "$(dirname "$0")/../.."
 # Without this check, git would report the commit of a repository that merely contains the sources.
 [ -e .git ] || exit 0
 commit=$(git rev-parse --verify --quiet --short=12 HEAD 2> /dev/null) || exit 0

@@ -1,12 +1,12 @@
 #!/usr/bin/env bash
-# build.sh [ARGUMENT...]: builds debug binaries in .build/debug (`make build`). The arguments go to `swift build`.
+# debug.sh [ARGUMENT...]: builds debug binaries in .build/debug (`make build`). The arguments go to `swift build`.
 #
 # Every debug build goes through this script, because SwiftPM recompiles everything when a flag changes.
 set -euo pipefail
-source "$(dirname "$0")/lib.sh"
+source "$(dirname "$0")/../lib.sh"
 help_if_requested "$@"
-cd "$(dirname "$0")/.."
-scripts/swift-version.sh
+cd "$(dirname "$0")/../.."
+scripts/build/swift-version.sh
 # Only releases report their commit, so that committing does not cause a rebuild.
 unset STELLAR_COMMIT
 swift_build "$@"

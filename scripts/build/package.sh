@@ -2,13 +2,13 @@
 # package.sh [BINARIES [OUTPUT]]: builds a .deb and a tarball from the binaries in BINARIES (default: bin), and writes them
 # and their checksums to OUTPUT (default: dist). `make package` runs this script after a release build.
 set -euo pipefail
-source "$(dirname "$0")/lib.sh"
+source "$(dirname "$0")/../lib.sh"
 help_if_requested "$@"
-cd "$(dirname "$0")/.."
+cd "$(dirname "$0")/../.."
 bin=$(realpath "${1:-bin}")
 mkdir -p "${2:-dist}"
 dist=$(realpath "${2:-dist}")
-scripts/packages.sh package
+scripts/build/packages.sh package
 
 umask 022
 version=$("$bin/stellar" --version | cut -d' ' -f3)
@@ -42,7 +42,7 @@ install -D -t "$share/stellar" Packaging/node.sh
 put "$root/etc/stellar.json" < Packaging/stellar.json
 put "$root/lib/systemd/system/stellar.service" < Packaging/stellar.service
 for program in stellar sctl; do
-    scripts/man-page.py "$bin/$program" | gzip -9n | put "$share/man/man1/$program.1.gz"
+    scripts/generate/man-page.py "$bin/$program" | gzip -9n | put "$share/man/man1/$program.1.gz"
     for pair in "bash:bash-completion/completions/$program" "zsh:zsh/vendor-completions/_$program" \
         "fish:fish/vendor_completions.d/$program.fish"; do
         if [ $program = sctl ]; then verb=completion; else verb=--generate-completion-script; fi

@@ -4,9 +4,9 @@
 # Does not run apt if everything is already installed. The packages' services (such as Redis, the registry and Serf) are not
 # started or enabled, because the demo and the tests start their own instances.
 set -euo pipefail
-source "$(dirname "$0")/lib.sh"
+source "$(dirname "$0")/../lib.sh"
 help_if_requested "$@"
-cd "$(dirname "$0")/.."
+cd "$(dirname "$0")/../.."
 
 # First the packages that the Swift toolchain needs to start and to link, then the C libraries.
 build="binutils ca-certificates git libc6-dev libncurses6 libstdc++-12-dev libuuid1 libxml2 zlib1g
@@ -32,7 +32,7 @@ wanted=""
 for set in "$@"; do
     case $set in
         # Swift cannot be installed with apt, so check for it before installing anything else.
-        build) scripts/swift-version.sh --there; wanted+=" $build" ;;
+        build) scripts/build/swift-version.sh --there; wanted+=" $build" ;;
         unit) wanted+=" $unit" ;;
         run) wanted+=" $run" ;;
         demo) wanted+=" $demo" ;;

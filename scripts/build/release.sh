@@ -5,24 +5,24 @@
 # The C libraries (OpenSSL, nghttp2, libcurl, SQLite, libseccomp, libyaml, zlib) are linked dynamically, so that they get the
 # distribution's security updates.
 set -euo pipefail
-source "$(dirname "$0")/lib.sh"
+source "$(dirname "$0")/../lib.sh"
 help_if_requested "$@"
-cd "$(dirname "$0")/.."
-scripts/packages.sh build
-scripts/swift-version.sh
-export STELLAR_COMMIT=${STELLAR_COMMIT:-$(scripts/commit.sh)}
+cd "$(dirname "$0")/../.."
+scripts/build/packages.sh build
+scripts/build/swift-version.sh
+export STELLAR_COMMIT=${STELLAR_COMMIT:-$(scripts/build/commit.sh)}
 # Link libstdc++, which the Swift runtime needs, statically too. Loading it dynamically would take a sixth of sctl's startup
 # time. To force this, the linker first searches a directory that contains only the static library.
 static=$PWD/.build-release-static
 mkdir -p "$static"
 libstdcxx=$(printf '%s\n' /usr/lib/gcc/*/*/libstdc++.a | sort -V | tail -n 1)
-[ -e "$libstdcxx" ] || { echo "release: found no /usr/lib/gcc/*/*/libstdc++.a; install it with: scripts/packages.sh build" >&2; exit 1; }
+[ -e "$libstdcxx" ] || { echo "release: found no /usr/lib/gcc/*/*/libstdc++.a; install it with: scripts/build/packages.sh build" >&2; exit 1; }
 ln -sf "$libstdcxx" "$static/libstdc++.a"
 # Export no symbols and merge identical functions, which makes the binaries smaller and faster to start. Packed relocations
 # (RELR) would need glibc 2.36, which Ubuntu 22.04 does not have.
 link=(
     -Xswiftc -use-ld=lld -Xlinker --icf=safe
-    -Xlinker "--version-script=$PWD/scripts/exported-symbols.map"
+    -Xlinker "--version-script=$PWD/scripts/build/exported-symbols.map"
     -Xswiftc "-L$static" -Xswiftc -Xclang-linker -Xswiftc -static-libgcc
     -Xswiftc -Xfrontend -Xswiftc -function-sections
 )
@@ -50,7 +50,7 @@ for product in "$@"; do
     if [ "$product" = stellar ]; then
         add_symbols
         build stellar-log
-        scripts/bundle.sh .build-release/stellar .build-release/stellar-log bin/stellar
+        scripts/build/bundle.sh .build-release/stellar .build-release/stellar-log bin/stellar
         # The daemon does not need this link, but the original Stellar's installation instructions copy it.
         ln -sf stellar bin/stellar-cni-ipam
         rm -f bin/stellar-log

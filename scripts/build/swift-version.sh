@@ -2,7 +2,7 @@
 # swift-version.sh: fails if Swift is not installed, does not start or is too old. Prints nothing otherwise.
 # swift-version.sh --there: checks only that Swift is installed. packages.sh uses this before installing packages.
 set -euo pipefail
-source "$(dirname "$0")/lib.sh"
+source "$(dirname "$0")/../lib.sh"
 help_if_requested "$@"
 need=6.3
 fail() { echo "$*" >&2; exit 1; }
@@ -15,7 +15,7 @@ if ! command -v swift > /dev/null; then
 fi
 [ "${1:-}" != --there ] || exit 0
 output=$(swift --version 2>&1) || fail "swift does not start: $(tail -n 1 <<< "$output")
-(run scripts/packages.sh build to install the packages that it needs)"
+(run scripts/build/packages.sh build to install the packages that it needs)"
 have=$(sed -n 's/.*Swift version \([0-9.]*\).*/\1/p' <<< "$output" | head -n 1)
 [ "$(printf '%s\n' "$need" "$have" | sort -V | head -n 1)" = "$need" ] ||
     fail "Swift $have is too old; install Swift $need or later: https://www.swift.org/install/linux"

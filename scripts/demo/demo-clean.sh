@@ -2,10 +2,10 @@
 # demo-clean.sh: removes the demo's app, daemon, containers, network, image, registry, containerd and files (`make
 # demo-clean`). Safe to run at any time. Keeps installed packages and the build.
 set -uo pipefail
-source "$(dirname "$0")/lib.sh"
+source "$(dirname "$0")/../lib.sh"
 help_if_requested "$@"
-cd "$(dirname "$0")/.."
-. scripts/demo-lib.sh
+cd "$(dirname "$0")/../.."
+. scripts/demo/demo-lib.sh
 [ "$(id -u)" = 0 ] || fail "needs root; run: sudo make demo-clean"
 lock
 trap 'rm -f "$lock_file"' EXIT

@@ -4,10 +4,10 @@
 # `make demo-clean` removes everything.
 # Safe to run again, even after an interruption: it reuses running services and replaces the daemon with the new build.
 set -euo pipefail
-source "$(dirname "$0")/lib.sh"
+source "$(dirname "$0")/../lib.sh"
 help_if_requested "$@"
-cd "$(dirname "$0")/.."
-. scripts/demo-lib.sh
+cd "$(dirname "$0")/../.."
+. scripts/demo/demo-lib.sh
 
 show() { # show COMMAND...: prints the command as a user would type it, then runs it
     local line="$*"
@@ -35,15 +35,15 @@ check_free() {
 
 get_programs() {
     step "Packages"
-    if [ -n "$prebuilt" ]; then scripts/packages.sh run demo; else scripts/packages.sh build run demo; fi
+    if [ -n "$prebuilt" ]; then scripts/build/packages.sh run demo; else scripts/build/packages.sh build run demo; fi
     echo "all installed"
     check_free
     [ -z "$prebuilt" ] || return 0
     step "Build (the first one takes some minutes)"
-    scripts/swift-version.sh
+    scripts/build/swift-version.sh
     # A debug build compiles faster than a release build, and `make test` reuses it.
     local product
-    for product in stellar sctl stellar-log; do scripts/build.sh --product $product 8>&-; done
+    for product in stellar sctl stellar-log; do scripts/build/debug.sh --product $product 8>&-; done
 }
 
 prepare_directories() {
@@ -111,8 +111,8 @@ YAML
 # certs.d format, but only the daemon reads it.
 provide_image() {
     # The image contains both Redis and busybox, so push it under both names.
-    scripts/make-image.sh "127.0.0.1:$registry_port/library/redis:alpine"
-    scripts/make-image.sh "127.0.0.1:$registry_port/library/busybox:latest"
+    scripts/demo/make-image.sh "127.0.0.1:$registry_port/library/redis:alpine"
+    scripts/demo/make-image.sh "127.0.0.1:$registry_port/library/busybox:latest"
     mkdir -p "$demo/certs.d/docker.io"
     cat > "$demo/certs.d/docker.io/hosts.toml" <<TOML
 server = "http://127.0.0.1:$registry_port"

@@ -2,17 +2,17 @@
 # make-image.sh HOST:PORT/NAME[:TAG] [redis|nginx]: builds an image from this machine's Redis (the default) or nginx, and
 # pushes it to a registry.
 #
-#   scripts/make-image.sh 127.0.0.1:5000/redis:latest
+#   scripts/demo/make-image.sh 127.0.0.1:5000/redis:latest
 #
 # The image contains the binary, its libraries, a busybox shell and users. It needs no internet and no other image.
 # Needs the server, busybox-static, tar, gzip, sha256sum and curl. A registry on loopback is reached without TLS, any other
 # with TLS. REGISTRY_USER="name:password" sends credentials.
 set -euo pipefail
-source "$(dirname "$0")/lib.sh"
+source "$(dirname "$0")/../lib.sh"
 help_if_requested "$@"
 
 fail() { echo "make-image: $*" >&2; exit 1; }
-usage="usage: scripts/make-image.sh HOST:PORT/NAME[:TAG] [redis|nginx]   (for example 127.0.0.1:5000/redis:latest)"
+usage="usage: scripts/demo/make-image.sh HOST:PORT/NAME[:TAG] [redis|nginx]   (for example 127.0.0.1:5000/redis:latest)"
 
 [ $# = 1 ] || [ $# = 2 ] || fail "$usage"
 software=${2:-redis}

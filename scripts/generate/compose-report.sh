@@ -5,10 +5,10 @@
 # SCTL defaults to bin/sctl. Projects are converted with an empty environment. A project that converts with warnings behaves
 # differently than under Docker in some way, so it is counted separately. Set VERBOSE=1 to see every message.
 set -euo pipefail
-source "$(dirname "$0")/lib.sh"
+source "$(dirname "$0")/../lib.sh"
 help_if_requested "$@"
 [ -d "${1-}" ] || { echo "compose-report: expected a directory of compose projects" >&2; exit 1; }
-sctl=$(realpath "${2:-$(dirname "$0")/../bin/sctl}")
+sctl=$(realpath "${2:-$(dirname "$0")/../../bin/sctl}")
 [ -x "$sctl" ] || { echo "compose-report: $sctl does not exist; run: make release" >&2; exit 1; }
 
 work=$(mktemp -d)

@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
 # docs.sh: builds the documentation of StellarCore and StellarAPI into .build/docs. Warnings, such as broken links, are errors.
 set -euo pipefail
-source "$(dirname "$0")/lib.sh"
+source "$(dirname "$0")/../lib.sh"
 help_if_requested "$@"
-cd "$(dirname "$0")/.."
+cd "$(dirname "$0")/../.."
 
 out=.build/docs
 rm -rf "$out"
@@ -25,7 +25,7 @@ docc=$(dirname "$(swiftc -print-target-info | sed -n 's/.*"runtimeResourcePath":
 echo "documentation: $out/StellarCore.doccarchive"
 
 # StellarAPI has dependencies, so use the modules from the debug build.
-[ -e .build/debug/Modules/StellarAPI.swiftmodule ] || quietly scripts/build.sh --target StellarAPI
+[ -e .build/debug/Modules/StellarAPI.swiftmodule ] || quietly scripts/build/debug.sh --target StellarAPI
 mapfile -t maps < <(module_map_flags)
 mkdir -p "$out/api"
 target=$(swiftc -print-target-info | sed -n 's/.*"triple": "\(.*\)".*/\1/p' | head -n 1)
@@ -33,7 +33,7 @@ extract=$(dirname "$docc")/swift-symbolgraph-extract
 [ -x "$extract" ] || extract=swift-symbolgraph-extract
 "$extract" -module-name StellarAPI -I .build/debug/Modules -target "$target" \
     -minimum-access-level public -skip-synthesized-members -output-dir "$out/api" "${maps[@]}"
-"$docc" convert Sources/StellarAPI/StellarAPI.docc --warnings-as-errors \
+"$docc" convert Sources/Internal/StellarAPI/StellarAPI.docc --warnings-as-errors \
     --fallback-display-name StellarAPI --fallback-bundle-identifier io.stellar.StellarAPI \
     --additional-symbol-graph-dir "$out/api" --output-path "$out/StellarAPI.doccarchive"
 echo "documentation: $out/StellarAPI.doccarchive"

@@ -1,4 +1,4 @@
-"""Reads the --help text of a binary and of its subcommands, for man-page.py and generate-reference.py."""
+"""Reads the --help text of a binary and of its subcommands, for man-page.py and reference.py."""
 import os
 import re
 import subprocess

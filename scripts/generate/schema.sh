@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
-# generate-schema.sh: writes Docs/app.schema.json, the JSON Schema of the app file, from the field table in StellarCore.
+# schema.sh: writes Docs/app.schema.json, the JSON Schema of the app file, from the field table in StellarCore.
 set -euo pipefail
-source "$(dirname "$0")/lib.sh"
+source "$(dirname "$0")/../lib.sh"
 help_if_requested "$@"
-cd "$(dirname "$0")/.."
+cd "$(dirname "$0")/../.."
 
 # StellarCore has no dependencies, so compiling it alone is much faster than building the package.
 work=$(mktemp -d)

@@ -4,9 +4,9 @@
 # It starts a lab of three hosts, deploys an app twice, and sends it requests for five minutes to fill the graphs. It needs root
 # and the packages of `make test`. Install fonts-inter for the dashboard's preferred font.
 set -euo pipefail
-source "$(dirname "$0")/lib.sh"
+source "$(dirname "$0")/../lib.sh"
 help_if_requested "$@"
-cd "$(dirname "$0")/.."
+cd "$(dirname "$0")/../.."
 bin=$(realpath "${1:-.build/debug}")
 work=$(mktemp -d)
 lab() { STELLAR_PROGRAMS=$bin "$bin/stellar-lab" "$@" --directory "$work/lab" --prefix "shot$$"; }

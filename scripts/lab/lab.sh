@@ -8,9 +8,9 @@
 # LAB_CONTAINERD: each (one containerd per host, the default), shared or none
 # STELLAR_PROGRAMS: a directory with stellar and sctl, to use instead of building them
 set -euo pipefail
-source "$(dirname "$0")/lib.sh"
+source "$(dirname "$0")/../lib.sh"
 help_if_requested "$@"
-cd "$(dirname "$0")/.."
+cd "$(dirname "$0")/../.."
 
 fail() { echo "lab: $*" >&2; exit 1; }
 [ "$(uname -s)" = Linux ] || fail "this needs Linux"
@@ -23,37 +23,37 @@ flock -n 8 || fail "another make lab or make lab-clean is running; wait for it t
 case ${1:-} in
     up)
         [[ ${2:-3} =~ ^[0-9]+$ ]] || fail "N must be a number of nodes, not '$2'"
-        scripts/packages.sh build run demo
+        scripts/build/packages.sh build run demo
         for product in stellar sctl stellar-log stellar-lab; do
             [ "$product" = stellar-lab ] || [ -z "${STELLAR_PROGRAMS:-}" ] || continue
-            scripts/build.sh --product "$product" 8>&-
+            scripts/build/debug.sh --product "$product" 8>&-
         done
         # shellcheck disable=SC2086
         .build/debug/stellar-lab up --nodes "${2:-3}" --containerd "${LAB_CONTAINERD:-each}" ${LAB_FLAGS:-} 8>&-
         printf '\nmake lab-clean removes the lab.\n'
         ;;
     servers)
-        [ -n "${STELLAR_PROGRAMS:-}" ] || scripts/release.sh stellar sctl 8>&-
-        scripts/servers.sh up "${2:-2}" 8>&-
-        work=$(scripts/servers.sh run pwd)
-        quietly scripts/package.sh "${STELLAR_PROGRAMS:-bin}" "$work/dist"
-        quietly scripts/servers.sh run apt-get install -y --no-install-recommends "$work"/dist/*.deb buildah < /dev/null
+        [ -n "${STELLAR_PROGRAMS:-}" ] || scripts/build/release.sh stellar sctl 8>&-
+        scripts/lab/servers.sh up "${2:-2}" 8>&-
+        work=$(scripts/lab/servers.sh run pwd)
+        quietly scripts/build/package.sh "${STELLAR_PROGRAMS:-bin}" "$work/dist"
+        quietly scripts/lab/servers.sh run apt-get install -y --no-install-recommends "$work"/dist/*.deb buildah < /dev/null
         cat << END
 
 The servers are running, without Stellar. To set up the first one:
 
-    scripts/servers.sh run            # opens a shell on the laptop
+    scripts/lab/servers.sh run            # opens a shell on the laptop
     sctl cluster init root@server1
 
 The laptop shares $work with this machine. Copy your projects there; make lab-clean deletes the copies.
-For the network and its faults, see scripts/servers.sh --help. make lab-clean removes the lab.
+For the network and its faults, see scripts/lab/servers.sh --help. make lab-clean removes the lab.
 END
         ;;
     clean)
-        scripts/servers.sh down
-        [ -x .build/debug/stellar-lab ] || [ ! -e /var/lib/stellar-lab ] || scripts/build.sh --product stellar-lab 8>&-
+        scripts/lab/servers.sh down
+        [ -x .build/debug/stellar-lab ] || [ ! -e /var/lib/stellar-lab ] || scripts/build/debug.sh --product stellar-lab 8>&-
         [ ! -x .build/debug/stellar-lab ] || .build/debug/stellar-lab clean 8>&-
         rm -f /run/stellar-lab.lock
         ;;
-    *) fail "usage: scripts/lab.sh up [NODES] | servers COUNT | clean" ;;
+    *) fail "usage: scripts/lab/lab.sh up [NODES] | servers COUNT | clean" ;;
 esac

@@ -5,7 +5,7 @@
 # The server has systemd and sshd. It accepts the key in /etc/ssh/laptop.pub for root, alice (sudo password: secret) and bob (no
 # sudo). Its apt needs no internet: /srv/packages has Stellar's dependencies, and the packages in MORE_PACKAGES.
 set -euo pipefail
-source "$(dirname "$0")/lib.sh"
+source "$(dirname "$0")/../lib.sh"
 help_if_requested "$@"
 
 if [ "$1" != --hook ]; then

@@ -18,14 +18,14 @@
 # SERVERS_DIR (/var/tmp/stellar-servers) holds the disks. To run a second set of servers, give it a SERVERS_DIR with a different
 # base name. SERVERS_DIR/work is shared with the laptop. See `server-image.sh --help` for the users and packages.
 set -euo pipefail
-source "$(dirname "$0")/lib.sh"
+source "$(dirname "$0")/../lib.sh"
 help_if_requested "$@"
 
-scripts=$(realpath "$(dirname "$0")")
+scripts=$(realpath "$(dirname "$0")/..")
 dir=$(realpath --canonicalize-missing --no-symlinks "${SERVERS_DIR:-/var/tmp/stellar-servers}")
 lab=$(basename "$dir")
 more_packages='buildah docker.io jq wireguard-go'
-image=$(dirname "$scripts")/.build/servers/$(cat "$scripts/server-image.sh" - <<< "$more_packages" | sha256sum | cut -c1-12)
+image=$(dirname "$scripts")/.build/servers/$(cat "$scripts/lab/server-image.sh" - <<< "$more_packages" | sha256sum | cut -c1-12)
 gateway=203.0.113.1
 
 fail() { echo "servers: $*" >&2; exit 1; }
@@ -42,7 +42,7 @@ build_image() (
     rm -rf "$image.new"
     # The image has setuid programs that get no security updates, so other users must not reach them.
     mkdir -m 700 "$image.new"
-    MORE_PACKAGES=$more_packages "$scripts/server-image.sh" bookworm "$image.new/root"
+    MORE_PACKAGES=$more_packages "$scripts/lab/server-image.sh" bookworm "$image.new/root"
     # These units would change the kernel, which belongs to this machine.
     quietly chroot "$image.new/root" systemctl mask apparmor.service systemd-binfmt.service proc-sys-fs-binfmt_misc.automount \
         systemd-modules-load.service getty.target
@@ -52,7 +52,7 @@ build_image() (
 
 # start_container NAME SCRIPT [BIND...]: runs a shell script as process 1. Each BIND has the form SOURCE:TARGET:ro|rw.
 start_container() {
-    jq -n --arg lab "$lab" --arg name "$1" --arg script "$2" -f "$scripts/server-container.jq" --args "${@:3}" \
+    jq -n --arg lab "$lab" --arg name "$1" --arg script "$2" -f "$scripts/lab/server-container.jq" --args "${@:3}" \
         > "$dir/$1/config.json"
     runc run --detach --bundle "$dir/$1" "$1" < /dev/null >> "$dir/$1/console" 2>&1 ||
         fail "cannot start $1: $(tail -n 5 "$dir/$1/console")"
@@ -115,7 +115,7 @@ start_services() {
         /usr:/usr:ro /etc:/etc:ro "$dir/router:/srv:rw"
     eventually in_network router curl -fsS --cacert "$dir/router/ca.crt" -o "$dir/router/pebble.crt" https://127.0.0.1:15000/roots/0
     eventually in_network router curl -fsS http://127.0.0.1:5000/v2/
-    for name in nginx redis; do quietly in_network router "$scripts/make-image.sh" "127.0.0.1:5000/library/$name" $name; done
+    for name in nginx redis; do quietly in_network router "$scripts/demo/make-image.sh" "127.0.0.1:5000/library/$name" $name; done
 }
 
 create_disk() {
@@ -169,7 +169,7 @@ up() {
     local number
     [[ $1 =~ ^[1-9][0-9]?$ ]] || fail "the number of servers must be from 1 to 99, not '$1'"
     [ ! -e "$dir" ] || fail "$dir already has servers; remove them first with: $0 down"
-    "$scripts/packages.sh" servers
+    "$scripts/build/packages.sh" servers
     build_image
     umask 022
     mkdir -m 700 "$dir"
@@ -220,5 +220,5 @@ case $command in
         ;;
     down) down ;;
     image) build_image ;;
-    *) fail "unknown command '$command'; see scripts/servers.sh --help" ;;
+    *) fail "unknown command '$command'; see scripts/lab/servers.sh --help" ;;
 esac

@@ -9,7 +9,7 @@
 # See `server-image.sh --help` for the users and packages. VM_DIR holds the files (/var/tmp/stellar-vm), and VM_ACCEL overrides
 # QEMU's accelerator (kvm if the processor supports it, otherwise tcg).
 set -euo pipefail
-source "$(dirname "$0")/lib.sh"
+source "$(dirname "$0")/../lib.sh"
 help_if_requested "$@"
 
 dir=${VM_DIR:-/var/tmp/stellar-vm}
@@ -124,7 +124,7 @@ command=${1:-}
 shift || true
 case $command in
     up)
-        "$(dirname "$0")/packages.sh" vm
+        "$(dirname "$0")/../build/packages.sh" vm
         down
         build_image
         create_laptop
@@ -135,5 +135,5 @@ case $command in
     cut) cut_power "$1" ;;
     boot) power_on "$1" && wait_for_ssh "$1" ;;
     down) down ;;
-    *) fail "unknown command '$command'; see scripts/vm.sh --help" ;;
+    *) fail "unknown command '$command'; see scripts/lab/vm.sh --help" ;;
 esac

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # check-foundation.sh BINARY...: fails if one of the (dynamically linked) binaries needs full Foundation or its ICU.
 set -euo pipefail
-source "$(dirname "$0")/lib.sh"
+source "$(dirname "$0")/../lib.sh"
 help_if_requested "$@"
 for binary in "$@"; do
     [ -x "$binary" ] || { echo "check-foundation: $binary does not exist; run: swift build" >&2; exit 1; }

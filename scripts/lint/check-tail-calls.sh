@@ -5,7 +5,7 @@
 # A Swift function returns its error in r12, so a function that writes r12 without saving it can throw. Such a function must not
 # jump to the C library afterwards.
 set -euo pipefail
-source "$(dirname "$0")/lib.sh"
+source "$(dirname "$0")/../lib.sh"
 help_if_requested "$@"
 found=$(objdump --disassemble --no-show-raw-insn --no-addresses "$@" | LC_ALL=C grep -F -e '>:' -e '%r12' -e '@plt>' | awk '
     />:$/ {name = $0; saved = written = 0}

@@ -2,9 +2,9 @@
 # tidy.sh: checks the project rules that the compiler and formatter do not. Prints each violation, and exits with status
 # 1 if there are any.
 set -uo pipefail
-source "$(dirname "$0")/lib.sh"
+source "$(dirname "$0")/../lib.sh"
 help_if_requested "$@"
-cd "$(dirname "$0")/.."
+cd "$(dirname "$0")/../.."
 # Run the last command of each pipeline in this shell, so that `breach` can set `bad`.
 shopt -s lastpipe
 bad=0
@@ -23,7 +23,7 @@ mapfile -t swift < <(project_files '*.swift' | grep -v /Generated/)
 # imports MODULE-REGEX FILE...: prints the matching imports, with any attributes or access level, and of any declaration.
 imports() { grep -HnE "^ *(@[A-Za-z_()]+ |[a-z]+ )*import ([a-z]+ )?($1)(\.[A-Za-z_.]+)? *(//.*)?\$" "${@:2}"; }
 
-imports 'Foundation(Networking|XML|Internationalization)?' "${swift[@]}" | grep -v '^Sources/StellarPlatform/.*// why:' |
+imports 'Foundation(Networking|XML|Internationalization)?' "${swift[@]}" | grep -v '^Sources/Internal/StellarPlatform/.*// why:' |
     breach 'full Foundation puts 46 MB of ICU into the binary; import FoundationEssentials'
 grep -nE 'try!|fatalError\(|preconditionFailure\(|nonisolated\(unsafe\)|@unchecked Sendable|[^a-z]as! ' "${sources[@]}" |
     grep -v '// why:' | breach 'justify each trap or unchecked construct on the same line ("// why: …")'
@@ -42,12 +42,12 @@ wc -l "${sources[@]}" | awk '$2 != "total" && $1 > 700 {print $2 ": " $1 " lines
 imports '[A-Z_][A-Za-z0-9_]*' -r Sources/StellarCore --include='*.swift' | grep -vE 'import FoundationEssentials$' |
     breach 'StellarCore imports nothing but the standard library and FoundationEssentials'
 
-project_files 'Sources/StellarDaemon/Apps/*.swift' | xargs grep -nE 'isSelf|[a-z]\.id == *own\.id' |
+project_files 'Sources/Internal/StellarDaemon/Apps/*.swift' | xargs grep -nE 'isSelf|[a-z]\.id == *own\.id' |
     grep -v 'func node(_ view: NodeView)' | breach 'do not special-case the local node in Apps; use AppNode'
 
 # Some directories import StellarRPC for its streams, its client or its certificates.
 edge='/(API|Access|Cluster|Startup|Errors)/|/RemoteNode.swift'
-mapfile -t domain < <(project_files 'Sources/StellarDaemon/*.swift' | grep -vE "$edge")
+mapfile -t domain < <(project_files 'Sources/Internal/StellarDaemon/*.swift' | grep -vE "$edge")
 grep -nE '\bRPCError\b' "${domain[@]}" |
     breach 'throw a DaemonError here; only API, Access, Cluster, Startup and RemoteNode may use RPCError'
 imports StellarRPC "${domain[@]}" | grep -vE '/(Replicas|Volumes|Images|Proxy|Doctor|Configuration)/|/HostProbes.swift' |
@@ -55,9 +55,9 @@ imports StellarRPC "${domain[@]}" | grep -vE '/(Replicas|Volumes|Images|Proxy|Do
 
 # A small Swift program checks the rules that need a parser. Rebuild it if its sources have changed.
 tool=.build/tidy
-if [ ! -x "$tool" ] || [ -n "$(find scripts/tidy -newer "$tool" -name '*.swift')" ]; then
+if [ ! -x "$tool" ] || [ -n "$(find scripts/lint/tidy -newer "$tool" -name '*.swift')" ]; then
     mkdir -p .build
-    swiftc -O -swift-version 6 scripts/tidy/*.swift -o "$tool" || exit 1
+    swiftc -O -swift-version 6 scripts/lint/tidy/*.swift -o "$tool" || exit 1
 fi
 project_files '*.swift' | "$tool" "$@" || bad=1
 

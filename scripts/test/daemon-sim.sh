@@ -5,10 +5,10 @@
 # short schedules of rolling updates, network partitions and crashes. With --volumes, it runs 20 schedules of volume
 # commands, partitions, crashes and lost disks.
 set -euo pipefail
-source "$(dirname "$0")/lib.sh"
+source "$(dirname "$0")/../lib.sh"
 help_if_requested "$@"
-cd "$(dirname "$0")/.."
-quietly scripts/release.sh
+cd "$(dirname "$0")/../.."
+quietly scripts/build/release.sh
 first=$(((RANDOM << 15) + RANDOM))
 ranges=${1:-$first-$((first + 63))}
 [[ $ranges =~ ^[0-9]+(-[0-9]+)?(,[0-9]+(-[0-9]+)?)*$ ]] || { echo "$0: '$ranges' is not a list of seeds such as 7,9,100-200" >&2; exit 1; }

@@ -3,9 +3,9 @@
 #
 # Debian does not package axe-core, so it is extracted from a Python package that bundles it. Nothing is installed.
 set -euo pipefail
-source "$(dirname "$0")/lib.sh"
+source "$(dirname "$0")/../lib.sh"
 help_if_requested "$@"
-cd "$(dirname "$0")/.."
+cd "$(dirname "$0")/../.."
 
 [ ! -s .build/axe.js ] || exit 0
 work=$(mktemp -d)

@@ -4,7 +4,7 @@
 # Cached images, the bridge, the nameserver and service addresses are not listed. Unfinished downloads and leases are.
 # So are routes, tunnels and firewall rules, which stay the same while the cluster has the same nodes.
 set -uo pipefail
-source "$(dirname "$0")/lib.sh"
+source "$(dirname "$0")/../lib.sh"
 help_if_requested "$@"
 [ $# -ge 4 ] || { echo "usage: $0 CONTAINERD_SOCKET NAMESPACE DATA_DIR STATE_DIR [BRIDGE]" >&2; exit 2; }
 socket=$1 namespace=$2 data=$3 state=$4 bridge=${5:-stellar0}

@@ -6,7 +6,7 @@
 #
 #     STELLAR_NEWEST=DIRECTORY PATH=DIRECTORY/usr/bin:$PATH swift test --filter ProxyTests
 set -euo pipefail
-source "$(dirname "$0")/lib.sh"
+source "$(dirname "$0")/../lib.sh"
 help_if_requested "$@"
 
 fail() { echo "newest-programs: $*" >&2; exit 1; }
@@ -14,7 +14,7 @@ fail() { echo "newest-programs: $*" >&2; exit 1; }
 [ $# = 1 ] || fail "expected one argument, the directory to unpack into"
 mkdir -p "$1"
 target=$(realpath "$1")
-cd "$(dirname "$0")/.."
+cd "$(dirname "$0")/../.."
 cache=$PWD/.build/newest
 packages=(caddy containerd containernetworking-plugins docker-buildx docker-cli docker-compose docker.io)
 

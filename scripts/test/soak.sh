@@ -3,20 +3,20 @@
 # with release binaries. Each randomized test runs for MINUTES (10) and prints its seed. FILTER is a regular expression
 # for `swift test --filter`. Without one, the long journeys of test-servers.sh run too.
 set -euo pipefail
-source "$(dirname "$0")/lib.sh"
+source "$(dirname "$0")/../lib.sh"
 help_if_requested "$@"
-cd "$(dirname "$0")/.."
+cd "$(dirname "$0")/../.."
 [ "$(id -u)" = 0 ] || { echo "soak: needs root for network namespaces and containers; run: sudo make soak" >&2; exit 1; }
 [[ ${1:-10} =~ ^[1-9][0-9]*$ ]] || { echo "soak: SOAK must be a number of minutes, not '$1'" >&2; exit 1; }
-scripts/packages.sh build run test
-scripts/release.sh
+scripts/build/packages.sh build run test
+scripts/build/release.sh
 export STELLAR_WORDPRESS=$PWD/.build/wordpress/unpacked
 rm -rf "$STELLAR_WORDPRESS"
-scripts/wordpress-packages.sh "$STELLAR_WORDPRESS"
+scripts/test/wordpress-packages.sh "$STELLAR_WORDPRESS"
 export STELLAR_PROGRAMS=$PWD/bin
 export STELLAR_SOAK=${1:-10} STELLAR_REQUIRE=${STELLAR_REQUIRE-all}
 status=0
-[ $# -gt 1 ] || for journey in installer lifecycle; do scripts/test-servers.sh $journey || status=1; done
-scripts/build.sh --build-tests
+[ $# -gt 1 ] || for journey in installer lifecycle; do scripts/test/test-servers.sh $journey || status=1; done
+scripts/build/debug.sh --build-tests
 .build/debug/stellarPackageTests.xctest --testing-library swift-testing --no-parallel --filter "${2:-^SimulationTests\.((Lease|Rollout|Healing)Fault|DeployRule)Tests|^StellarSystemTests\.LogFileTests|^IntegrationTests\.DeployedFilesTests|^IntegrationTests\.((Store|Stranger|Join|Overlay|DatabaseMove|App[A-Za-z]*)FaultTests|StreamInterruptionTests|RolloutTests|DeployOutcomeTests|ShopTests|WordPressTests|HealthTests|HealingOnNodesTests|ProxyProtocolTests|OutageTests|ManyCommandsTests|CrashTests|HostileRequestTests|RawClientTests|ClusterTests/partitionHeals)}"
 exit $status

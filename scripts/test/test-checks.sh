@@ -2,9 +2,9 @@
 # test-checks.sh: tests the project's checks. Plants one fault at a time in a copy of the checkout, and expects the check to
 # fail and name the fault. Needs root and the test build.
 set -euo pipefail
-source "$(dirname "$0")/lib.sh"
+source "$(dirname "$0")/../lib.sh"
 help_if_requested "$@"
-cd "$(dirname "$0")/.."
+cd "$(dirname "$0")/../.."
 checkout=$PWD
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
@@ -28,18 +28,18 @@ detects() {
 # The project's rules. Most source files are left out, to make the many runs quick.
 
 git rm -qf --cached 'Sources/*.swift' 'Tests/*.swift'
-git add Sources/StellarCore/AppFile/AppFile.swift Sources/StellarDaemon/{Apps/DryRun,API/JobService}.swift Tests/StellarAPITests
+git add Sources/StellarCore/AppFile/AppFile.swift Sources/Internal/StellarDaemon/{Apps/DryRun,API/JobService}.swift Tests/StellarAPITests
 printf '%s\n' '*.swift' '!Planted.swift' > .git/info/exclude
 
 # rule TEXT DIRECTORY CODE
 rule() {
     printf '%s\n' "$3" > "$2/Planted.swift"
-    detects "$1" scripts/tidy.sh
+    detects "$1" scripts/lint/tidy.sh
 }
 lines() { seq -f '    _ = %g' "$1"; }
 
-daemon=Sources/StellarDaemon
-check "tidy.sh passes without a fault" scripts/tidy.sh
+daemon=Sources/Internal/StellarDaemon
+check "tidy.sh passes without a fault" scripts/lint/tidy.sh
 rule 'full Foundation' Sources/StellarNet 'import Foundation'
 rule 'full Foundation' Tests '@preconcurrency private import struct Foundation.URL  // A comment'
 rule 'justify each trap' Sources/StellarNet 'let value = try! read()'
@@ -61,14 +61,14 @@ for directory in Sources/Unlisted $daemon/Unlisted; do
     mkdir $directory
     rule 'add Unlisted to' $directory ''
 done
-architecture() { sed -i "$2" Docs/Internals/Architecture.md && detects "$1" scripts/tidy.sh; }
+architecture() { sed -i "$2" Docs/Internals/Architecture.md && detects "$1" scripts/lint/tidy.sh; }
 architecture 'cycle between targets' '/^| `StellarCore` |/s/| |$/| `StellarNet` |/'
 architecture 'cycle between directories' '/^| `Configuration` |/s/| |$/| `Host` |/'
 architecture 'no table of targets' '/^| target |/d'
 architecture 'no table of directories' '/^| directory |/d'
 echo 'let  value=1' > Sources/Planted.swift
-detects '[Spacing]' scripts/format.sh --lint
-detects 'found no' env GIT_DIR=/nonexistent scripts/tidy.sh
+detects '[Spacing]' scripts/lint/format.sh --lint
+detects 'found no' env GIT_DIR=/nonexistent scripts/lint/tidy.sh
 
 : > .git/info/exclude
 git add --all
@@ -77,35 +77,35 @@ git add --all
 
 echo 'import Foundation; print(NSString())' > "$work/main.swift"
 swiftc -o "$work/large" "$work/main.swift"
-detects 'links full Foundation' scripts/check-foundation.sh "$work/large"
-detects 'cannot check' scripts/check-foundation.sh /bin/true
+detects 'links full Foundation' scripts/lint/check-foundation.sh "$work/large"
+detects 'cannot check' scripts/lint/check-foundation.sh /bin/true
 if [ "$(uname -m)" = x86_64 ]; then
     printf 'planted: mov %%rdi, %%r12\njmp memcpy@PLT\n' | clang -shared -x assembler -o "$work/tail.so" -
-    detects '<planted>' scripts/check-tail-calls.sh "$work/tail.so"
+    detects '<planted>' scripts/lint/check-tail-calls.sh "$work/tail.so"
 fi
 echo 'let planted: Int = ""' > Fuzz/Sources/StellarFuzz/Planted.swift
 detects 'cannot convert value' Fuzz/typecheck.sh
 echo Planted >> Docs/Reference/Metrics.md
-detects 'Metrics.md: the page is out of date' scripts/generate-reference.py --check
+detects 'Metrics.md: the page is out of date' scripts/generate/reference.py --check
 printf '# Planted\n\nSee ``NoSuchType``.\n' > Sources/StellarCore/StellarCore.docc/Planted.md
-detects NoSuchType scripts/docs.sh
+detects NoSuchType scripts/generate/docs.sh
 printf '```swift\nplanted()\n```\n' >> README.md
-detects 'is not a snippet' scripts/test-embedding.sh
+detects 'is not a snippet' scripts/test/test-embedding.sh
 
 # program NAME SCRIPT: writes a broken program to $work/bin.
 program() { printf '#!/bin/sh\n%s\n' "$2" | install -D /dev/stdin "$work/bin/$1"; }
 program swift 'echo Swift version 5.10'
-detects 'too old' env PATH="$work/bin:$PATH" scripts/swift-version.sh
+detects 'too old' env PATH="$work/bin:$PATH" scripts/build/swift-version.sh
 program fuzzer '[ -z "$FUZZ_TARGET" ] && echo dns'
 detects 'FAIL  fuzz: dns' env FUZZ_BIN="$work/bin/fuzzer" Fuzz/run.sh 1
-detects 'FAIL  fails early' bash -ec 'work=$0 machines=true; source scripts/journey-lib.sh
+detects 'FAIL  fails early' bash -ec 'work=$0 machines=true; source scripts/test/journey-lib.sh
     fails_early() { false; true; }; steps fails_early' "$work"
 
 # The test runner
 
 # runner COMMAND...: runs the command as a job with a time limit of $limit minutes.
 runner() {
-    PYTHONPATH=scripts python3 -c 'import sys; from test_runner import *
+    PYTHONPATH=scripts/test python3 -c 'import sys; from test_runner import *
 runner = Runner(10); runner.stage("stage", [Job("job", sys.argv[2:], float(sys.argv[1]))]); runner.finish()' "${limit:-10}" "$@"
 }
 cat > "$work/Planted.swift" << 'END'

@@ -3,10 +3,10 @@
 # again, kills its daemon, cleans up, and checks that the host is unchanged.
 # Uses separate network, PID and mount namespaces, so it does not affect a demo or daemon on this machine.
 set -euo pipefail
-source "$(dirname "$0")/lib.sh"
+source "$(dirname "$0")/../lib.sh"
 help_if_requested "$@"
-cd "$(dirname "$0")/.."
-[ "$(id -u)" = 0 ] || { echo "test-demo: needs root; run: sudo scripts/test-demo.sh" >&2; exit 1; }
+cd "$(dirname "$0")/../.."
+[ "$(id -u)" = 0 ] || { echo "test-demo: needs root; run: sudo scripts/test/test-demo.sh" >&2; exit 1; }
 
 if [ "${1:-}" != --inside ]; then
     export STELLAR_DEMO_NAME=stellar-demo-test-$$ STELLAR_DEMO_BIN=${1:-bin}
@@ -49,14 +49,14 @@ state() (
 # demo NAME: runs the demo, and saves its output in $work/NAME. Prints the output and the logs if it fails.
 demo() {
     local status=0
-    scripts/demo.sh > "$work/$1" 2>&1 < /dev/null || status=$?
+    scripts/demo/demo.sh > "$work/$1" 2>&1 < /dev/null || status=$?
     [ $status = 0 ] || { cat "$work/$1"; tail -n 50 /var/lib/"$name"/log/*; }
     return $status
 }
 shows() { grep -qE -- "$2" "$work/$1" || { echo "no line matches: $2"; cat "$work/$1"; return 1; }; }
 daemon() { cut -d' ' -f1 "/var/lib/$name/pids/stellar"; }
 task() { ctr --address "/run/$name/containerd/containerd.sock" --namespace "$name" tasks ls | awk '$1 == "example.redis.0" {print $2, $3}'; }
-clean() { scripts/demo-clean.sh > "$work/clean" 2>&1 || { cat "$work/clean"; return 1; }; }
+clean() { scripts/demo/demo-clean.sh > "$work/clean" 2>&1 || { cat "$work/clean"; return 1; }; }
 same() { diff "$1" "$2"; }
 # Retries, because killed processes and the links of a deleted network namespace take a moment to disappear.
 leaves_nothing() {

@@ -2,9 +2,9 @@
 # test-embedding.sh: builds the Examples/Embedding package, and checks the output of its programs. Also checks that each
 # Swift code block in the README and in StellarCore's documentation matches a snippet from that package.
 set -euo pipefail
-source "$(dirname "$0")/lib.sh"
+source "$(dirname "$0")/../lib.sh"
 help_if_requested "$@"
-cd "$(dirname "$0")/.."
+cd "$(dirname "$0")/../.."
 failed=0
 
 # Extract the snippets, which are the lines between "// snippet: NAME" and "// snippet: end". Remove the opening marker's
@@ -33,7 +33,7 @@ done
 
 # Use a separate build directory, because two packages cannot share one.
 build=.build-embedding
-scripts/build.sh --package-path Examples/Embedding --scratch-path $build
+scripts/build/debug.sh --package-path Examples/Embedding --scratch-path $build
 
 # expect NAME STATUS EXPECTED PROGRAM ARGUMENT...: runs an example program, and checks its exit status and its combined
 # stdout and stderr.

@@ -2,9 +2,9 @@
 # test-package.sh [BINARIES]: packages the binaries in BINARIES (default: bin), checks the package with lintian, and
 # installs and removes it in a copy-on-write view of this machine.
 set -euo pipefail
-source "$(dirname "$0")/lib.sh"
+source "$(dirname "$0")/../lib.sh"
 help_if_requested "$@"
-cd "$(dirname "$0")/.."
+cd "$(dirname "$0")/../.."
 bin=${1:-bin}
 if [ "${2:-}" != --inside ]; then exec unshare --mount --net --propagation private "$0" "$bin" --inside; fi
 
@@ -14,7 +14,7 @@ mount -t tmpfs tmpfs "$work"
 mkdir "$work"/{changes,scratch,root}
 failures=0
 
-scripts/package.sh "$bin" "$work/dist" > /dev/null
+scripts/build/package.sh "$bin" "$work/dist" > /dev/null
 deb=$(echo "$work"/dist/*.deb)
 
 mount -t overlay overlay -o "lowerdir=/,upperdir=$work/changes,workdir=$work/scratch" "$work/root"
@@ -30,7 +30,7 @@ check "passes lintian" lintian --fail-on error,warning "$deb"
 check "has a tarball with a checksum for the binary" \
     sh -c "tar -xzf $work/dist/*.tar.gz -C $work && cd $work/stellar-*/bin && sha256sum --check stellar.sha256"
 check "installs" inside 'dpkg --install /run/stellar.deb'
-commit=${STELLAR_COMMIT:-$(scripts/commit.sh)}
+commit=${STELLAR_COMMIT:-$(scripts/build/commit.sh)}
 [ -z "$commit" ] || check "reports its commit" has "($commit)" inside 'stellar --version'
 check "has a valid unit and configuration" \
     inside 'systemd-analyze verify stellar.service; stellar health | grep "the daemon is not running"'

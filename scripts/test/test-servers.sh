@@ -6,20 +6,20 @@
 #   installer   sudo, firewalls and a dropped connection (`make soak`)
 #   lifecycle   Docker on a node, upgrades under load, and removing a node (`make soak`)
 #
-# KEEP=1 leaves the machines running for scripts/servers.sh.
+# KEEP=1 leaves the machines running for scripts/lab/servers.sh.
 set -euo pipefail
-source "$(dirname "$0")/lib.sh"
+source "$(dirname "$0")/../lib.sh"
 help_if_requested "$@"
-cd "$(dirname "$0")/.."
+cd "$(dirname "$0")/../.."
 journey=${1:-}
 [[ $journey =~ ^(readme|installer|lifecycle)$ ]] || { echo "test-servers: name a journey: readme, installer or lifecycle" >&2; exit 2; }
 bin=$(realpath "${2:-bin}")
 checkout=$PWD
 export SERVERS_DIR=/var/tmp/stellar-servers-$$
-machines=$PWD/scripts/servers.sh
+machines=$PWD/scripts/lab/servers.sh
 host=server
 work=$SERVERS_DIR/work
-source scripts/journey-lib.sh
+source scripts/test/journey-lib.sh
 trap 'if [ -z "${KEEP:-}" ]; then "$machines" down; else echo "kept: SERVERS_DIR=$SERVERS_DIR"; fi' EXIT
 
 sctl() { laptop sctl "$@"; }
@@ -206,7 +206,7 @@ installs_an_older_version() {
     local tag
     if tag=$(git -C "$checkout" describe --tags --abbrev=0 --match 'v*' HEAD^ 2> /dev/null); then
         git clone -q --branch "$tag" "$checkout" "$work/previous"
-        env -u STELLAR_COMMIT "$work/previous/scripts/release.sh" stellar
+        env -u STELLAR_COMMIT "$work/previous/scripts/build/release.sh" stellar
         cp "$work/previous/bin/stellar" "$work/other"
     fi
     enable_ufw 2
@@ -283,5 +283,5 @@ lifecycle() {
 }
 
 "$machines" up 2
-quietly scripts/package.sh "$bin" "$work/dist"
+quietly scripts/build/package.sh "$bin" "$work/dist"
 $journey

@@ -2,16 +2,16 @@
 # test-vm.sh [BINARIES]: tests what needs a kernel of its own, on two Debian 13 virtual machines (`make test-vm`): cgroup v2,
 # AppArmor, WireGuard, reboots and power cuts. It uses the release binaries in BINARIES (default: bin).
 #
-# KEEP=1 leaves the machines running for scripts/vm.sh.
+# KEEP=1 leaves the machines running for scripts/lab/vm.sh.
 set -euo pipefail
-source "$(dirname "$0")/lib.sh"
+source "$(dirname "$0")/../lib.sh"
 help_if_requested "$@"
-cd "$(dirname "$0")/.."
+cd "$(dirname "$0")/../.."
 bin=$(realpath "${1:-bin}")
-machines=$PWD/scripts/vm.sh
+machines=$PWD/scripts/lab/vm.sh
 host=vm
 work=$(mktemp -d)
-source scripts/journey-lib.sh
+source scripts/test/journey-lib.sh
 trap '[ -n "${KEEP:-}" ] || "$machines" down; rm -rf "$work"' EXIT
 
 sctl() { laptop "$bin/sctl" "$@"; }

@@ -57,7 +57,7 @@ class Build:
     """Builds the tests, and makes a job for each of their suites."""
 
     def __init__(self, runner, directory=".build", flags=(), downloads=()):
-        build = script("scripts/build.sh", "--build-tests", "--scratch-path", directory, *flags, minutes=45)
+        build = script("scripts/build/debug.sh", "--build-tests", "--scratch-path", directory, *flags, minutes=45)
         runner.stage("build", [build, *downloads], workers=2)
         # Run the test binary directly, because concurrent `swift test` commands overwrite each other's build description.
         self.command = [f"{directory}/debug/stellarPackageTests.xctest", "--testing-library", "swift-testing", "--no-parallel"]
@@ -95,12 +95,12 @@ def require_everything():
 
 
 def lint(runner):
-    runner.stage("lint", [script("scripts/format.sh --lint"), script("scripts/tidy.sh")], workers=2)
+    runner.stage("lint", [script("scripts/lint/format.sh --lint"), script("scripts/lint/tidy.sh")], workers=2)
 
 
 def build_checks():
     binaries = [f".build/debug/{name}" for name in ("stellar", "sctl", "stellar-log")]
-    return [script("scripts/check-foundation.sh", *binaries), script("scripts/generate-reference.py --check"), script("Fuzz/typecheck.sh")]
+    return [script("scripts/lint/check-foundation.sh", *binaries), script("scripts/generate/reference.py --check"), script("Fuzz/typecheck.sh")]
 
 
 def unit(runner):
@@ -123,8 +123,8 @@ def asan(runner):
     require_everything()
     options = Path(".build-asan/options.o").resolve()
     options.parent.mkdir(exist_ok=True)
-    subprocess.check_call(["clang", "-c", "-fPIC", "-o", options, "scripts/asan-options.c"])
-    build = Build(runner, ".build-asan", ["--sanitize=address", "-Xlinker", options], downloads=[script("scripts/fetch-axe.sh")])
+    subprocess.check_call(["clang", "-c", "-fPIC", "-o", options, "scripts/test/asan-options.c"])
+    build = Build(runner, ".build-asan", ["--sanitize=address", "-Xlinker", options], downloads=[script("scripts/test/fetch-axe.sh")])
     runner.stage("tests with AddressSanitizer", build.suites(skip=[SIMULATIONS]), INTEGRATION_WORKERS)
 
 
@@ -133,26 +133,26 @@ def everything(runner):
     lint(runner)
     # This directory is outside the checkout, which the proxy's unprivileged user may be unable to read.
     with tempfile.TemporaryDirectory() as newest:
-        download = script("scripts/newest-programs.sh", newest)
+        download = script("scripts/test/newest-programs.sh", newest)
         if os.environ.get("STELLAR_REQUIRE_NEWEST") != "1":
             download.command = ["sh", "-c", '"$0" "$1" || rm -rf "$1/usr"'] + download.command
-        build = Build(runner, downloads=[download, script("scripts/fetch-axe.sh"), script("scripts/servers.sh image")])
+        build = Build(runner, downloads=[download, script("scripts/test/fetch-axe.sh"), script("scripts/lab/servers.sh image")])
         runner.stage("unit tests", build.suites(skip=[INTEGRATION, SIMULATIONS]) + build_checks(), UNIT_WORKERS)
 
         # The release build often uses only one core. Fill the other with checks that do not depend on timing.
         others = build.suites(SIMULATIONS, skip=[BINARIES])
-        others += [script("scripts/test-checks.sh"), script("scripts/test-embedding.sh"), script("scripts/docs.sh")]
-        runner.stage("release build and simulations", [script("scripts/release.sh", minutes=45)] + low_priority(others), workers=2)
+        others += [script("scripts/test/test-checks.sh"), script("scripts/test/test-embedding.sh"), script("scripts/generate/docs.sh")]
+        runner.stage("release build and simulations", [script("scripts/build/release.sh", minutes=45)] + low_priority(others), workers=2)
 
         os.environ["STELLAR_PROGRAMS"] = str(Path("bin").resolve())
-        jobs = [script("scripts/test-servers.sh readme")]
+        jobs = [script("scripts/test/test-servers.sh readme")]
         if Path(newest, "usr").exists():
             path = f"{newest}/usr/bin:{os.environ['PATH']}"
             jobs += build.suites(NEWEST, label=" with the newest programs", STELLAR_NEWEST=newest, PATH=path)
         else:
-            say("skip  the tests with the newest programs, which are not available; scripts/newest-programs.sh shows why")
-        jobs += [script("scripts/test-package.sh"), script("scripts/test-demo.sh")] + build.suites(f"{INTEGRATION}|{BINARIES}")
-        jobs += [script("scripts/check-tail-calls.sh", ".build-release/release/stellar", ".build-release/release/sctl")]
+            say("skip  the tests with the newest programs, which are not available; scripts/test/newest-programs.sh shows why")
+        jobs += [script("scripts/test/test-package.sh"), script("scripts/test/test-demo.sh")] + build.suites(f"{INTEGRATION}|{BINARIES}")
+        jobs += [script("scripts/lint/check-tail-calls.sh", ".build-release/release/stellar", ".build-release/release/sctl")]
         runner.stage("integration tests on release binaries", jobs, INTEGRATION_WORKERS)
 
 
@@ -161,7 +161,7 @@ def main(name="", *arguments):
     if not plan or len(arguments) != (1 if plan is only else 0):
         print(__doc__.strip())
         sys.exit(0 if name in ("-h", "--help") else 2)
-    os.chdir(Path(__file__).resolve().parent.parent)
+    os.chdir(Path(__file__).resolve().parents[2])
     runner = Runner(minutes=80)
     plan(runner, *arguments)
     runner.finish()

@@ -6,7 +6,7 @@
 #
 #     STELLAR_WORDPRESS=DIRECTORY swift test --filter WordPressTests
 set -euo pipefail
-source "$(dirname "$0")/lib.sh"
+source "$(dirname "$0")/../lib.sh"
 help_if_requested "$@"
 
 fail() { echo "wordpress-packages: $*" >&2; exit 1; }
@@ -14,7 +14,7 @@ fail() { echo "wordpress-packages: $*" >&2; exit 1; }
 [ $# = 1 ] || fail "expected one argument, the directory to unpack into"
 mkdir -p "$1"
 target=$(realpath "$1")
-cd "$(dirname "$0")/.."
+cd "$(dirname "$0")/../.."
 mkdir -p .build/wordpress
 cd .build/wordpress
 

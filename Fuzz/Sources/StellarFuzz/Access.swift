@@ -3,6 +3,7 @@ import Logging
 @testable import StellarAPI
 @testable import StellarDaemon
 @testable import StellarGossip
+@testable import StellarPeers
 @testable import StellarRPC
 @testable import StellarState
 

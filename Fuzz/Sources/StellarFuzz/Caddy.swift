@@ -1,4 +1,6 @@
 @testable import StellarDaemon
+@testable import StellarMonitoring
+@testable import StellarProxy
 
 /// Fuzzes Caddy's logs and messages. They are untrusted: Caddy runs as a less privileged user, and logs client input.
 func fuzzCaddyOutput(_ input: [UInt8]) {

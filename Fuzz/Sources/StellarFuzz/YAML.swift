@@ -1,5 +1,5 @@
+@testable import StellarCompose
 @testable import StellarCore
-@testable import StellarYAML
 
 @Sendable func fuzzYAML(_ input: [UInt8]) {
     let document: JSONNode

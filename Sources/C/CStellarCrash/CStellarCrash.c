@@ -54,7 +54,7 @@ static void *allocate(void *context, unsigned count, unsigned size) {
     return used <= sizeof arena ? arena + start : NULL;
 }
 
-// Points the stream at the section that scripts/release.sh adds, if the binary has one (elf(5)).
+// Points the stream at the section that scripts/build/release.sh adds, if the binary has one (elf(5)).
 static void open_symbols(z_stream *stream) {
     int fd = open("/proc/self/exe", O_RDONLY | O_CLOEXEC);
     char *file = mmap(NULL, lseek(fd, 0, SEEK_END), PROT_READ, MAP_PRIVATE, fd, 0);

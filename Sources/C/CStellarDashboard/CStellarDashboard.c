@@ -9,43 +9,43 @@ static const struct {
     const unsigned char *text;
 } files[] = {
     {"index.html", (const unsigned char[]){
-#embed "../../Dashboard/index.html" suffix(, 0)
+#embed "../../../Dashboard/index.html" suffix(, 0)
     }},
     {"style.css", (const unsigned char[]){
-#embed "../../Dashboard/style.css" suffix(, 0)
+#embed "../../../Dashboard/style.css" suffix(, 0)
     }},
     {"icon.svg", (const unsigned char[]){
-#embed "../../Dashboard/icon.svg" suffix(, 0)
+#embed "../../../Dashboard/icon.svg" suffix(, 0)
     }},
     {"main.js", (const unsigned char[]){
-#embed "../../Dashboard/main.js" suffix(, 0)
+#embed "../../../Dashboard/main.js" suffix(, 0)
     }},
     {"api.js", (const unsigned char[]){
-#embed "../../Dashboard/api.js" suffix(, 0)
+#embed "../../../Dashboard/api.js" suffix(, 0)
     }},
     {"dom.js", (const unsigned char[]){
-#embed "../../Dashboard/dom.js" suffix(, 0)
+#embed "../../../Dashboard/dom.js" suffix(, 0)
     }},
     {"ui.js", (const unsigned char[]){
-#embed "../../Dashboard/ui.js" suffix(, 0)
+#embed "../../../Dashboard/ui.js" suffix(, 0)
     }},
     {"chart.js", (const unsigned char[]){
-#embed "../../Dashboard/chart.js" suffix(, 0)
+#embed "../../../Dashboard/chart.js" suffix(, 0)
     }},
     {"overview.js", (const unsigned char[]){
-#embed "../../Dashboard/overview.js" suffix(, 0)
+#embed "../../../Dashboard/overview.js" suffix(, 0)
     }},
     {"app.js", (const unsigned char[]){
-#embed "../../Dashboard/app.js" suffix(, 0)
+#embed "../../../Dashboard/app.js" suffix(, 0)
     }},
     {"logs.js", (const unsigned char[]){
-#embed "../../Dashboard/logs.js" suffix(, 0)
+#embed "../../../Dashboard/logs.js" suffix(, 0)
     }},
     {"nodes.js", (const unsigned char[]){
-#embed "../../Dashboard/nodes.js" suffix(, 0)
+#embed "../../../Dashboard/nodes.js" suffix(, 0)
     }},
     {"risks.js", (const unsigned char[]){
-#embed "../../Dashboard/risks.js" suffix(, 0)
+#embed "../../../Dashboard/risks.js" suffix(, 0)
     }},
 };
 

@@ -3,11 +3,11 @@
 #pragma clang diagnostic ignored "-Wc23-extensions"
 
 static const char script[] = {
-#embed "../../Packaging/node.sh"
+#embed "../../../Packaging/node.sh"
     , 0};
 
 static const char unit[] = {
-#embed "../../Packaging/stellar.service"
+#embed "../../../Packaging/stellar.service"
     , 0};
 
 const char *stellar_node_script(void) { return script; }

@@ -22,7 +22,10 @@ package struct LocalNode: LocalAppNode {
             return ResolvedImage(digest: digest)
         }
         guard policy != .never else {
-            throw StellarError(.notFound, "image \(image) is not on node \(reconciler.node.id), and its pull_policy is never")
+            throw StellarError(
+                .notFound,
+                "image \(image) is not on node \(reconciler.node.id), and its pull_policy is never"
+            )
         }
         do {
             return ResolvedImage(digest: try await runtime.registryDigest(image))

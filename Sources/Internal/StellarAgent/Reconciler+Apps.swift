@@ -1,7 +1,7 @@
 import Logging
 package import StellarCore
 package import StellarState
-import StellarStorage
+import StellarStore
 
 /// The operations that user commands, such as deploy and restart, perform on this node's replicas.
 extension Reconciler {
@@ -91,7 +91,10 @@ extension Reconciler {
             }
             journaled(operations.filter { machines[$0.key]?.journal == nil })
         } catch {
-            logger.debug("cannot start the replicas in one batch", metadata: ["reason": "\(StellarError(of: error).message)"])
+            logger.debug(
+                "cannot start the replicas in one batch",
+                metadata: ["reason": "\(StellarError(of: error).message)"]
+            )
         }
     }
 

@@ -1,7 +1,6 @@
 import Logging
 import StellarCore
 import StellarState
-import StellarStorage
 import StellarStore
 
 /// Applies changes in the apps' desired state to this node. The agent only reads the desired state; the orchestrator writes it.

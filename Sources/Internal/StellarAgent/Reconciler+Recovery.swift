@@ -153,7 +153,10 @@ extension Reconciler {
         do {
             swept += try await runner.runtime.sweep(keeping: strays.union(slots.map(\.id.description) + runContainers))
         } catch {
-            logger.warning("cannot clean up orphaned resources", metadata: ["reason": "\(StellarError(of: error).message)"])
+            logger.warning(
+                "cannot clean up orphaned resources",
+                metadata: ["reason": "\(StellarError(of: error).message)"]
+            )
         }
         for thing in swept { logger.info("removed an orphaned resource", metadata: ["what": "\(thing)"]) }
     }

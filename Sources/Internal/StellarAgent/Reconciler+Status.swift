@@ -1,7 +1,6 @@
 import Logging
 package import StellarCore
 import StellarState
-import StellarStorage
 package import StellarStore
 import StellarSystem
 

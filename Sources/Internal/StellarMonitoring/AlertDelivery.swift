@@ -1,23 +1,26 @@
 import FoundationEssentials
 import StellarAPI
 import StellarCore
-import StellarRuntime
+import StellarProxy
+package import StellarRuntime
 import StellarState
 
 /// Sends notifications to receivers over HTTP.
-protocol AlertTransport: Sendable {
+package protocol AlertTransport: Sendable {
     /// - Throws: If the receiver does not answer with a 2xx status. The error does not contain the URL.
     func send(_ request: HTTPRequest) async throws
 }
 
 /// Sends notifications with libcurl. It follows no redirects and refuses loopback and link-local addresses, so that a
 /// URL cannot reach the node's own services or the cloud metadata service.
-struct CurlAlertTransport: AlertTransport {
+package struct CurlAlertTransport: AlertTransport {
     private static let timeout = Duration.seconds(10)
 
-    let client = CurlClient(maximumTransfers: 2)
+    package let client = CurlClient(maximumTransfers: 2)
 
-    func send(_ request: HTTPRequest) async throws {
+    package init() {}
+
+    package func send(_ request: HTTPRequest) async throws {
         var request = request
         request.allowsLocalAddresses = false
         request.timeouts.total = Self.timeout
@@ -44,7 +47,7 @@ extension AlertReceiver {
     /// The request that tells this receiver about `changes`.
     ///
     /// - Parameter node: The node that sends it.
-    func request(for changes: AlertTracker.Changes, from node: String) -> HTTPRequest {
+    package func request(for changes: AlertTracker.Changes, from node: String) -> HTTPRequest {
         func post(_ body: String, headers: [HTTPHeader]) -> HTTPRequest {
             HTTPRequest(.post, url, headers: headers, body: Data(body.utf8))
         }

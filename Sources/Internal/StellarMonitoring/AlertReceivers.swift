@@ -1,22 +1,24 @@
+package import StellarAPI
 import StellarCore
-import StellarAPI
 import StellarRuntime
-import StellarState
+package import StellarState
 import StellarStore
 import SwiftProtobuf
 
 /// Adds, lists, tests and deletes the receivers of alerts.
-struct AlertReceivers: Sendable {
+package struct AlertReceivers: Sendable {
     private static let maximumCount = 16
     private static let maximumURLBytes = 2048
 
-    var store: any StorePort
-    var transport: any AlertTransport
+    package var store: any StorePort
+    package var transport: any AlertTransport
 
-    var all: [MonitorReceiver] { store.rows(in: Tables.alertReceivers).map { message(for: $0.value, named: $0.key) } }
+    package var all: [MonitorReceiver] {
+        store.rows(in: Tables.alertReceivers).map { message(for: $0.value, named: $0.key) }
+    }
 
     /// Adds a receiver, named after its URL's host.
-    func add(url: String, format: String) async throws -> MonitorReceiver {
+    package func add(url: String, format: String) async throws -> MonitorReceiver {
         try CurlClient.load()
         guard url.utf8.count <= Self.maximumURLBytes, !url.utf8.contains(0), let host = URLParts(url)?.host else {
             throw StellarError(.invalidArgument, "invalid URL: it must start with https:// or http://")
@@ -43,12 +45,12 @@ struct AlertReceivers: Sendable {
         return message(for: receiver, named: name)
     }
 
-    func delete(_ name: String) async throws {
+    package func delete(_ name: String) async throws {
         _ = try receiver(named: name)
         try await store.write(cleanup(of: name) + [Tables.alertReceivers.delete(name)])
     }
 
-    func test(_ name: String, from node: String) async throws {
+    package func test(_ name: String, from node: String) async throws {
         let alert = Alert(
             kind: "test",
             subject: name,

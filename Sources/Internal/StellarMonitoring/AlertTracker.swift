@@ -1,19 +1,19 @@
-import StellarState
+package import StellarState
 
 /// Decides when an alert is sent and when it is resolved, so that a restart or a brief fault notifies nobody.
-struct AlertTracker: Sendable {
+package struct AlertTracker: Sendable {
     /// How long a problem must last before it is sent.
-    static let delay = Duration.seconds(30)
+    package static let delay = Duration.seconds(30)
     /// The delay for a problem that normally resolves by itself, such as a replica that is starting.
     static let infoDelay = Duration.seconds(15 * 60)
     /// How long a problem must be gone before it is resolved.
     static let recovery = Duration.seconds(20)
 
-    struct Changes: Sendable, Equatable {
+    package struct Changes: Sendable, Equatable {
         var firing: [Alert] = []
         var resolved: [Alert] = []
 
-        var isEmpty: Bool { firing.isEmpty && resolved.isEmpty }
+        package var isEmpty: Bool { firing.isEmpty && resolved.isEmpty }
     }
 
     private struct Sighting {
@@ -34,7 +34,7 @@ struct AlertTracker: Sendable {
         self.now = now
     }
 
-    mutating func observe(_ alerts: [Alert], now: ContinuousClock.Instant) {
+    package mutating func observe(_ alerts: [Alert], now: ContinuousClock.Instant) {
         self.now = now
         current = alerts.map(\.id)
         for alert in alerts {
@@ -48,7 +48,7 @@ struct AlertTracker: Sendable {
     }
 
     /// Returns the changes to send to a receiver, given the unresolved alerts that it was already sent.
-    func changes(since sent: [Alert]) -> Changes {
+    package func changes(since sent: [Alert]) -> Changes {
         let severities = Dictionary(sent.map { ($0.id, $0.severity) }, uniquingKeysWith: max)
         let firing = current.compactMap { sightings[$0] }.filter { sighting in
             let delay = sighting.alert.severity == .info ? Self.infoDelay : Self.delay

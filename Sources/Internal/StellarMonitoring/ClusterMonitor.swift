@@ -1,16 +1,18 @@
-import Logging
+package import Logging
 import StellarCore
-import StellarState
+package import StellarPeers
+package import StellarProxy
+package import StellarState
 import StellarStore
 import StellarSystem
 
 /// Takes snapshots of the cluster, and runs this node's monitoring tasks.
-actor ClusterMonitor {
+package actor ClusterMonitor {
     /// How often the disk is measured and the certificate files are read.
     private static let slowInterval = Duration.seconds(60)
 
-    nonisolated let meter: NodeMeter
-    nonisolated let receivers: AlertReceivers
+    package nonisolated let meter: NodeMeter
+    package nonisolated let receivers: AlertReceivers
     private let cluster: ClusterOperations
     private let cache: LiveAppCache
     private let proxy: NodeProxy
@@ -18,7 +20,7 @@ actor ClusterMonitor {
     /// Set only while this node is running out of disk space.
     private var freeDiskPercent: Int?
 
-    init(
+    package init(
         cluster: ClusterOperations,
         cache: LiveAppCache,
         proxy: NodeProxy,
@@ -32,7 +34,7 @@ actor ClusterMonitor {
         receivers = AlertReceivers(store: cluster.store, transport: transport)
     }
 
-    nonisolated func snapshot() async -> ClusterSnapshot {
+    package nonisolated func snapshot() async -> ClusterSnapshot {
         var snapshot = ClusterSnapshot(
             members: await cluster.nodes(),
             cache: cache,
@@ -57,7 +59,7 @@ actor ClusterMonitor {
     /// Runs until the task is cancelled.
     ///
     /// - Parameter directories: The directories whose file systems are watched for low disk space.
-    nonisolated func run(watching directories: [String], logger: Logger) async {
+    package nonisolated func run(watching directories: [String], logger: Logger) async {
         let store = cluster.store
         let sender = AlertSender(store: store, transport: receivers.transport, clock: cluster.clock)
         let alerts = Controller(failure: "cannot send alerts", clock: cluster.clock, logger: logger)

@@ -1,6 +1,6 @@
-import StellarAPI
+package import StellarAPI
 import StellarCore
-import StellarState
+package import StellarState
 import SwiftProtobuf
 
 extension ClusterSnapshot {
@@ -11,7 +11,7 @@ extension ClusterSnapshot {
     private static let day: Int64 = 24 * 3600
 
     /// The cluster's current problems, the most severe first.
-    var alerts: [Alert] {
+    package var alerts: [Alert] {
         let all =
             nodeAlerts + diskAlerts + services.compactMap(alert) + failedDeploys.compactMap(alert)
             + jobs.compactMap(alert) + volumeAlerts + certificateAlerts + receiverAlerts
@@ -221,7 +221,7 @@ extension Alert {
     /// Warning. The last notification could not be delivered to a receiver.
     static let deliveryFailed = "delivery_failed"
 
-    var message: MonitorAlert {
+    package var message: MonitorAlert {
         .with {
             $0.kind = kind
             $0.subject = subject

@@ -1,11 +1,11 @@
-import StellarAPI
+package import StellarAPI
 import StellarCore
 import StellarState
 import SwiftProtobuf
 
 extension ClusterSnapshot {
     /// The services and volumes that would not survive the failure of a single node.
-    var risks: [MonitorRisk] { services.compactMap(risk) + volumes.compactMap { risk($0.report) } }
+    package var risks: [MonitorRisk] { services.compactMap(risk) + volumes.compactMap { risk($0.report) } }
 
     /// A service is at risk if all of its running replicas are on one node.
     private func risk(_ service: ServiceState) -> MonitorRisk? {

@@ -1,14 +1,15 @@
-import StellarAPI
-import StellarCore
-import StellarState
+package import StellarAPI
+package import StellarCore
+import StellarNode
+package import StellarState
 
 /// This node's view of the cluster at one moment. Alerts, risks and metrics are pure functions of the snapshot.
 ///
 /// It comes from gossip and the local store alone, so taking it causes no traffic.
-struct ClusterSnapshot: Sendable {
-    struct NodeState: Sendable {
-        var name: String
-        var status = NodeView.Status.alive
+package struct ClusterSnapshot: Sendable {
+    package struct NodeState: Sendable {
+        package var name: String
+        package var status = NodeView.Status.alive
         /// Whether this node can reach it. A suspect node still counts as up, and so does one whose daemon is restarting.
         var isUp = true
         var isDraining = false
@@ -16,8 +17,8 @@ struct ClusterSnapshot: Sendable {
         var freeDiskPercent: Int?
     }
 
-    struct ReplicaState: Sendable {
-        enum Condition: Sendable {
+    package struct ReplicaState: Sendable {
+        package enum Condition: Sendable {
             case ready
             /// It is being created, or waits for its dependencies or its first health check.
             case starting
@@ -28,18 +29,18 @@ struct ClusterSnapshot: Sendable {
             case unavailable
         }
 
-        var node: String
+        package var node: String
         var condition: Condition
     }
 
-    struct ServiceState: Sendable {
-        var app: String
-        var spec: Service
-        var replicas: [ReplicaState]
+    package struct ServiceState: Sendable {
+        package var app: String
+        package var spec: Service
+        package var replicas: [ReplicaState]
 
-        var name: String { "\(app).\(spec.name)" }
+        package var name: String { "\(app).\(spec.name)" }
 
-        func count(_ condition: ReplicaState.Condition) -> Int { replicas.count { $0.condition == condition } }
+        package func count(_ condition: ReplicaState.Condition) -> Int { replicas.count { $0.condition == condition } }
     }
 
     /// A deploy that did not succeed, and is still the app's latest.
@@ -52,17 +53,17 @@ struct ClusterSnapshot: Sendable {
     }
 
     /// This node's name.
-    var node: String
+    package var node: String
     /// Seconds since 1970.
-    var now: Int64
-    var nodes: [NodeState] = []
+    package var now: Int64
+    package var nodes: [NodeState] = []
     /// All services except jobs.
-    var services: [ServiceState] = []
-    var jobs: [JobsJob] = []
+    package var services: [ServiceState] = []
+    package var jobs: [JobsJob] = []
     var failedDeploys: [FailedDeploy] = []
-    var volumes: [(report: VolumeReport, standby: StandbyPolicy?)] = []
+    package var volumes: [(report: VolumeReport, standby: StandbyPolicy?)] = []
     /// The validity period of each host name's certificate, in seconds since 1970.
-    var certificates: [String: ClosedRange<Int64>] = [:]
+    package var certificates: [String: ClosedRange<Int64>] = [:]
     /// The receivers that did not accept their last notification.
     var failingReceivers: [String] = []
 }

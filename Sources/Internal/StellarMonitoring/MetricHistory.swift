@@ -1,8 +1,8 @@
-import StellarAPI
+package import StellarAPI
 import SwiftProtobuf
 
 /// One app's resource use and requests on this node, for the dashboard's graphs. It takes at most about 100 kB.
-struct MetricHistory: Sendable {
+package struct MetricHistory: Sendable {
     /// The time between two samples, in seconds.
     static let sampleInterval: Int64 = 15
 
@@ -36,13 +36,13 @@ struct MetricHistory: Sendable {
     /// Whether the app has had neither a container nor a request on this node for a day.
     var isIdle: Bool { day.points.reversed().allSatisfy { $0.memory == 0 && $0.requests == 0 } }
 
-    mutating func add(_ sample: MonitorPoint) {
+    package mutating func add(_ sample: MonitorPoint) {
         hour.add(sample)
         day.add(sample)
     }
 
     /// - Parameter now: Seconds since 1970.
-    func response(for range: MonitorHistoryRequest.Range, now: Int64) -> MonitorHistoryResponse {
+    package func response(for range: MonitorHistoryRequest.Range, now: Int64) -> MonitorHistoryResponse {
         let series = range == .day ? day : hour
         return .with {
             $0.step = UInt32(series.step)
@@ -52,7 +52,7 @@ struct MetricHistory: Sendable {
     }
 
     /// Adds up the points of several nodes, and estimates their latencies.
-    static func sum(_ points: [MonitorPoint]) -> [MonitorPoint] {
+    package static func sum(_ points: [MonitorPoint]) -> [MonitorPoint] {
         let sums = Dictionary(points.map { ($0.time, $0) }) { $0.combined(with: $1, by: +) }
         return sums.values.sorted { $0.time < $1.time }.map { sum in
             var point = sum

@@ -1,14 +1,16 @@
-import StellarAPI
+package import StellarAPI
 import StellarCore
-import StellarState
+package import StellarState
 import SwiftProtobuf
 
 /// Metrics in the Prometheus text exposition format, version 0.0.4.
-struct MetricsText {
+package struct MetricsText {
     /// A value, with the values of its labels in the order of ``Metric/labels``.
     typealias Sample = (labels: [String], value: Double)
 
-    private(set) var text = ""
+    package private(set) var text = ""
+
+    package init() {}
 
     private mutating func add(_ metric: Metric, _ samples: [Sample]) {
         text += "# HELP \(metric.name) \(metric.help)\n# TYPE \(metric.name) \(metric.kind.rawValue)\n"
@@ -30,7 +32,7 @@ struct MetricsText {
 
     // MARK: This node
 
-    mutating func add(host: HealthNodeHealth) {
+    package mutating func add(host: HealthNodeHealth) {
         add(.buildInfo, [([StellarVersion.current, StellarVersion.revision], 1)])
         add(.startTime, [([], Double(host.startedAt.seconds))])
         add(.nodeProblems, [([], Double(host.problems.count))])
@@ -42,7 +44,7 @@ struct MetricsText {
     }
 
     /// Adds this node's containers, under cAdvisor's names.
-    mutating func add(containers: [ReplicaUsage], apps: [String: DesiredApp]) {
+    package mutating func add(containers: [ReplicaUsage], apps: [String: DesiredApp]) {
         let labeled = containers.compactMap { usage -> ([String], ReplicaUsage)? in
             guard let id = ContainerID(usage.replica) else { return nil }
             let image = apps[id.app]?.app.service(named: id.service)?.image ?? ""
@@ -61,7 +63,7 @@ struct MetricsText {
     }
 
     /// Adds the requests that this node's proxy has handled, by app.
-    mutating func add(requests: [String: RequestCounts]) {
+    package mutating func add(requests: [String: RequestCounts]) {
         let apps = requests.sorted { $0.key < $1.key }
         let classes = apps.flatMap { app, counts in
             counts.classes.enumerated().map { Sample([app, "\($0 + 1)xx"], Double($1)) }
@@ -83,7 +85,7 @@ struct MetricsText {
     // MARK: The cluster
 
     /// Adds the state of the whole cluster. Every node reports it, so queries must use `max by`, not `sum`.
-    mutating func add(cluster: ClusterSnapshot) {
+    package mutating func add(cluster: ClusterSnapshot) {
         func labels(_ name: String) -> [String] { name.split(separator: ".").map { String($0) } }
         let members = cluster.nodes.map { Sample([$0.name], $0.isUp ? 1 : 0) }
         add(.memberUp, members)

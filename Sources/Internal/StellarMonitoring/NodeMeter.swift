@@ -1,13 +1,14 @@
-import StellarAPI
-import StellarAgent
+package import StellarAPI
+package import StellarAgent
 import StellarCore
+package import StellarProxy
 import StellarRuntime
 import StellarState
-import StellarSystem
+package import StellarSystem
 import SwiftProtobuf
 
 /// Counts the requests in this node's access log, samples its containers, and reports their crash loops.
-actor NodeMeter {
+package actor NodeMeter {
     /// Apps beyond this number have no history on this node.
     private static let maximumApps = 100
 
@@ -27,7 +28,7 @@ actor NodeMeter {
     /// Each replica's CPU time at the last sample, in nanoseconds.
     private var cpuTimes: [ContainerID: UInt64] = [:]
 
-    init(agent: Reconciler, proxy: NodeProxy, namespace: String, clock: HostClock) {
+    package init(agent: Reconciler, proxy: NodeProxy, namespace: String, clock: HostClock) {
         self.agent = agent
         self.proxy = proxy
         self.namespace = namespace
@@ -37,18 +38,18 @@ actor NodeMeter {
     }
 
     /// The requests that this node's proxy has answered since the daemon started, by app.
-    func requests() async -> [String: RequestCounts] {
+    package func requests() async -> [String: RequestCounts] {
         await readLog()
         // A counter must be scraped at zero, or its first increase is lost.
         return totals.merging(await proxy.routes.apps.map { ($0, RequestCounts()) }) { counted, _ in counted }
     }
 
-    func history(_ request: MonitorHistoryRequest) -> MonitorHistoryResponse {
+    package func history(_ request: MonitorHistoryRequest) -> MonitorHistoryResponse {
         (histories[request.app] ?? MetricHistory()).response(for: request.range, now: clock.unixSeconds)
     }
 
     /// Runs until the task is cancelled.
-    func run() async throws {
+    package func run() async throws {
         var last = (slot: clock.unixSeconds / MetricHistory.sampleInterval, time: clock.now)
         var isBusy = false
         while true {

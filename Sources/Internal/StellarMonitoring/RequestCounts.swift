@@ -1,20 +1,20 @@
 /// Counts of HTTP requests, by status class and by duration.
-struct RequestCounts: Sendable, Equatable {
+package struct RequestCounts: Sendable, Equatable {
     /// The upper bounds of the latency buckets, in seconds. One more bucket takes the slower requests.
     static let bounds = [0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10]
 
     /// The number of responses with a status of 1xx to 5xx.
     private(set) var classes = [UInt64](repeating: 0, count: 5)
     /// Not cumulative.
-    private(set) var buckets = [UInt64](repeating: 0, count: bounds.count + 1)
+    package private(set) var buckets = [UInt64](repeating: 0, count: bounds.count + 1)
     /// The sum of the durations in ``buckets``.
-    private(set) var seconds = 0.0
+    package private(set) var seconds = 0.0
 
-    var total: UInt64 { classes.reduce(0, +) }
-    var errors: UInt64 { classes[4] }
+    package var total: UInt64 { classes.reduce(0, +) }
+    package var errors: UInt64 { classes[4] }
 
     /// - Parameter status: 0 if the client disconnected first, which counts as 4xx.
-    mutating func add(status: Int, seconds: Double) {
+    package mutating func add(status: Int, seconds: Double) {
         classes[status < 100 ? 3 : min(status / 100, 5) - 1] += 1
         // The duration of a websocket is not a latency.
         guard status != 101 else { return }
@@ -22,14 +22,14 @@ struct RequestCounts: Sendable, Equatable {
         self.seconds += seconds
     }
 
-    mutating func add(_ other: RequestCounts) {
+    package mutating func add(_ other: RequestCounts) {
         classes = Self.sum(classes, other.classes)
         buckets = Self.sum(buckets, other.buckets)
         seconds += other.seconds
     }
 
     /// Adds two lists of counts, either of which may be empty.
-    static func sum(_ left: [UInt64], _ right: [UInt64]) -> [UInt64] {
+    package static func sum(_ left: [UInt64], _ right: [UInt64]) -> [UInt64] {
         left.isEmpty ? right : right.isEmpty ? left : zip(left, right).map(&+)
     }
 

@@ -1,5 +1,5 @@
-import StellarCore
-package import StellarState
+package import StellarCore
+import StellarState
 
 /// The error of a command about an app.
 package struct AppError: DaemonError, Hashable {

@@ -1,6 +1,5 @@
 import StellarCore
 import StellarState
-import StellarStorage
 import StellarStore
 import StellarSystem
 

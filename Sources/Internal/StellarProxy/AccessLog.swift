@@ -1,12 +1,12 @@
 import Glibc
-import StellarAPI
+package import StellarAPI
 import StellarCore
 import StellarSystem
 import SwiftProtobuf
 
 /// Reads Caddy's access log, which has one line of JSON for each request.
-final class AccessLog {
-    static let file = "access.log"
+package final class AccessLog {
+    package static let file = "access.log"
     /// Caddy rotates the file at 10 MB.
     private static let maximumBytes = 11 << 20
     /// Longer lines are skipped.
@@ -19,12 +19,12 @@ final class AccessLog {
     private var descriptor: Int32 = -1
     private var offset: off_t = 0
 
-    init(directory: String) { self.directory = directory }
+    package init(directory: String) { self.directory = directory }
 
     deinit { if descriptor >= 0 { close(descriptor) } }
 
     /// Returns the complete lines that were added since the previous call. The first call returns all lines of the current file.
-    func readNewLines() -> [ArraySlice<UInt8>] {
+    package func readNewLines() -> [ArraySlice<UInt8>] {
         let current = openCurrent()
         let lines = readToEnd()
         guard current >= 0 else { return lines }
@@ -39,7 +39,7 @@ final class AccessLog {
     }
 
     /// Makes ``readNewLines()`` skip the lines that the file has now.
-    func skipToEnd() {
+    package func skipToEnd() {
         if descriptor < 0 { descriptor = openCurrent() }
         offset = Self.status(of: descriptor)?.st_size ?? 0
     }
@@ -64,7 +64,7 @@ final class AccessLog {
     }
 
     /// Parses a line. Returns nil if it is not an access log entry.
-    static func entry(from line: ArraySlice<UInt8>) -> ProxyLogEntry? {
+    package static func entry(from line: ArraySlice<UInt8>) -> ProxyLogEntry? {
         guard let root = try? JSONReader.read(Array(line), maximumSize: maximumLineBytes),
             let request = root["request"],
             let time = duration(root["ts"])
@@ -94,7 +94,7 @@ final class AccessLog {
     }
 
     /// A `Host` header in lower case, without its port or a trailing dot.
-    static func hostName(of header: String) -> String {
+    package static func hostName(of header: String) -> String {
         let host = header.lowercased()
         return host.hasPrefix("[") ? host : host.prefix { $0 != ":" }.split(separator: ".").joined(separator: ".")
     }
@@ -102,7 +102,7 @@ final class AccessLog {
     /// Reads only the fields that metrics need. This runs for every request, so it searches the line instead of parsing it.
     ///
     /// A client cannot forge a match: inside a JSON string, every quote has a backslash before it.
-    static func summary(of line: ArraySlice<UInt8>) -> (host: String, status: Int, seconds: Double)? {
+    package static func summary(of line: ArraySlice<UInt8>) -> (host: String, status: Int, seconds: Double)? {
         line.withUnsafeBytes { bytes in
             var offset = 0
             // Caddy writes these fields in this order.

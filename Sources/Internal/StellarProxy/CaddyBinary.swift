@@ -68,7 +68,10 @@ struct CaddyBinary: Sendable {
     func load(_ configuration: CaddyConfiguration) async throws {
         let arguments = ["reload", "--force", "--config", "-", "--address", CaddyUser.adminAddress]
         if let errors = try await run(arguments, input: configuration.text).errors {
-            throw StellarError(.failedPrecondition, "caddy rejected the configuration: \(Self.errorMessage(in: errors))")
+            throw StellarError(
+                .failedPrecondition,
+                "caddy rejected the configuration: \(Self.errorMessage(in: errors))"
+            )
         }
     }
 

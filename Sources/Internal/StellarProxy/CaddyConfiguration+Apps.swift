@@ -1,23 +1,23 @@
-import StellarCore
+package import StellarCore
 import StellarState
 
 extension CaddyConfiguration {
     /// The part of the configuration that depends on apps. Caddy must reload when it changes.
-    struct Apps: Sendable, Hashable {
+    package struct Apps: Sendable, Hashable {
         /// Hosts with custom settings, in matching order.
-        var hosts: [Host] = []
+        package var hosts: [Host] = []
         /// Hosts that get a certificate from the cluster's own CA.
         var internalHosts: [String] = []
         /// Certificates supplied by users.
-        var certificates: [KeyPair] = []
+        package var certificates: [KeyPair] = []
     }
 
-    struct Host: Sendable, Hashable {
-        var name: String
+    package struct Host: Sendable, Hashable {
+        package var name: String
         /// Whether HTTP requests are redirected to HTTPS.
         var isSecure = false
         /// In matching order.
-        var routes: [Route] = []
+        package var routes: [Route] = []
 
         /// Whether the path of a request can decide if it needs a password.
         var restrictsAccessByPath: Bool {
@@ -25,10 +25,10 @@ extension CaddyConfiguration {
         }
     }
 
-    struct Route: Sendable, Hashable {
+    package struct Route: Sendable, Hashable {
         var place: ProxyRoutes.Place
         /// Nil if Caddy rejects the settings. The route then answers 503.
-        var options: Endpoint.HTTP?
+        package var options: Endpoint.HTTP?
         /// ``Endpoint/HTTP/directives``, converted to Caddy routes.
         var directives: JSONNode?
 
@@ -36,11 +36,11 @@ extension CaddyConfiguration {
     }
 
     /// A certificate chain and its private key, in PEM. The daemon reads the files, because Caddy's user usually cannot.
-    struct KeyPair: Sendable, Hashable {
-        var certificate: String
-        var key: String
+    package struct KeyPair: Sendable, Hashable {
+        package var certificate: String
+        package var key: String
 
-        var json: JSONNode { .dictionary([("certificate", .text(certificate)), ("key", .text(key))]) }
+        package var json: JSONNode { .dictionary([("certificate", .text(certificate)), ("key", .text(key))]) }
     }
 }
 

@@ -6,25 +6,25 @@ import StellarState
 ///
 /// It does not list replicas: Caddy looks them up in ``ProxyNames``. Deploys, scaling and restarts therefore need no reload. Only
 /// hosts with custom settings have a route here, and one catch-all route serves all others.
-struct CaddyConfiguration: Sendable, Hashable {
+package struct CaddyConfiguration: Sendable, Hashable {
     /// The loopback ports that the proxy's processes use among themselves.
-    struct Ports: Sendable, Hashable {
+    package struct Ports: Sendable, Hashable {
         /// The nameserver's UDP port on 127.0.0.1.
-        var names: UInt16
+        package var names: UInt16
         /// The port of Caddy's internal servers: 127.0.0.1 for unknown hosts, 127.0.0.2 for hosts without a replica, 127.0.0.3 to
         /// decide whether a host may get a certificate, and 127.0.0.5 for the redirect to HTTPS.
         var pages: UInt16
     }
 
-    var version: CaddyVersion
-    var httpPort: Int
-    var httpsPort: Int
-    var ports: Ports
+    package var version: CaddyVersion
+    package var httpPort: Int
+    package var httpsPort: Int
+    package var ports: Ports
     /// The CIDR ranges of the CDNs and load balancers in front of this node.
     var trustedProxies: [String] = []
     /// The CA that issues certificates for public names.
-    var authority = ACMEAuthority()
-    var apps = Apps()
+    package var authority = ACMEAuthority()
+    package var apps = Apps()
 
     /// How long a client has to complete the TLS handshake, and then to send a request's headers.
     private static let headerTimeout = "15s"
@@ -35,7 +35,7 @@ struct CaddyConfiguration: Sendable, Hashable {
         ["*"]
         + PrivateDomain.all.flatMap { domain in (0...privateDepth).map { String(repeating: "*.", count: $0) + domain } }
 
-    var text: String {
+    package var text: String {
         let admin: JSONNode = .dictionary([
             ("@id", .text(CaddyAdmin.objectID)), ("listen", .text(CaddyUser.adminAddress)),
             ("config", .dictionary([("persist", .flag(false))])),
@@ -47,7 +47,7 @@ struct CaddyConfiguration: Sendable, Hashable {
     var textForValidation: String { text(storage: "home", adding: []) }
 
     /// The configuration without private keys, for display.
-    var redacted: CaddyConfiguration {
+    package var redacted: CaddyConfiguration {
         var copy = self
         copy.authority = authority.withoutKey
         // An uploaded certificate and its key are one text.

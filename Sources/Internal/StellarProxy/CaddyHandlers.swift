@@ -1,4 +1,4 @@
-import StellarCore
+package import StellarCore
 import StellarState
 
 /// The Caddy handlers that apply an endpoint's settings to a request before it is proxied.
@@ -61,12 +61,12 @@ struct CaddyHandlers {
 
 /// Shorthands for reading and writing Caddy's JSON.
 extension JSONNode {
-    static func text(_ value: String) -> JSONNode { JSONNode(.string(value)) }
-    static func texts(_ values: [String]) -> JSONNode { .list(values.map { .text($0) }) }
-    static func number(_ value: Int) -> JSONNode { JSONNode(.number("\(value)")) }
-    static func flag(_ value: Bool) -> JSONNode { JSONNode(.bool(value)) }
-    static func list(_ values: [JSONNode]) -> JSONNode { JSONNode(.array(values)) }
-    static func dictionary(_ members: [(String, JSONNode)]) -> JSONNode {
+    package static func text(_ value: String) -> JSONNode { JSONNode(.string(value)) }
+    package static func texts(_ values: [String]) -> JSONNode { .list(values.map { .text($0) }) }
+    package static func number(_ value: Int) -> JSONNode { JSONNode(.number("\(value)")) }
+    package static func flag(_ value: Bool) -> JSONNode { JSONNode(.bool(value)) }
+    package static func list(_ values: [JSONNode]) -> JSONNode { JSONNode(.array(values)) }
+    package static func dictionary(_ members: [(String, JSONNode)]) -> JSONNode {
         JSONNode(.object(members.map { Member($0.0, $0.1) }))
     }
     static func headers(_ values: [String: String]) -> JSONNode {
@@ -86,8 +86,8 @@ extension JSONNode {
 
     static func expression(_ text: String) -> JSONNode { .dictionary([("expression", .text(text))]) }
     static func not(_ matcher: JSONNode) -> JSONNode { .dictionary([("not", .list([matcher]))]) }
-    static func paths(_ patterns: [String]) -> JSONNode { .dictionary([("path", .texts(patterns))]) }
-    static func header(_ name: String, matching pattern: String) -> JSONNode {
+    package static func paths(_ patterns: [String]) -> JSONNode { .dictionary([("path", .texts(patterns))]) }
+    package static func header(_ name: String, matching pattern: String) -> JSONNode {
         .dictionary([("header_regexp", .dictionary([(name, .dictionary([("pattern", .text(pattern))]))]))])
     }
 }

@@ -1,4 +1,4 @@
-import Glibc
+package import Glibc
 import StellarSystem
 
 /// The unprivileged user that Caddy runs as, and the directories that it can reach.
@@ -9,9 +9,9 @@ import StellarSystem
 ///
 /// Both directories belong to root. Caddy can write only to the subdirectories that ``prepare()`` gives it. The daemon accesses
 /// those through `DirectoryOwner`, so that a link planted by a compromised Caddy cannot lead to root's files.
-struct CaddyUser: Sendable {
+package struct CaddyUser: Sendable {
     /// The user and group id. It needs no entry in `/etc/passwd`. Debian and systemd assign no ids from 65520 to 65533.
-    static let id: uid_t = 65_525
+    package static let id: uid_t = 65_525
     /// `<DataDir>/proxy`, as Caddy sees it.
     static let dataPath = "/proc/self/fd/3"
     /// `<StateDir>/proxy`, as Caddy sees it.
@@ -19,11 +19,11 @@ struct CaddyUser: Sendable {
     static let adminAddress = "unix/\(statePath)/admin/admin.sock"
 
     /// `<DataDir>/proxy`.
-    var dataDirectory: String
+    package var dataDirectory: String
     /// `<StateDir>/proxy`.
-    var stateDirectory: String
+    package var stateDirectory: String
 
-    var environment: [String: String] { ["PATH": ProxyProcesses.searchPath, "HOME": "\(Self.dataPath)/home"] }
+    package var environment: [String: String] { ["PATH": ProxyProcesses.searchPath, "HOME": "\(Self.dataPath)/home"] }
 
     /// Returns the arguments for `/bin/sh` that run `command` as this user. See setpriv(1).
     func shellArguments(running command: [String]) -> [String] {
@@ -36,7 +36,7 @@ struct CaddyUser: Sendable {
     }
 
     /// Creates the directories that Caddy uses.
-    func prepare() throws {
+    package func prepare() throws {
         for path in [dataDirectory, stateDirectory, "\(stateDirectory)/tls"] {
             try Disk.makeDirectory(path)
             // Independent of the umask.

@@ -1,8 +1,14 @@
 /// A Caddy release, and the features that differ between the releases that Stellar supports.
-struct CaddyVersion: Sendable, Hashable, Comparable, CustomStringConvertible {
+package struct CaddyVersion: Sendable, Hashable, Comparable, CustomStringConvertible {
     var major: Int
     var minor: Int
     var patch = 0
+
+    package init(major: Int, minor: Int, patch: Int = 0) {
+        self.major = major
+        self.minor = minor
+        self.patch = patch
+    }
 
     /// The first release that can look up upstreams in DNS with its own resolver.
     static let oldestSupported = CaddyVersion(major: 2, minor: 6)
@@ -10,7 +16,7 @@ struct CaddyVersion: Sendable, Hashable, Comparable, CustomStringConvertible {
     static let newestKnown = CaddyVersion(major: 2, minor: 11, patch: 4)
 
     /// Whether websockets can stay open when the configuration is reloaded (`stream_close_delay`).
-    var keepsWebsocketsOnReload: Bool { self >= CaddyVersion(major: 2, minor: 7) }
+    package var keepsWebsocketsOnReload: Bool { self >= CaddyVersion(major: 2, minor: 7) }
     /// Whether Caddy can take a client's address from a trusted proxy's `X-Forwarded-For` for logs and load balancing.
     var resolvesClientAddress: Bool { self >= CaddyVersion(major: 2, minor: 8) }
     /// Whether on-demand TLS is configured with `permission` instead of `ask`.
@@ -20,16 +26,16 @@ struct CaddyVersion: Sendable, Hashable, Comparable, CustomStringConvertible {
     /// Whether a request's body is still readable after a failed connection attempt.
     var retriesRequestBodies: Bool { self >= CaddyVersion(major: 2, minor: 11, patch: 2) }
 
-    var description: String { "\(major).\(minor).\(patch)" }
+    package var description: String { "\(major).\(minor).\(patch)" }
 
-    static func < (left: Self, right: Self) -> Bool {
+    package static func < (left: Self, right: Self) -> Bool {
         (left.major, left.minor, left.patch) < (right.major, right.minor, right.patch)
     }
 }
 
 extension CaddyVersion {
     /// Parses the output of `caddy version`, such as `v2.6.2 h1:…` or `2.6.2`.
-    init?(_ text: String) {
+    package init?(_ text: String) {
         let numbers = text.drop { $0 == "v" }.prefix { $0.isNumber || $0 == "." }.split(separator: ".")
             .compactMap { Int($0) }
         guard numbers.count >= 2 else { return nil }

@@ -1,13 +1,13 @@
-import Logging
-import StellarCore
-import StellarNet
-import StellarState
-import StellarSystem
+package import Logging
+package import StellarCore
+package import StellarNet
+package import StellarState
+package import StellarSystem
 
 /// Manages this node's published ports, which the firewall forwards to serving replicas.
 ///
 /// A port that a host process is using is not published until that process releases it.
-actor NodePorts {
+package actor NodePorts {
     /// The interval for retrying failures and checking whether a conflicting port has been released.
     private static let period = Duration.seconds(5)
 
@@ -27,11 +27,11 @@ actor NodePorts {
     /// The forwards in the firewall; nil until they have been applied.
     private var published: [PortForward]?
     /// Why the last change of the firewall failed; nil if it succeeded.
-    private(set) var failure: String?
+    package private(set) var failure: String?
     /// The ports that are not published on this node, with the reason for each.
-    private(set) var taken: [PublishedPort: String] = [:]
+    package private(set) var taken: [PublishedPort: String] = [:]
 
-    init(
+    package init(
         node: String,
         cache: LiveAppCache,
         directory: ServiceDirectory,
@@ -46,19 +46,19 @@ actor NodePorts {
     }
 
     /// Descriptions of the current problems.
-    var problems: [String] {
+    package var problems: [String] {
         taken.map { "port \($0.key) is not published on this node: \($0.value)" }.sorted()
             + (failure.map { ["published ports may forward to the wrong containers: \($0)"] } ?? [])
     }
 
     /// All published ports of the cluster, with the number of replicas behind them.
-    func all() -> [(entry: PortTable.Entry, replicas: Int)] {
+    package func all() -> [(entry: PortTable.Entry, replicas: Int)] {
         let serving = directory.serving()
         return PortTable(cache.current.apps.values).entries.map { ($0, serving[$0.service]?.count ?? 0) }
     }
 
     /// Watches apps and replicas until cancelled. The ports stay published afterwards.
-    func run() async {
+    package func run() async {
         await controller.run(on: [cache.changes(), directory.news()]) { await follow() }
     }
 
@@ -75,7 +75,7 @@ actor NodePorts {
     }
 
     /// Updates the firewall to forward to the replicas that are serving now.
-    func update() async {
+    package func update() async {
         await turn.withLock { await self.updateInTurn() }
         if needsRetry { controller.wake(after: Self.period) }
     }

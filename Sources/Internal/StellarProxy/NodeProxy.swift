@@ -1,27 +1,41 @@
 import Glibc
-import Logging
-import StellarCore
-import StellarNet
+package import Logging
+package import StellarCore
+package import StellarNet
 import StellarRPC
-import StellarState
+package import StellarState
 import StellarStore
-import StellarSystem
+package import StellarSystem
 
 /// Supervises this node's proxy: runs Caddy while any app has an HTTP endpoint, and publishes each host's replicas to it.
 ///
 /// The proxy's processes keep serving while the daemon is stopped.
-actor NodeProxy {
-    struct Settings: Sendable {
-        var httpPort: Int
-        var httpsPort: Int
+package actor NodeProxy {
+    package struct Settings: Sendable {
+        package var httpPort: Int
+        package var httpsPort: Int
         /// The CIDR ranges of the CDNs and load balancers in front of this node.
         var trustedProxies: [String]
-        var authority: ACMEAuthority
+        package var authority: ACMEAuthority
         /// The connect timeout of `sctl proxy list`.
-        var probeLimit: Duration
+        package var probeLimit: Duration
+
+        package init(
+            httpPort: Int,
+            httpsPort: Int,
+            trustedProxies: [String],
+            authority: ACMEAuthority,
+            probeLimit: Duration
+        ) {
+            self.httpPort = httpPort
+            self.httpsPort = httpsPort
+            self.trustedProxies = trustedProxies
+            self.authority = authority
+            self.probeLimit = probeLimit
+        }
     }
 
-    enum Status: Sendable, Hashable {
+    package enum Status: Sendable, Hashable {
         /// No app has an HTTP endpoint.
         case unused
         case running(pid: Int32)
@@ -29,14 +43,14 @@ actor NodeProxy {
     }
 
     /// How often the proxy's processes are checked.
-    static let period = Duration.seconds(2)
+    package static let period = Duration.seconds(2)
     /// How often to check whether Caddy is installed while no app uses the proxy.
     private static let unusedPeriod = Duration.seconds(30)
     /// How long to wait before loading a rejected configuration again.
     private static let refusalPause = Duration.seconds(30)
 
-    nonisolated let settings: Settings
-    nonisolated let parts: ProxyProcesses
+    package nonisolated let settings: Settings
+    package nonisolated let parts: ProxyProcesses
     private let cache: LiveAppCache
     private let directory: ServiceDirectory
     private let certificates: SharedCertificates
@@ -44,7 +58,7 @@ actor NodeProxy {
     private let logger: Logger
     private let supervisor: Controller
 
-    private(set) var routes = ProxyRoutes([])
+    package private(set) var routes = ProxyRoutes([])
     /// The app versions that ``routes`` was built from; nil while the routes or their files are out of date.
     private var basis: [String: AppVersion]?
     private var files: ProxyFiles
@@ -66,12 +80,12 @@ actor NodeProxy {
     private var isStopped = false
     /// The number of consecutive checks that Caddy did not answer.
     private var silence: (caddy: DetachedProcess, count: Int)?
-    private(set) var status = Status.unused
+    package private(set) var status = Status.unused
     private var backoff = CaddyBackoff()
     /// The installed Caddy, and the change time of its binary when it was inspected.
     private var installed: (caddy: CaddyBinary, changed: [Int])?
 
-    init(
+    package init(
         _ settings: Settings,
         parts: ProxyProcesses,
         cache: LiveAppCache,
@@ -96,7 +110,7 @@ actor NodeProxy {
     /// Describes everything that is wrong with the proxy, one line each.
     ///
     /// - Parameter app: leaves out the problems that affect only other apps.
-    func problems(affecting app: String? = nil) -> [String] {
+    package func problems(affecting app: String? = nil) -> [String] {
         if case .failed(let reason) = status { return ["the proxy is not running: \(reason)"] }
         let routes = app.map { self.routes.only(app: $0) } ?? self.routes
         let general = [
@@ -113,22 +127,22 @@ actor NodeProxy {
     private var isNeeded: Bool { dashboardHost != nil || cache.current.apps.values.contains(where: \.app.hasHost) }
 
     /// Sets the address of this node's gateway.
-    func setGateway(_ target: ProxyTarget) async {
+    package func setGateway(_ target: ProxyTarget) async {
         gateway = target
         if dashboardHost != nil { await updateDashboard() }
     }
 
     /// Applies a change of the dashboard's host name or of the gateway's address.
-    func updateDashboard() async {
+    package func updateDashboard() async {
         scheduleCheck()
         await update()
     }
 
     /// The version of the running Caddy.
-    var version: CaddyVersion? { loaded == nil ? nil : parts.startedVersion }
+    package var version: CaddyVersion? { loaded == nil ? nil : parts.startedVersion }
 
     /// Waits until the proxy serves the apps that this node knows or has failed to. `limit` does not apply while Caddy is starting.
-    func waitUntilCurrent(limit: Duration) async throws {
+    package func waitUntilCurrent(limit: Duration) async throws {
         let end = clock.now + limit
         while clock.now < end || isStarting, isNeeded {
             if case .failed = status { return }
@@ -140,16 +154,21 @@ actor NodeProxy {
     /// Returns when the proxy routes to the replicas that this node knows.
     ///
     /// - Throws: `StellarError` if it does not.
-    func confirmRoutes() async throws {
+    package func confirmRoutes() async throws {
         try await waitUntilCurrent(limit: Self.period)
-        if case .failed(let reason) = status { throw StellarError(.failedPrecondition, "the proxy is not running: \(reason)") }
+        if case .failed(let reason) = status {
+            throw StellarError(.failedPrecondition, "the proxy is not running: \(reason)")
+        }
         // In a task of its own, so that the caller's deadline cannot interrupt a reload.
         await Task { await follow() }.value
         if let unwritten {
             throw StellarError(.failedPrecondition, "the proxy's list of replicas is out of date: \(unwritten)")
         }
         if let refused {
-            throw StellarError(.failedPrecondition, "the proxy still uses its previous configuration: \(refused.reason)")
+            throw StellarError(
+                .failedPrecondition,
+                "the proxy still uses its previous configuration: \(refused.reason)"
+            )
         }
         guard loaded == checked.apps, await admin.isConfigured() else {
             throw StellarError(.unavailable, "the proxy does not respond")
@@ -157,7 +176,7 @@ actor NodeProxy {
     }
 
     /// Returns the certificates of HTTPS host names and the uploaded certificates, sorted by name.
-    func listCertificates() -> [HostCertificate] {
+    package func listCertificates() -> [HostCertificate] {
         let used = HostCertificate.list(routes, unusable: checked.unusable, in: parts.dataDirectory)
         let names = Set(used.map(\.host))
         let others = certificates.added.all().filter { !names.contains($0.key) }.map {
@@ -167,7 +186,7 @@ actor NodeProxy {
     }
 
     /// Follows apps and replicas until cancelled. The proxy keeps running afterwards.
-    func run() async {
+    package func run() async {
         // The storage must belong to Caddy's user before certificates are written to it. Starting Caddy reports any error.
         try? parts.user.prepare()
         // Separate controllers, so that a slow start or reload of Caddy does not delay changes to the replica lists.
@@ -236,7 +255,7 @@ actor NodeProxy {
     }
 
     /// Recomputes all routes and applies the differences.
-    func update() async {
+    package func update() async {
         let wasUsed = !routes.routes.isEmpty
         // The lock keeps a slow update from overwriting a newer one.
         guard await updates.withLock({ await self.writeNewest() }) else { return }
@@ -265,7 +284,7 @@ actor NodeProxy {
     /// If this node has no Caddy, the other nodes report invalid settings after the deploy.
     ///
     /// - Throws: `StellarError` if Caddy rejects the app's settings.
-    func check(_ app: App) async throws {
+    package func check(_ app: App) async throws {
         if let dashboardHost, let conflict = conflict(of: app, withDashboardAt: dashboardHost) {
             throw StellarError(.alreadyExists, "\(conflict), which the published dashboard needs")
         }
@@ -281,7 +300,7 @@ actor NodeProxy {
     }
 
     /// Describes how an app conflicts with the dashboard's host name; nil if it does not.
-    nonisolated func conflict(of app: App, withDashboardAt host: String) -> String? {
+    package nonisolated func conflict(of app: App, withDashboardAt host: String) -> String? {
         if app.services.flatMap(\.endpoints).contains(where: { $0.host?.lowercased() == host }) {
             return "the app \(app.name) uses the host name \(host)"
         }
@@ -344,7 +363,7 @@ actor NodeProxy {
     /// Adds, replaces or deletes an uploaded certificate on all nodes.
     ///
     /// - Parameter text: the chain and its key, in PEM; nil deletes it.
-    func setCertificate(_ text: String?, for host: String) async throws {
+    package func setCertificate(_ text: String?, for host: String) async throws {
         if let text { try await certificates.added.check(text, for: host, by: installedCaddy()) }
         try await certificates.setAdded(text, for: host)
         await update()
@@ -353,7 +372,10 @@ actor NodeProxy {
     private func installedCaddy() async throws -> CaddyBinary {
         var file = stat()
         guard let path = parts.caddyPath(), stat(path, &file) == 0 else {
-            throw StellarError(.failedPrecondition, "caddy is not installed on this node; install it: apt install caddy")
+            throw StellarError(
+                .failedPrecondition,
+                "caddy is not installed on this node; install it: apt install caddy"
+            )
         }
         let changed = [file.st_ctim.tv_sec, file.st_ctim.tv_nsec]
         if let installed, installed.caddy.path == path, installed.changed == changed { return installed.caddy }
@@ -381,7 +403,7 @@ actor NodeProxy {
     /// Retries everything that failed, and reloads the configuration even if it has not changed.
     ///
     /// - Throws: `StellarError`. Caddy then keeps its previous configuration.
-    func reload() async throws {
+    package func reload() async throws {
         backoff = CaddyBackoff()
         await checkAgain()
         await keepRunning()
@@ -401,7 +423,7 @@ actor NodeProxy {
     private static let drainInterval = Duration.milliseconds(50)
 
     /// Waits until the proxy has no in-flight requests to these replicas, or until the timeout.
-    func drained(_ targets: Set<ProxyTarget>, within timeout: Duration) async {
+    package func drained(_ targets: Set<ProxyTarget>, within timeout: Duration) async {
         guard case .running = status, !targets.isEmpty else { return }
         await follow()
         let end = clock.now + timeout
@@ -418,7 +440,7 @@ actor NodeProxy {
     }
 
     /// Returns the number of in-flight requests for each replica; empty if the proxy does not respond.
-    func requests() async -> [ProxyTarget: Int] {
+    package func requests() async -> [ProxyTarget: Int] {
         guard case .running = status else { return [:] }
         return (try? await admin.requests()) ?? [:]
     }
@@ -578,7 +600,7 @@ actor NodeProxy {
     // MARK: Caddy's configuration
 
     /// The configuration that Caddy should have.
-    func configuration() async throws -> CaddyConfiguration {
+    package func configuration() async throws -> CaddyConfiguration {
         let version = try await installedCaddy().version
         try parts.prepare()
         return configuration(version: version, ports: try parts.ports())

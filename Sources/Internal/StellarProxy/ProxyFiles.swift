@@ -1,5 +1,6 @@
 import Glibc
 import StellarNet
+import StellarSystem
 
 /// Writes the files that the proxy reads. The nameserver gets a list of replicas for each host name and route, and
 /// Caddy gets an empty marker file for each HTTPS host name.

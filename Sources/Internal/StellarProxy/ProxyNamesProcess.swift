@@ -5,7 +5,7 @@ import StellarNet
 /// Runs the proxy's nameserver as a separate process.
 package struct ProxyNamesProcess: Sendable {
     /// The text that the process prints once it has bound its port.
-    static let ready = "ready"
+    package static let ready = "ready"
 
     private let server: ProxyNamesServer
 

@@ -1,39 +1,45 @@
-import StellarCore
 import Glibc
-import StellarNet
+import StellarCore
+package import StellarNet
 import StellarState
-import StellarSystem
+package import StellarSystem
 
 /// Manages the proxy's two processes: Caddy, and the nameserver that Caddy queries for replicas. Both keep running
 /// while the daemon is down, and the next daemon finds them through their pid files.
-struct ProxyProcesses: Sendable {
+package struct ProxyProcesses: Sendable {
     /// `<StateDir>/proxy`.
-    var stateDirectory: String
+    package var stateDirectory: String
     /// `<DataDir>/proxy`.
-    var dataDirectory: String
+    package var dataDirectory: String
     /// The path of the `stellar` binary, which also runs the nameserver.
-    var ownProgram: String
+    package var ownProgram: String
+
+    package init(stateDirectory: String, dataDirectory: String, ownProgram: String) {
+        self.stateDirectory = stateDirectory
+        self.dataDirectory = dataDirectory
+        self.ownProgram = ownProgram
+    }
 
     static let searchPath = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 
     /// A process of the proxy.
-    enum Part: String, Sendable, CaseIterable {
+    package enum Part: String, Sendable, CaseIterable {
         /// The nameserver from before an upgrade. It runs until Caddy uses the new one.
         case formerNames = "former-names"
         case names, caddy
     }
 
-    var user: CaddyUser { CaddyUser(dataDirectory: dataDirectory, stateDirectory: stateDirectory) }
+    package var user: CaddyUser { CaddyUser(dataDirectory: dataDirectory, stateDirectory: stateDirectory) }
 
-    func prepare() throws {
+    package func prepare() throws {
         try user.prepare()
         try Disk.makeDirectory(table.directory)
     }
 
     var adminSocket: String { "\(stateDirectory)/admin/admin.sock" }
-    var logDirectory: String { "\(dataDirectory)/logs" }
-    var table: ProxyTable { ProxyTable(directory: "\(stateDirectory)/hosts") }
-    var storage: CaddyStorage { CaddyStorage(directory: "\(dataDirectory)/storage") }
+    package var logDirectory: String { "\(dataDirectory)/logs" }
+    package var table: ProxyTable { ProxyTable(directory: "\(stateDirectory)/hosts") }
+    package var storage: CaddyStorage { CaddyStorage(directory: "\(dataDirectory)/storage") }
 
     /// The path of the `caddy` binary, if it is installed.
     func caddyPath() -> String? {
@@ -49,7 +55,7 @@ struct ProxyProcesses: Sendable {
     private var portsFile: String { "\(stateDirectory)/ports" }
 
     /// Returns the process for a part, or nil if it is not running.
-    func running(_ part: Part) -> DetachedProcess? {
+    package func running(_ part: Part) -> DetachedProcess? {
         guard let process = DetachedProcess(ProcFile.read(file(of: part)) ?? ""), process.isRunning else { return nil }
         return process
     }
@@ -125,7 +131,7 @@ struct ProxyProcesses: Sendable {
 
     /// Stops all processes and removes their files, except for certificates. Caddy finishes its in-flight requests
     /// first.
-    func stop() {
+    package func stop() {
         for part in Part.allCases.reversed() {
             running(part)?.signal(SIGTERM)
             unlink(file(of: part))
@@ -137,11 +143,11 @@ struct ProxyProcesses: Sendable {
     private func outputFile(of part: Part) -> String { "\(dataDirectory)/\(part.rawValue).out" }
 
     /// The end of a process's standard output and error since its last start.
-    func output(of part: Part) -> [UInt8] { (try? Disk.tail(outputFile(of: part), bytes: 64 << 10)) ?? [] }
+    package func output(of part: Part) -> [UInt8] { (try? Disk.tail(outputFile(of: part), bytes: 64 << 10)) ?? [] }
 
     /// Returns the proxy's internal ports. They are persisted, so that the processes find each other after one of them
     /// restarts.
-    func ports() throws -> CaddyConfiguration.Ports {
+    package func ports() throws -> CaddyConfiguration.Ports {
         let known = (ProcFile.read(portsFile) ?? "").split(whereSeparator: \.isWhitespace).compactMap { UInt16($0) }
         // Earlier versions also used unprivileged ports.
         if known.count == 2, known.allSatisfy(Self.privilegedPorts.contains) {

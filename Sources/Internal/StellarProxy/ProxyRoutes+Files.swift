@@ -1,14 +1,14 @@
 import StellarCore
-import StellarNet
+package import StellarNet
 import StellarRuntime
-import StellarState
+package import StellarState
 
 extension ProxyRoutes {
     /// Updates the replicas of the given services, without recomputing other routes.
     ///
     /// - Parameter replicas: Returns the replicas of the given services.
     /// - Returns: The replicas of the affected routes, under every name that those routes can have in ``files``.
-    mutating func update(
+    package mutating func update(
         _ services: Set<String>,
         replicas: ([String]) -> [String: [Replica]]
     ) -> [String: [ProxyTarget]] {
@@ -27,7 +27,7 @@ extension ProxyRoutes {
     ///
     /// A host name with a password or directives has no file of the first kind, so that requests cannot bypass those
     /// settings.
-    var files: [String: [ProxyTarget]] {
+    package var files: [String: [ProxyTarget]] {
         var files: [String: [ProxyTarget]] = [:]
         for (place, route) in routes where place.path.isEmpty && !route.options.restrictsAccess {
             files[place.host] = route.backends
@@ -40,5 +40,5 @@ extension ProxyRoutes {
 extension ProxyRoutes.Place {
     /// The route's id in the proxy's configuration. It is a cryptographic hash, because an app that could make its id
     /// collide with another app's would receive that app's requests.
-    var key: String { String("\(ContentDigest.sha256(Array(description.utf8)))".suffix(32)) }
+    package var key: String { String("\(ContentDigest.sha256(Array(description.utf8)))".suffix(32)) }
 }

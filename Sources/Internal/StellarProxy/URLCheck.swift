@@ -1,14 +1,15 @@
 import Glibc
 import NIOPosix
-import StellarCore
-import StellarNet
-import StellarOrchestrator
+package import StellarCore
+package import StellarNet
+package import StellarOrchestrator
+package import StellarPeers
 import StellarRuntime
-import StellarState
+package import StellarState
 import StellarSystem
 
 /// Requests the URLs of an app that was just deployed through this node's proxy, and checks their DNS records and certificates.
-struct URLCheck: Sendable {
+package struct URLCheck: Sendable {
     /// Further URLs are listed but not checked.
     private static let maximumChecks = 16
     private static let lookupTimeout = Duration.seconds(3)
@@ -16,13 +17,19 @@ struct URLCheck: Sendable {
     private static let retryPeriod = Duration.seconds(5)
     private static let retryInterval = Duration.milliseconds(50)
 
-    var proxy: NodeProxy
-    var cluster: ClusterOperations
+    package var proxy: NodeProxy
+    package var cluster: ClusterOperations
     /// The addresses of this host's interfaces.
     var localAddresses: [IPv4Address]
 
+    package init(proxy: NodeProxy, cluster: ClusterOperations, localAddresses: [IPv4Address]) {
+        self.proxy = proxy
+        self.cluster = cluster
+        self.localAddresses = localAddresses
+    }
+
     /// One report for each host and path that the proxy serves for the app, except for services without replicas.
-    func reports(for desired: DesiredApp) async -> [URLReport] {
+    package func reports(for desired: DesiredApp) async -> [URLReport] {
         let placed = Set(desired.assignment.entries.map { "\($0.slot.app).\($0.slot.service)" })
         let routes = ProxyRoutes([desired.finished]).routes.filter { !placed.isDisjoint(with: $0.value.services) }
             .sorted { $0.key < $1.key }
@@ -78,7 +85,7 @@ struct URLCheck: Sendable {
     }
 
     /// Sends a replica the request that the proxy would forward.
-    static func response(
+    package static func response(
         of replica: ProxyTarget,
         host: String,
         options: Endpoint.HTTP,

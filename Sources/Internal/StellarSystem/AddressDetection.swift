@@ -20,10 +20,10 @@ package enum AddressDetection {
         }
 
         /// The subnet that the interface is connected to.
-        var subnet: IPv4Subnet? { IPv4Subnet(containing: address, prefixLength: prefixLength) }
+        package var subnet: IPv4Subnet? { IPv4Subnet(containing: address, prefixLength: prefixLength) }
 
         /// Whether the interface's name suggests that a container engine created it.
-        var isForContainers: Bool { AddressDetection.virtualPrefixes.contains { interface.hasPrefix($0) } }
+        package var isForContainers: Bool { AddressDetection.virtualPrefixes.contains { interface.hasPrefix($0) } }
     }
 
     /// The address to use if no interface has one that other nodes could reach.

@@ -1,6 +1,6 @@
-import SystemPackage
 import CStellarLinux
 import Glibc
+import SystemPackage
 
 /// A process that outlives this one. Its ``description`` can be saved in a PID file to find it again after a restart.
 package struct DetachedProcess: Sendable, Hashable {

@@ -1,8 +1,6 @@
+import Glibc
+package import StellarCore
 import SystemPackage
-package import Glibc
-import StellarCore
-package import StellarState
-import StellarSystem
 
 /// Blocking file system helpers. Call them from a thread pool.
 package enum Disk {
@@ -29,7 +27,7 @@ package enum Disk {
     /// Throws if a key file is world-readable.
     ///
     /// - Parameter option: The flag or setting that specified the file, for the error message.
-    static func requireSecret(_ path: String, option: String? = nil) throws(StartError) {
+    package static func requireSecret(_ path: String, option: String? = nil) throws(StartError) {
         var status = stat()
         guard stat(path, &status) == 0, status.st_mode & S_IROTH != 0 else { return }
         throw StartError(
@@ -39,7 +37,7 @@ package enum Disk {
     }
 
     /// Returns the last bytes of a file, or an empty array if the file does not exist.
-    static func tail(_ path: String, bytes wanted: Int) throws -> [UInt8] {
+    package static func tail(_ path: String, bytes wanted: Int) throws -> [UInt8] {
         let descriptor = open(path, O_RDONLY | O_CLOEXEC)
         guard descriptor >= 0 else {
             if errno == ENOENT { return [] }
@@ -54,7 +52,7 @@ package enum Disk {
     }
 
     /// Returns the sorted entries of a directory, or an empty array if the directory does not exist.
-    static func names(in path: String) throws -> [String] {
+    package static func names(in path: String) throws -> [String] {
         guard let directory = opendir(path) else {
             if errno == ENOENT { return [] }
             throw failure("read directory", path)
@@ -71,20 +69,20 @@ package enum Disk {
     }
 
     /// Returns the target of a symbolic link, or an empty string if the path is not a link.
-    static func linkTarget(_ path: String) -> String {
+    package static func linkTarget(_ path: String) -> String {
         var buffer = [CChar](repeating: 0, count: Int(PATH_MAX))
         let count = readlink(path, &buffer, buffer.count)
         return String(decoding: buffer.prefix(max(0, count)).map { UInt8(bitPattern: $0) }, as: UTF8.self)
     }
 
     /// The path of the running binary. It stays valid after an upgrade has replaced the file.
-    static var ownProgram: String {
+    package static var ownProgram: String {
         let path = linkTarget("/proc/self/exe")
         return isReplaced(path) ? String(path.dropLast(replacedMark.count)) : path
     }
 
     /// The directory that contains the running binary.
-    static var ownFolder: String {
+    package static var ownFolder: String {
         let path = ownProgram
         return path.lastIndex(of: "/").map { String(path[..<$0]) } ?? "/"
     }
@@ -93,7 +91,7 @@ package enum Disk {
     ///
     /// Returns false if this process's binary has been replaced too. The binary on disk is then untested, so the next
     /// daemon should be the first to run it.
-    static func runsOlderProgram(_ pid: Int32) -> Bool {
+    package static func runsOlderProgram(_ pid: Int32) -> Bool {
         isReplaced(linkTarget("/proc/\(pid)/exe")) && !isReplaced(linkTarget("/proc/self/exe"))
     }
 

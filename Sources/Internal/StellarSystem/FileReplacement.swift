@@ -1,5 +1,5 @@
-import SystemPackage
 import Glibc
+import SystemPackage
 
 /// Replaces a file atomically, by writing a temporary file and renaming it (rename(2)). Readers see either the old or
 /// the new content, even after a crash.

@@ -1,6 +1,6 @@
-import SystemPackage
 import CStellarLinux
 import Glibc
+import SystemPackage
 
 /// Gives access to the host's mount namespace, which containerd uses.
 ///

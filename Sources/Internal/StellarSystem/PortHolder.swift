@@ -1,27 +1,25 @@
 import Glibc
-import StellarAgent
-import StellarCore
-import StellarSystem
+package import StellarCore
 
 /// The process that is listening on a host port. It is named in port conflict errors.
-struct PortHolder: Sendable, Hashable, CustomStringConvertible {
-    var pid: Int32
+package struct PortHolder: Sendable, Hashable, CustomStringConvertible {
+    package var pid: Int32
     /// The process name, at most 15 bytes long (proc_pid_comm(5)).
-    var program: String
+    package var program: String
 
-    var description: String { "\(program) (process \(pid))" }
+    package var description: String { "\(program) (process \(pid))" }
 
     /// The size limit for reading a socket table. Each connection takes about 150 bytes.
     private static let maximumTableBytes = 16 << 20
 
     /// Returns the first process with a listening TCP socket on the port. Returns nil if there is none, or if it is in
     /// another PID namespace.
-    static func ofTCP(port: Int) -> PortHolder? {
+    package static func ofTCP(port: Int) -> PortHolder? {
         holder(of: port, tables: ["/proc/net/tcp", "/proc/net/tcp6"], state: listening)
     }
 
     /// Returns the process that is using the port for TCP or UDP. Gossip needs both.
-    static func ofGossip(port: Int) -> PortHolder? {
+    package static func ofGossip(port: Int) -> PortHolder? {
         ofTCP(port: port) ?? holder(of: port, tables: ["/proc/net/udp", "/proc/net/udp6"], state: unconnected)
     }
 
@@ -29,7 +27,7 @@ struct PortHolder: Sendable, Hashable, CustomStringConvertible {
     ///
     /// - Parameter gateway: This node's gateway address. The nameserver listens there, and ports are not published on
     ///   it.
-    static func of(_ port: PublishedPort, gateway: IPv4Address?) -> PortHolder? {
+    package static func of(_ port: PublishedPort, gateway: IPv4Address?) -> PortHolder? {
         let isTCP = port.transport == .tcp
         // An IPv6 socket also accepts IPv4 if it is bound to `::` or to an IPv4-mapped address.
         let tables = isTCP ? ["/proc/net/tcp", "/proc/net/tcp6"] : ["/proc/net/udp", "/proc/net/udp6"]
@@ -41,12 +39,12 @@ struct PortHolder: Sendable, Hashable, CustomStringConvertible {
     }
 
     /// The listening TCP sockets in the network namespace of a process.
-    static func listeners(ofProcess pid: UInt32) -> [Listener] {
+    package static func listeners(ofProcess pid: UInt32) -> [Listener] {
         ["tcp", "tcp6"].flatMap { listeners(table: ProcFile.read("/proc/\(pid)/net/\($0)") ?? "") }
     }
 
     /// The listening sockets in the content of `/proc/net/tcp` or `tcp6`.
-    static func listeners(table: String) -> [Listener] {
+    package static func listeners(table: String) -> [Listener] {
         rows(table: table, state: listening).map { row in
             let words = IPv4Address.words(table: row.address)
             let isIPv6 = words.count > 1 && words.dropLast() != [0, 0, 0xFFFF]
@@ -96,7 +94,7 @@ struct PortHolder: Sendable, Hashable, CustomStringConvertible {
     ///     has an index, the local and remote address and port in hexadecimal, and the state. The tenth field is the
     ///     inode.
     ///   - state: The socket state to match.
-    static func sockets(table: String, port: Int, state: Substring = listening) -> [UInt64] {
+    package static func sockets(table: String, port: Int, state: Substring = listening) -> [UInt64] {
         sockets(table: table, state: state) { $1 == port }
     }
 
@@ -154,4 +152,18 @@ extension IPv4Address {
             UInt32(text.dropFirst(start).prefix(8), radix: 16).map(UInt32.init(bigEndian:))
         }
     }
+}
+
+/// A listening TCP socket in a container.
+package struct Listener: Sendable, Hashable, CustomStringConvertible {
+    /// The local address, such as `127.0.0.1` or `[::]`.
+    package var host: String
+    package var port: UInt16
+
+    package init(host: String, port: UInt16) {
+        self.host = host
+        self.port = port
+    }
+
+    package var description: String { "\(host):\(port)" }
 }

@@ -3,33 +3,24 @@ package struct StartError: Error, Sendable, CustomStringConvertible {
     /// One line that says what failed and how to fix it.
     package var description: String
     /// The daemon's exit status.
-    package var status: ExitStatus
+    package var status: DaemonExitStatus
 
-    init(_ description: String, status: ExitStatus = .failure) {
+    package init(_ description: String, status: DaemonExitStatus = .failure) {
         self.description = description
         self.status = status
     }
 }
 
 /// An exit status of `stellar`, from sysexits.h. It tells the service manager whether a restart could help.
-package struct ExitStatus: Sendable, Hashable {
+package struct DaemonExitStatus: Sendable, Hashable {
     package var rawValue: Int32
 
     /// A failure that a restart may fix.
-    package static let failure = ExitStatus(rawValue: 1)
+    package static let failure = DaemonExitStatus(rawValue: 1)
     /// EX_NOPERM: the daemon lacks the privileges that it needs.
-    package static let notPermitted = ExitStatus(rawValue: 77)
+    package static let notPermitted = DaemonExitStatus(rawValue: 77)
     /// EX_CONFIG: the configuration is invalid.
-    package static let badConfiguration = ExitStatus(rawValue: 78)
-
-    /// Creates the exit status for an error.
-    package init(of error: any Error) {
-        switch error {
-        case let error as StartError: self = error.status
-        case is ConfigurationError: self = .badConfiguration
-        default: self = .failure
-        }
-    }
+    package static let badConfiguration = DaemonExitStatus(rawValue: 78)
 
     private init(rawValue: Int32) {
         self.rawValue = rawValue

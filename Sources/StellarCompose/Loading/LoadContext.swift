@@ -1,5 +1,4 @@
 import StellarCore
-import StellarYAML
 
 /// A compose file before interpolation.
 struct ParsedFile {

@@ -1,9 +1,9 @@
-import SystemPackage
 import Glibc
 internal import Logging
 internal import NIOCore
 internal import NIOPosix
 import StellarLimits
+import SystemPackage
 
 /// Performs I/O for ``MembershipMachine`` and ``Rejoin``. All of its state is confined to one event loop.
 ///

@@ -1,7 +1,7 @@
-import SystemPackage
 import Glibc
 internal import NIOCore
 internal import NIOPosix
+import SystemPackage
 
 /// A node's UDP and TCP sockets, bound to the same port.
 struct GossipSockets: Sendable {

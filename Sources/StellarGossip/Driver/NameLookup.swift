@@ -1,5 +1,5 @@
-import SystemPackage
 import Glibc
+import SystemPackage
 
 /// Why a name cannot be resolved.
 struct NameFailure: Error, Hashable {

@@ -1,7 +1,7 @@
-import SystemPackage
 import Glibc
 internal import NIOCore
 internal import NIOPosix
+import SystemPackage
 
 /// Sends one message to a peer and receives the response, if any. Confined to the event loop.
 final class OutboundStream: ChannelInboundHandler {

@@ -1,6 +1,6 @@
-import SystemPackage
 import Glibc
 import StellarSystem
+import SystemPackage
 
 /// Stores known peers in a text file, one per line: `endpoint state seconds name metadata`.
 ///

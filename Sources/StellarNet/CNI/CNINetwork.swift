@@ -1,5 +1,5 @@
-import StellarCore
 import FoundationEssentials
+import StellarCore
 
 /// A CNI plugin and its configuration.
 ///

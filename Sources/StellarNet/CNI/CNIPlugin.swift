@@ -1,5 +1,5 @@
-import StellarCore
 import FoundationEssentials
+import StellarCore
 import StellarSystem
 
 /// One execution of a plugin: its environment (CNI specification, section "Parameters") and its standard input.

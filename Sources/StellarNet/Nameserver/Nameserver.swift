@@ -1,10 +1,10 @@
-import SystemPackage
 import Glibc
 package import Logging
 package import NIOCore
 import NIOPosix
 package import StellarCore
 import Synchronization
+import SystemPackage
 
 /// The nameserver's listen address and allowed clients.
 package struct NameserverConfiguration: Sendable, Hashable {

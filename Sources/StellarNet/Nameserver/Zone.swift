@@ -162,10 +162,6 @@ package struct Zone: Sendable {
     }
 }
 
-extension [Zone.Entry] {
-    var nonEmpty: Self? { isEmpty ? nil : self }
-}
-
 extension DNSName {
     /// In front of a service's name, this label asks for the addresses of its replicas, as in Docker Swarm.
     static let tasksLabel: [UInt8] = [5] + Array("tasks".utf8)

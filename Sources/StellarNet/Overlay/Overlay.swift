@@ -1,6 +1,6 @@
-import SystemPackage
 import Glibc
 package import StellarCore
+import SystemPackage
 
 /// Applies an ``OverlayPlan`` to the kernel: routes, and for tunnels a device with its neighbours or peers.
 ///

@@ -1,8 +1,8 @@
-import SystemPackage
 import Logging
 import NIOCore
 import NIOPosix
 import StellarPlatform
+import SystemPackage
 
 /// Forwards the events of one client connection to ``ClientMachine``. Confined to the event loop.
 final class ClientConnection: HTTP2Connection {

@@ -1,5 +1,5 @@
-import SystemPackage
 import StellarPlatform
+import SystemPackage
 
 /// Binds a Unix socket and sets its file mode before any client can connect.
 enum UnixListenerSocket {

@@ -1,7 +1,6 @@
-import SystemPackage
-
 internal import COpenSSL
 internal import StellarPlatform
+import SystemPackage
 
 /// Loads PEM files into an `SSL_CTX`, with errors that name the file and the reason.
 enum TLSFiles {

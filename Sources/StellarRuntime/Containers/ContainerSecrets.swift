@@ -1,4 +1,3 @@
-import SystemPackage
 import CStellarLinux
 import FoundationEssentials
 import Glibc
@@ -6,6 +5,7 @@ import NIOPosix
 package import StellarCore
 import StellarSystem
 import Synchronization
+import SystemPackage
 
 /// Gives containers their secrets through a tmpfs, so that no value reaches containerd's database or the disk.
 ///

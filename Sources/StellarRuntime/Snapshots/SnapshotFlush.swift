@@ -1,8 +1,8 @@
-import SystemPackage
 import CStellarLinux
 import Glibc
 import NIOPosix
 import StellarRPC
+import SystemPackage
 
 /// Writes a snapshot's files to disk.
 ///

@@ -1,6 +1,6 @@
-import SystemPackage
 import Glibc
 package import StellarCore
+import SystemPackage
 
 /// The sources of bind mounts on the node.
 package enum BindSources {

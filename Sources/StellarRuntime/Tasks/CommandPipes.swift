@@ -1,10 +1,10 @@
-import SystemPackage
 import CStellarLinux
 import Glibc
 import NIOCore
 import NIOPosix
 import StellarRPC
 import Synchronization
+import SystemPackage
 
 /// An anonymous pipe that a shim can open through `/proc`, which avoids a FIFO on disk.
 struct ShimPipe {

@@ -1,10 +1,10 @@
-import SystemPackage
 import FoundationEssentials
 import Glibc
 import NIOPosix
 import StellarCore
 import StellarRPC
 import SwiftProtobuf
+import SystemPackage
 
 extension ContainerRuntime {
     /// The task of a container; nil if the container has no task.

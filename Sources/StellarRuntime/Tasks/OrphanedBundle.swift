@@ -1,4 +1,3 @@
-import SystemPackage
 import CStellarLinux
 import FoundationEssentials
 import Glibc
@@ -7,6 +6,7 @@ import NIOPosix
 import StellarCore
 import StellarRPC
 import StellarSystem
+import SystemPackage
 
 /// A bundle directory that containerd failed to remove with its task.
 ///

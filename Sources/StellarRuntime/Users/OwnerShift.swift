@@ -1,7 +1,7 @@
-import SystemPackage
 import CStellarLinux
 import Glibc
 import StellarCore
+import SystemPackage
 
 /// Changes file owners into a ``UserMapping``'s ID range, or back to host IDs. Blocking and idempotent.
 ///

@@ -1,6 +1,6 @@
-import SystemPackage
 import CStellarLinux
 import Glibc
+import SystemPackage
 
 extension LayeredRoot {
     /// Copies a directory tree, preserving owners, modes, times, extended attributes and symlinks. Skips devices and

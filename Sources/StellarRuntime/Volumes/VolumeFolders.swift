@@ -1,9 +1,9 @@
-import SystemPackage
 import CStellarLinux
 import FoundationEssentials
 import Glibc
 import NIOPosix
 package import StellarCore
+import SystemPackage
 
 /// The directory with a node's volumes.
 ///

@@ -12,7 +12,7 @@ struct ImagePushFaultTests {
     ///
     /// - Returns: nil if the push is complete; otherwise the number of bytes sent.
     private func push(_ image: BuiltImage, to node: StellarCluster.Node, cutAfter limit: Int) async throws -> Int? {
-        try await StellarClient.connected(to: StellarEndpoint(node.socket)) { client in
+        try await APIClient.connected(to: StellarEndpoint(node.socket)) { client in
             try await client.images.push { call in
                 var start = ImagesPushRequest()
                 start.start.name = "cut:1"

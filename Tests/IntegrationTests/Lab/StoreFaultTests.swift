@@ -2,7 +2,6 @@ import FoundationEssentials
 import Glibc
 import StellarAPI
 import StellarRPC
-import StellarStorage
 import StellarStore
 import StellarTestKit
 import Testing
@@ -225,12 +224,12 @@ struct StoreFaultTests {
 extension StellarCluster.Node {
     /// Runs `body` with a client for the Datastore service.
     func datastore<R: Sendable>(
-        _ body: @Sendable (StellarClient.Datastore) async throws -> R
+        _ body: @Sendable (APIClient.Datastore) async throws -> R
     ) async throws -> R {
         let client = RPCClient(address: .unix(path: "\(stateDirectory)/stellar.sock"))
         let outcome: Result<R, any Error>
         do {
-            outcome = .success(try await body(StellarClient(client).datastore))
+            outcome = .success(try await body(APIClient(client).datastore))
         } catch {
             outcome = .failure(error)
         }

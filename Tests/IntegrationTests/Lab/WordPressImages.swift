@@ -3,7 +3,7 @@ import StellarTestKit
 
 /// Images of Debian's WordPress and MariaDB, with the variables, users, volumes and stop signals of the official images.
 enum WordPressImages {
-    /// The directory that `scripts/wordpress-packages.sh` unpacked the packages into.
+    /// The directory that `scripts/test/wordpress-packages.sh` unpacked the packages into.
     static var packages: String? { ProcessInfo.processInfo.environment["STELLAR_WORDPRESS"] }
 
     static func wordpress() async throws -> ImageBuilder {

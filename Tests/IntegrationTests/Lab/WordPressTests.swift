@@ -9,7 +9,10 @@ import Testing
 )
 struct WordPressTests {
     @Test func composeFileDeploysUnchanged() async throws {
-        try #require(WordPressImages.packages != nil, "run scripts/wordpress-packages.sh, and set STELLAR_WORDPRESS")
+        try #require(
+            WordPressImages.packages != nil,
+            "run scripts/test/wordpress-packages.sh, and set STELLAR_WORDPRESS"
+        )
         try await StellarCluster.with(3, containerd: .each) { cluster in
             let nodes = cluster.nodes
             _ = try await cluster.push("library/wordpress", tag: "6", WordPressImages.wordpress())

@@ -1,5 +1,5 @@
+import StellarCompose
 import StellarCore
-import StellarYAML
 import Testing
 
 @Suite("Reading YAML")

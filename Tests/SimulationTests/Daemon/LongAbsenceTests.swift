@@ -1,5 +1,5 @@
+import SimulatedGossip
 import StellarCore
-import StellarSimulation
 import StellarStore
 import StellarTestKit
 import Testing

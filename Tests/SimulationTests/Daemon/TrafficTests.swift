@@ -1,5 +1,5 @@
+import SimulatedGossip
 import StellarCore
-import StellarSimulation
 import Synchronization
 import Testing
 

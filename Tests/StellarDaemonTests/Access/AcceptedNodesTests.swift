@@ -3,6 +3,7 @@ import Synchronization
 import Testing
 
 @testable import StellarDaemon
+@testable import StellarPeers
 
 @Suite struct AcceptedNodesTests {
     private final class Store: Sendable {

@@ -7,6 +7,7 @@ import SwiftProtobuf
 import Testing
 
 @testable import StellarDaemon
+@testable import StellarPeers
 @testable import StellarState
 
 /// Tests tokens, admission codes, and the limits of the `deploy` role.

@@ -7,7 +7,9 @@ import StellarTestKit
 import Testing
 
 @testable import StellarDaemon
+@testable import StellarPeers
 @testable import StellarState
+@testable import StellarSystem
 
 /// Tests the cluster's CA and certificates, using OpenSSL.
 @Suite struct AuthorityTests {

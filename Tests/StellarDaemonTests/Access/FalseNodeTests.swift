@@ -7,6 +7,7 @@ import SwiftProtobuf
 import Testing
 
 @testable import StellarDaemon
+@testable import StellarPeers
 
 /// Tests a new node that tries to join through an attacker who impersonates a cluster node.
 @Suite(.timeLimit(.minutes(5)))

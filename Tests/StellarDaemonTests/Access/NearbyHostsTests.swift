@@ -3,6 +3,8 @@ import StellarRPC
 import Testing
 
 @testable import StellarDaemon
+@testable import StellarPeers
+@testable import StellarSystem
 
 /// Tests which callers the admission window applies to.
 struct NearbyHostsTests {

@@ -51,7 +51,9 @@ struct StaleAccessTests {
             try await asDeploy { _ = try await node.apps.create(app) { _ in } }
             // The mark was not known when the deploy was accepted.
             node.host.disk.volumes[volume]?.status.needsAdmin = true
-            let refusal = await #expect(throws: StellarError.self) { try await node.reconciler.volumes.using([volume]) {} }
+            let refusal = await #expect(throws: StellarError.self) {
+                try await node.reconciler.volumes.using([volume]) {}
+            }
             #expect(refusal?.code == .permissionDenied)
             try await node.apps.create(app) { _ in }
             try await node.reconciler.volumes.using([volume]) {}

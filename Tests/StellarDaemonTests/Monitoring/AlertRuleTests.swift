@@ -4,6 +4,7 @@ import SwiftProtobuf
 import Testing
 
 @testable import StellarDaemon
+@testable import StellarMonitoring
 @testable import StellarState
 
 extension ClusterSnapshot {

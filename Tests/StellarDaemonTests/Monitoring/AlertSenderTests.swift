@@ -7,6 +7,7 @@ import Synchronization
 import Testing
 
 @testable import StellarDaemon
+@testable import StellarMonitoring
 @testable import StellarState
 
 @Suite struct AlertSenderTests {

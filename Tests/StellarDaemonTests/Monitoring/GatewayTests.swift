@@ -6,6 +6,7 @@ import Testing
 
 @testable import StellarDaemon
 @testable import StellarGateway
+@testable import StellarPeers
 @testable import StellarState
 
 @Suite struct GatewayTests {

@@ -3,6 +3,8 @@ import SwiftProtobuf
 import Testing
 
 @testable import StellarDaemon
+@testable import StellarMonitoring
+@testable import StellarProxy
 
 @Suite struct MetricTests {
     @Test func aRequestCannotForgeItsOwnLogEntry() throws {

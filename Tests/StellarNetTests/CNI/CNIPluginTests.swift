@@ -1,5 +1,5 @@
-import StellarCore
 import Glibc
+import StellarCore
 import StellarTestKit
 import Testing
 

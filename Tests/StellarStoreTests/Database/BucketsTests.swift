@@ -1,4 +1,4 @@
-import StellarStorage
+import StellarStore
 import Testing
 
 @Suite(.timeLimit(.minutes(10)))

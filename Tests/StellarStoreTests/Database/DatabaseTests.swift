@@ -1,5 +1,5 @@
 import Glibc
-import StellarStorage
+import StellarStore
 import Testing
 
 /// A directory for one test, removed with everything in it at its end.

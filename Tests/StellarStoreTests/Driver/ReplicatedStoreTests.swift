@@ -1,4 +1,3 @@
-import StellarStorage
 import StellarTestKit
 import Synchronization
 import Testing

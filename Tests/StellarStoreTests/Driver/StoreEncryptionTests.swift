@@ -1,5 +1,4 @@
 import Glibc
-import StellarStorage
 import StellarSystem
 import StellarTestKit
 import Testing

@@ -1,5 +1,4 @@
 import Glibc
-import StellarStorage
 import StellarTestKit
 import Synchronization
 import Testing

@@ -1,9 +1,9 @@
+import SimulatedGossip
 import StellarAPI
 import StellarAgent
 import StellarCore
 import StellarDaemon
 import StellarOrchestrator
-import StellarSimulation
 import StellarState
 import StellarStore
 

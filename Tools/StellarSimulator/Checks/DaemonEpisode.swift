@@ -1,7 +1,7 @@
+import SimulatedGossip
 import StellarAgent
 import StellarCore
 import StellarOrchestrator
-import StellarSimulation
 import StellarState
 import StellarStore
 

@@ -1,5 +1,5 @@
+import SimulatedGossip
 import StellarCore
-import StellarSimulation
 
 /// A randomized test of a cluster, fully determined by a seed.
 ///

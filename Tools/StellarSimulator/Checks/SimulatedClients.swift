@@ -1,6 +1,6 @@
+import SimulatedGossip
 import StellarCore
 import StellarOrchestrator
-import StellarSimulation
 import StellarState
 import StellarStore
 

@@ -1,6 +1,6 @@
+import SimulatedGossip
 import StellarCore
 import StellarOrchestrator
-import StellarSimulation
 import StellarState
 
 /// Runs a ``FailureScript`` on a ``ClusterSimulation`` and records a ``Timeline``.

@@ -1,6 +1,6 @@
 import StellarCore
 import StellarState
-import StellarStorage
+import StellarStore
 
 /// The contents of a volume's directory.
 ///

@@ -1,5 +1,5 @@
+import SimulatedGossip
 import StellarCore
-import StellarSimulation
 import StellarState
 
 /// Runs short schedules of commands and faults against an app with volumes.

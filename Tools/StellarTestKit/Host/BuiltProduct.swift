@@ -27,12 +27,19 @@ package enum BuiltProduct {
         let logWriter = "\(daemon)-log"
         if access(logWriter, X_OK) == 0 {
             let bundle = #filePath.replacing(
-                "Sources/StellarTestKit/Host/BuiltProduct.swift",
-                with: "scripts/bundle.sh"
+                "Tools/StellarTestKit/Host/BuiltProduct.swift",
+                with: "scripts/build/bundle.sh"
             )
             try await ChildProcess.check(bundle, [daemon, logWriter, "\(directory)/stellar"])
         } else {
             try await ChildProcess.check("cp", ["--remove-destination", daemon, directory])
         }
+    }
+}
+
+extension BuiltProduct {
+    /// The path of a program of Examples/Embedding, which `scripts/build/examples.sh` builds.
+    package static func example(_ name: String) -> String {
+        #filePath.replacing("Tools/StellarTestKit/Host/BuiltProduct.swift", with: ".build-examples/\(name)")
     }
 }

@@ -1,6 +1,6 @@
 import Glibc
 
-/// The newest Caddy, containerd and CNI plugins, which `scripts/newest-programs.sh` unpacks.
+/// The newest Caddy, containerd and CNI plugins, which `scripts/test/newest-programs.sh` unpacks.
 package enum NewestPrograms {
     /// The value of `STELLAR_NEWEST`: the directory that the script filled. nil if the tests use the installed programs.
     package static var directory: String? { getenv("STELLAR_NEWEST").map { String(cString: $0) } }

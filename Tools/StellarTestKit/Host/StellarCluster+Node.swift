@@ -260,10 +260,10 @@ extension StellarCluster {
             return path
         }
 
-        /// Lists the resources that the daemon could leak on this host, one per line. See `scripts/leftovers.sh`.
+        /// Lists the resources that the daemon could leak on this host, one per line. See `scripts/test/leftovers.sh`.
         package func leftovers() async throws -> String {
-            let root = #filePath.replacing("/Sources/StellarTestKit/Host/StellarCluster+Node.swift", with: "")
-            let script = "\(root)/scripts/leftovers.sh"
+            let root = #filePath.replacing("/Tools/StellarTestKit/Host/StellarCluster+Node.swift", with: "")
+            let script = "\(root)/scripts/test/leftovers.sh"
             let paths = [containerd?.address ?? "none", containerdNamespace, dataDirectory, stateDirectory]
             return try await ChildProcess.check(wrapper[0], Array(wrapper.dropFirst()) + [script] + paths)
         }

@@ -170,11 +170,11 @@ package final class StellarCluster: Sendable {
     /// reference.
     @discardableResult
     package func pushRedis() async throws -> String {
-        let root = #filePath.replacing("/Sources/StellarTestKit/Host/StellarCluster.swift", with: "")
+        let root = #filePath.replacing("/Tools/StellarTestKit/Host/StellarCluster.swift", with: "")
         let image = "library/redis:alpine"
         try await ChildProcess.check(
             wrapper[0],
-            Array(wrapper.dropFirst()) + ["\(root)/scripts/make-image.sh", "127.0.0.1:5000/\(image)"]
+            Array(wrapper.dropFirst()) + ["\(root)/scripts/demo/make-image.sh", "127.0.0.1:5000/\(image)"]
         )
         return "docker.io/\(image)"
     }

@@ -182,11 +182,11 @@ package final class StellarHost {
         }
     }
 
-    /// Lists the resources that the daemon could leak on this host, one per line. See `scripts/leftovers.sh`.
+    /// Lists the resources that the daemon could leak on this host, one per line. See `scripts/test/leftovers.sh`.
     package func leftovers() async throws -> String {
-        let root = #filePath.replacing("/Sources/StellarTestKit/Host/StellarHost.swift", with: "")
+        let root = #filePath.replacing("/Tools/StellarTestKit/Host/StellarHost.swift", with: "")
         return try await ChildProcess.check(
-            "\(root)/scripts/leftovers.sh",
+            "\(root)/scripts/test/leftovers.sh",
             [containerd.address, containerd.namespace, dataDirectory, stateDirectory, bridge]
         )
     }

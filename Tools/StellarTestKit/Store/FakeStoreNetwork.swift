@@ -1,5 +1,4 @@
 import Logging
-package import StellarStorage
 package import StellarStore
 import Synchronization
 

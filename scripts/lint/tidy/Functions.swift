@@ -6,7 +6,7 @@ enum Functions {
     private static let startLimit = 40
 
     static func limit(of path: String) -> Int {
-        path.hasPrefix("Sources/StellarDaemon/Startup/") ? startLimit : limit
+        path.hasPrefix("Sources/Internal/StellarDaemon/Startup/") ? startLimit : limit
     }
 
     /// Returns `path:line: name has n lines` for each function that exceeds the limit.

@@ -18,9 +18,9 @@ struct SourceFile {
         code = Self.code(lines)
     }
 
-    /// `Sources/StellarDaemon/Apps/AppPlan.swift` → `StellarDaemon`
+    /// `Sources/Internal/StellarDaemon/Apps/AppPlan.swift` → `StellarDaemon`
     var target: String { component(1) }
-    /// `Sources/StellarDaemon/Apps/AppPlan.swift` → `Apps`. Empty for a file at the top level of its target.
+    /// `Sources/Internal/StellarDaemon/Apps/AppPlan.swift` → `Apps`. Empty for a file at the top level of its target.
     var folder: String { path.split(separator: "/").count > 3 ? component(2) : "" }
 
     private func component(_ index: Int) -> String {

@@ -1,5 +1,5 @@
-import SystemPackage
 import StellarPlatform
+import SystemPackage
 
 /// Blocking file and stream I/O for command-line tools.
 package enum FileBytes {

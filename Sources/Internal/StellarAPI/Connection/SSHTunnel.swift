@@ -1,6 +1,6 @@
-import SystemPackage
 import StellarPlatform
 import Synchronization
+import SystemPackage
 
 /// An SSH address in the form `ssh://[USER@]HOST[:PORT][/PATH/OF/SOCKET]`.
 package struct SSHHost: Sendable, Equatable, CustomStringConvertible {

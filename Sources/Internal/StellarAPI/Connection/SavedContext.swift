@@ -1,5 +1,5 @@
-import SystemPackage
 import StellarPlatform
+import SystemPackage
 
 /// A saved connection to a cluster: a file in `~/.config/stellar/contexts` that holds a login or an address.
 ///

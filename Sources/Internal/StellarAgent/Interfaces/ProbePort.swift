@@ -1,4 +1,5 @@
 package import StellarCore
+package import StellarSystem
 
 /// Runs health checks against this node's replicas. The daemon implements it in `HostProbes`.
 package protocol ProbePort: Sendable {

@@ -1,7 +1,6 @@
 import Logging
 package import StellarCore
 package import StellarState
-import StellarStorage
 import StellarStore
 import StellarSystem
 

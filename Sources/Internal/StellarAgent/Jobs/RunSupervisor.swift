@@ -1,7 +1,6 @@
 import Logging
 import StellarCore
 import StellarState
-import StellarStorage
 import StellarStore
 import StellarSystem
 

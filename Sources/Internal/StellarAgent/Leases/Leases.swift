@@ -115,7 +115,10 @@ package actor Leases {
     /// - Throws: Unavailable if the lease has expired.
     package func check(_ slot: ContainerID) throws {
         guard let lease = leases[slot], clock.monotonic - lease.confirmed < lease.term / 2 else {
-            throw StellarError(.unavailable, "\(slot) may run on only one node, and its lease expired before it started")
+            throw StellarError(
+                .unavailable,
+                "\(slot) may run on only one node, and its lease expired before it started"
+            )
         }
     }
 

@@ -31,7 +31,10 @@ extension VolumeKeeper {
         case .reset: try await install(.empty, as: blank, &local)
         case .undelete(let id):
             guard let item = try await disk.trashed().first(where: { $0.id == id && $0.status.volume == volume }) else {
-                throw StellarError(.notFound, "item \(id) not found in the trash on \(node) (see: sctl volumes list --trash)")
+                throw StellarError(
+                    .notFound,
+                    "item \(id) not found in the trash on \(node) (see: sctl volumes list --trash)"
+                )
             }
             try item.status.checkAccess(by: Requester.current)
             try await install(.trash(item: id), as: item.status.asPrimary(blank.claim), &local)

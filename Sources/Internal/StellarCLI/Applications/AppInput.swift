@@ -3,7 +3,6 @@ import StellarAPI
 import StellarCompose
 import StellarCore
 import StellarPlatform
-import StellarYAML
 
 /// The options that say which compose project or app files to read.
 struct AppInput: ParsableArguments {

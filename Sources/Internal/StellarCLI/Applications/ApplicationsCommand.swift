@@ -27,7 +27,7 @@ extension Verb {
         printsResult: Bool = false,
         _ command:
             @escaping @Sendable (
-                StellarClient, @escaping @Sendable (ApplicationCreateProgress) async throws -> Void
+                APIClient, @escaping @Sendable (ApplicationCreateProgress) async throws -> Void
             ) async throws -> Void
     ) async throws {
         let reporter = ProgressReporter(console: console, mode: mode)

@@ -1,8 +1,8 @@
-import SystemPackage
 import StellarAPI
 import StellarCompose
 import StellarCore
 import StellarPlatform
+import SystemPackage
 
 /// Reads the `source` of each entry of `files` in an app's document, and replaces it with the `digest` of its content.
 struct FileUploads {

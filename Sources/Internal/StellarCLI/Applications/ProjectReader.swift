@@ -1,9 +1,9 @@
-import SystemPackage
 import StellarAPI
 import StellarCompose
 import StellarCore
 import StellarPlatform
 import Synchronization
+import SystemPackage
 
 /// Decides which of this machine's files a project may use. Every path that a project file names goes through it.
 ///

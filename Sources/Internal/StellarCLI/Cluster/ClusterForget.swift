@@ -144,7 +144,7 @@ struct ClusterForget: Verb {
         )
     }
 
-    private static func nodes(_ selection: Selection, _ client: StellarClient) async throws -> [String] {
+    private static func nodes(_ selection: Selection, _ client: APIClient) async throws -> [String] {
         if case .node(let node) = selection { return [node] }
         let copies = try await client.cluster.status()
         let dead = copies.filter { $0.node.nodeStatus == .dead }.map(\.node.id).sorted()

@@ -1,5 +1,5 @@
-import StellarCore
 import ArgumentParser
+import StellarCore
 
 /// Finds the subcommand that the arguments name, before ArgumentParser sees them.
 ///

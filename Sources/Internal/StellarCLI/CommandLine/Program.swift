@@ -1,8 +1,8 @@
-import SystemPackage
 import StellarAPI
 import StellarCore
 import StellarPlatform
 import Synchronization
+import SystemPackage
 
 /// Runs an external command on this machine.
 struct Program {

@@ -22,13 +22,13 @@ extension Verb {
     func withClient<Result>(
         _ endpoint: StellarEndpoint? = nil,
         limit: Duration? = Connection.answerLimit,
-        _ body: (StellarClient) async throws -> Result
+        _ body: (APIClient) async throws -> Result
     ) async throws -> Result {
         var configuration = RPCClientConfiguration()
         configuration.userAgent = "sctl/\(BuildInformation.version)"
         configuration.connectTimeout = Connection.timeout
         configuration.keepalive = Connection.keepalive
-        return try await StellarClient.connected(
+        return try await APIClient.connected(
             to: try endpoint ?? globals.endpoint(),
             configuration: configuration,
             options: RPCCallOptions(timeout: limit),

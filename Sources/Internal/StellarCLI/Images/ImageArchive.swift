@@ -1,7 +1,7 @@
-import SystemPackage
 import StellarCore
 import StellarPlatform
 import StellarRPC
+import SystemPackage
 
 /// One image in an OCI image layout (OCI image specification, "Image Layout"), or in the format of `docker save`.
 struct ImageArchive {

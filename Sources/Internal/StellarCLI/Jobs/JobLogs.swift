@@ -53,7 +53,7 @@ struct JobLogs: Verb {
     }
 }
 
-extension StellarClient.Jobs {
+extension APIClient.Jobs {
     /// Formats a run's output and passes it to `write`. Warnings go to the console.
     ///
     /// - Parameter descriptor: where `write` writes. Control characters are replaced if that is a terminal.

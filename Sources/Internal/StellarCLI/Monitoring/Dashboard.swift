@@ -112,10 +112,10 @@ private final class Tunnel: Sendable {
 
     /// Sends new connections to a node until it stops responding. Then it cancels them, so that closing the client does not
     /// wait for their calls, and throws.
-    func use(_ node: StellarClient, onConnect: () -> Void) async throws {
+    func use(_ node: APIClient, onConnect: () -> Void) async throws {
         _ = try await node.version()
         let (connections, continuation) = AsyncStream.makeStream(of: ForwardedConnection.self)
-        async let _ = Self.forward(connections, through: StellarClient(node.rpc))
+        async let _ = Self.forward(connections, through: APIClient(node.rpc))
         current.withLock { $0 = continuation }
         onConnect()
         while true {
@@ -135,7 +135,7 @@ private final class Tunnel: Sendable {
         }
     }
 
-    private static func forward(_ connections: AsyncStream<ForwardedConnection>, through client: StellarClient) async {
+    private static func forward(_ connections: AsyncStream<ForwardedConnection>, through client: APIClient) async {
         await withDiscardingTaskGroup { group in
             for await connection in connections {
                 group.addTask {

@@ -1,10 +1,10 @@
-import SystemPackage
 import ArgumentParser
 import StellarAPI
 import StellarPlatform
 import StellarRPC
 import StellarRPCProtobuf
 import SwiftProtobuf
+import SystemPackage
 
 struct Copy: Verb {
     static let configuration = CommandConfiguration.verb(

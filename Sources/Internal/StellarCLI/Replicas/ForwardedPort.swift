@@ -77,7 +77,7 @@ struct OpenPorts: Sendable {
     func serve(
         _ name: String,
         on node: String,
-        _ client: StellarClient,
+        _ client: APIClient,
         _ report: @Sendable (String) -> Void
     ) async {
         await withDiscardingTaskGroup { group in
@@ -103,7 +103,7 @@ struct ForwardedConnection: Sendable {
     var channel: any Channel
     var reader: ByteReader
 
-    fileprivate func run(_ client: StellarClient, _ start: ReplicaForwardStart, _ console: Console) async {
+    fileprivate func run(_ client: APIClient, _ start: ReplicaForwardStart, _ console: Console) async {
         do {
             try await client.replicas.forward(start) { try await relay(through: $0) }
         } catch {

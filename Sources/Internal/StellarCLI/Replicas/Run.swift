@@ -75,7 +75,7 @@ struct Run: Verb {
     /// Relays the command's streams, and forwards the published ports while it runs.
     private func talk(
         _ call: RPCTypedCall<ReplicaExecRequest, ReplicaExecResponse>,
-        _ client: StellarClient,
+        _ client: APIClient,
         _ ports: OpenPorts
     ) async throws -> UInt32 {
         let (places, continuation) = AsyncStream.makeStream(of: (name: String, node: String).self)

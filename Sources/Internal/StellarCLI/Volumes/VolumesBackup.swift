@@ -1,9 +1,9 @@
-import SystemPackage
 import ArgumentParser
 import StellarAPI
 import StellarPlatform
 import StellarRPCProtobuf
 import SwiftProtobuf
+import SystemPackage
 
 struct VolumesBackup: Verb {
     static let configuration = CommandConfiguration.verb(

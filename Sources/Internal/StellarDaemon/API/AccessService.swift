@@ -1,5 +1,7 @@
-import StellarCore
 import StellarAPI
+import StellarCore
+import StellarPeers
+import StellarProxy
 import StellarRPC
 import StellarRPCProtobuf
 import StellarState

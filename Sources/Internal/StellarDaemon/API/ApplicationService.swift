@@ -1,6 +1,7 @@
 import StellarAPI
 import StellarCore
 import StellarOrchestrator
+import StellarPeers
 import StellarRPC
 import StellarRPCProtobuf
 import StellarState

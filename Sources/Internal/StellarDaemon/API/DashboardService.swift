@@ -1,6 +1,9 @@
 import NIOCore
 import StellarAPI
 import StellarCore
+import StellarNode
+import StellarPeers
+import StellarProxy
 import StellarRPC
 import StellarRPCProtobuf
 import StellarState

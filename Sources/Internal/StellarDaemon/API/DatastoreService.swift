@@ -1,10 +1,10 @@
 import FoundationEssentials
 import StellarAPI
 import StellarNet
+import StellarNode
 import StellarRPC
 import StellarRPCProtobuf
 import StellarState
-import StellarStorage
 import StellarStore
 import SwiftProtobuf
 

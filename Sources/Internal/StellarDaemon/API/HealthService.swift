@@ -1,5 +1,7 @@
 import StellarAPI
 import StellarCore
+import StellarNode
+import StellarPeers
 import StellarRPC
 import StellarState
 import StellarSystem

@@ -1,7 +1,9 @@
 import StellarAPI
 import StellarAgent
 import StellarCore
+import StellarNode
 import StellarOrchestrator
+import StellarPeers
 import StellarRPC
 import StellarRPCProtobuf
 import StellarState

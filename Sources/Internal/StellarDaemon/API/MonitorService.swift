@@ -1,6 +1,9 @@
 import StellarAPI
 import StellarCore
+import StellarMonitoring
+import StellarNode
 import StellarOrchestrator
+import StellarPeers
 import StellarRPC
 import StellarState
 import SwiftProtobuf

@@ -1,6 +1,8 @@
 import StellarAPI
 import StellarCore
 import StellarNet
+import StellarNode
+import StellarProxy
 import StellarRPC
 import StellarState
 import SwiftProtobuf

@@ -1,6 +1,8 @@
 import StellarAPI
 import StellarCore
+import StellarNode
 import StellarOrchestrator
+import StellarPeers
 import StellarRPC
 import StellarRPCProtobuf
 import StellarRuntime

@@ -1,5 +1,6 @@
 import Logging
 import StellarCore
+import StellarPeers
 import StellarRPC
 import StellarState
 

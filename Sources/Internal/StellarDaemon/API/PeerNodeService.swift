@@ -3,6 +3,9 @@ import StellarAPI
 import StellarAgent
 import StellarCore
 import StellarGossip
+import StellarMonitoring
+import StellarNode
+import StellarPeers
 import StellarRPC
 import StellarRuntime
 import StellarState

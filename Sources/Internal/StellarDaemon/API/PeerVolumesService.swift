@@ -3,6 +3,8 @@ import NIOCore
 import StellarAPI
 import StellarAgent
 import StellarCore
+import StellarNode
+import StellarPeers
 import StellarRPC
 import StellarRPCProtobuf
 import StellarRuntime

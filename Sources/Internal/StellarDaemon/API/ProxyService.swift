@@ -1,6 +1,8 @@
 import StellarAPI
 import StellarCore
 import StellarNet
+import StellarPeers
+import StellarProxy
 import StellarRPC
 import StellarRPCProtobuf
 import StellarState

@@ -1,3 +1,4 @@
+import StellarPeers
 import StellarRPC
 import StellarRPCProtobuf
 import SwiftProtobuf

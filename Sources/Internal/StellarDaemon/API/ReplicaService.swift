@@ -1,4 +1,6 @@
 import StellarAPI
+import StellarNode
+import StellarPeers
 import StellarRPC
 import StellarRPCProtobuf
 

@@ -2,6 +2,7 @@ import FoundationEssentials
 import StellarAPI
 import StellarCore
 import StellarOrchestrator
+import StellarPeers
 import StellarRPC
 import StellarRPCProtobuf
 import StellarState

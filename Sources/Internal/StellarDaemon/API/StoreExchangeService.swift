@@ -1,4 +1,5 @@
 import StellarAPI
+import StellarPeers
 import StellarRPC
 import StellarRPCProtobuf
 import StellarState

@@ -1,6 +1,8 @@
 import StellarAPI
 import StellarCore
+import StellarNode
 import StellarOrchestrator
+import StellarPeers
 import StellarRPC
 import StellarRPCProtobuf
 import StellarState
@@ -160,9 +162,4 @@ extension VolumeOutcome {
         nodes = [outcome.node]
         notes = outcome.notes
     }
-}
-
-extension String {
-    /// nil for an empty string, which is how protobuf encodes a field that is not set.
-    var nonEmpty: String? { isEmpty ? nil : self }
 }

@@ -1,6 +1,7 @@
 import StellarCore
 import StellarNet
 import StellarOrchestrator
+import StellarPeers
 import StellarState
 import StellarStore
 

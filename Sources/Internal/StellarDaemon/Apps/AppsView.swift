@@ -1,6 +1,7 @@
 package import StellarAPI
 import StellarAgent
 import StellarCore
+import StellarNode
 import StellarOrchestrator
 import StellarState
 import StellarStore

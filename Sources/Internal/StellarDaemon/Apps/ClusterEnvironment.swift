@@ -2,7 +2,10 @@ import StellarAPI
 import StellarAgent
 import StellarCore
 import StellarNet
+import StellarNode
 import StellarOrchestrator
+import StellarPeers
+import StellarProxy
 import StellarState
 import SwiftProtobuf
 

@@ -3,7 +3,7 @@ package import StellarAgent
 package import StellarCore
 package import StellarOrchestrator
 package import StellarState
-package import StellarStorage
+package import StellarStore
 package import StellarSystem
 
 /// The agent and the orchestrator of one node. The daemon and the simulator both use this type, with different

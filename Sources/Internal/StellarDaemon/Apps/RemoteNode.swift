@@ -3,6 +3,8 @@ import StellarAPI
 import StellarAgent
 import StellarCore
 import StellarLogs
+import StellarNode
+import StellarPeers
 import StellarRPC
 import StellarState
 import StellarStore
@@ -114,7 +116,10 @@ struct RemoteNode: AppNode {
             throw NodeUnreachable(reason: StellarError(.unavailable, "\(view.address) ended the call without a result"))
         }
         if outcome.hasFailure {
-            throw StellarError(StellarError.Code(rawValue: Int(outcome.failure.code)) ?? .unknown, outcome.failure.reason)
+            throw StellarError(
+                StellarError.Code(rawValue: Int(outcome.failure.code)) ?? .unknown,
+                outcome.failure.reason
+            )
         }
         return outcome.entries.map(\.entry)
     }
@@ -124,7 +129,7 @@ struct RemoteNode: AppNode {
     /// Makes a streaming call, forwards its progress and returns its outcome. Wraps any error in `NodeUnreachable`.
     private func outcome(
         _ progress: @escaping ProgressHandler,
-        _ call: @escaping @Sendable (StellarClient.PeerApps, Receive) async throws -> Void
+        _ call: @escaping @Sendable (APIClient.PeerApps, Receive) async throws -> Void
     ) async throws -> AppOutcome {
         do {
             return try await received(progress, call)
@@ -135,7 +140,7 @@ struct RemoteNode: AppNode {
 
     private func received(
         _ progress: @escaping ProgressHandler,
-        _ call: @escaping @Sendable (StellarClient.PeerApps, Receive) async throws -> Void
+        _ call: @escaping @Sendable (APIClient.PeerApps, Receive) async throws -> Void
     ) async throws -> AppOutcome {
         let client = try await clients.client(view, limit: nil)
         let events = ReceivedEvents(

@@ -1,5 +1,8 @@
 import StellarAPI
 import StellarCore
+import StellarNode
+import StellarPeers
+import StellarProxy
 import StellarState
 import StellarStore
 import SwiftProtobuf

@@ -2,6 +2,7 @@ import StellarAPI
 import StellarRPC
 import StellarState
 import StellarStore
+import StellarSystem
 
 extension DaemonConfiguration {
     /// Returns warnings about gossip settings that are valid but probably unintended.

@@ -1,3 +1,4 @@
+package import StellarPeers
 import StellarState
 
 /// The daemon's settings.
@@ -181,7 +182,7 @@ package struct DaemonConfiguration: Sendable, Hashable {
     /// admission window is open. `approve` requires `sctl cluster admit` or a join token. `token` requires a join
     /// token.
     /// - Flag: `--admission`
-    package var admission = Admission.window
+    package var admission = AdmissionPolicy.window
     /// A token that lets this host join a cluster without approval, or the path of a file that contains it. The
     /// environment variable `STELLAR_JOIN` also sets it.
     /// - Flag: `--join`
@@ -219,16 +220,6 @@ package struct DaemonConfiguration: Sendable, Hashable {
         case cluster
         /// Anyone who can reach the API has access.
         case none
-    }
-
-    /// The policy for admitting new nodes. A join token works with each of them.
-    package enum Admission: String, Sendable, CaseIterable {
-        /// Admits hosts on directly connected networks automatically, while the admission window is open.
-        case window
-        /// An operator admits each host with `sctl cluster admit`.
-        case approve
-        /// Admits only hosts that have a join token.
-        case token
     }
 
     /// The severity of a log message.

@@ -1,5 +1,6 @@
-import SystemPackage
 import Glibc
+import StellarSystem
+import SystemPackage
 
 /// Builds this host's configuration from the defaults, the file and the flags.
 package enum DefaultConfiguration {

@@ -230,7 +230,7 @@ struct HostExaminer: Sendable {
     // MARK: The daemon
 
     func daemon() async -> Examination.DaemonAnswer {
-        let client = StellarClient(
+        let client = APIClient(
             RPCClient(address: .unix(path: configuration.socketPath)),
             options: RPCCallOptions(timeout: Self.callLimit)
         )

@@ -3,6 +3,7 @@ import Logging
 import StellarAPI
 import StellarCore
 import StellarNet
+import StellarPeers
 import StellarRPC
 import StellarState
 import StellarStore

@@ -4,9 +4,9 @@ import StellarAPI
 import StellarCore
 import StellarGossip
 import StellarNet
+import StellarPeers
 import StellarRPC
 import StellarState
-import StellarStorage
 import StellarStore
 import StellarSystem
 

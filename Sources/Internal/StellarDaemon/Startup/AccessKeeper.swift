@@ -2,6 +2,7 @@ import Logging
 import ServiceLifecycle
 import StellarAPI
 import StellarCore
+import StellarPeers
 import StellarRPC
 import StellarState
 import StellarStore

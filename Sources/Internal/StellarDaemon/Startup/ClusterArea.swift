@@ -3,6 +3,7 @@ import StellarAPI
 import StellarAgent
 import StellarCore
 import StellarGossip
+import StellarPeers
 import StellarRPC
 import StellarState
 import StellarStore

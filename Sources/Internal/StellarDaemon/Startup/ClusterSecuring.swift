@@ -3,8 +3,10 @@ import Logging
 import StellarAPI
 import StellarCore
 import StellarGossip
+import StellarPeers
 import StellarRPC
 import StellarState
+import StellarSystem
 import SwiftProtobuf
 
 /// Turns an open cluster into a secured one.
@@ -125,7 +127,7 @@ struct ClusterSecuring: Sendable {
     }
 
     /// Runs step 1 on another node.
-    private static func prepare(_ node: StellarClient.PeerNode, _ request: PeerNodeSecureRequest) async throws {
+    private static func prepare(_ node: APIClient.PeerNode, _ request: PeerNodeSecureRequest) async throws {
         do {
             try await node.secure(request)
         } catch let error as RPCError where error.code == .unimplemented {

@@ -1,9 +1,9 @@
-import SystemPackage
 import Glibc
 import Logging
 import StellarNet
 import StellarRuntime
 import StellarSystem
+import SystemPackage
 
 /// Drops the root privileges that the daemon and its helpers never need, before it reads any untrusted input.
 ///

@@ -2,6 +2,8 @@ import ServiceLifecycle
 import StellarAgent
 import StellarCore
 import StellarNet
+import StellarNode
+import StellarPeers
 import StellarRuntime
 import StellarState
 

@@ -3,6 +3,7 @@ package import Logging
 import ServiceLifecycle
 import StellarAgent
 import StellarCore
+import StellarPeers
 import StellarRuntime
 import StellarSystem
 import UnixSignals

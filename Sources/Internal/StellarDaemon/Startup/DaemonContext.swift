@@ -1,5 +1,7 @@
 import Logging
 import StellarCore
+import StellarNode
+import StellarPeers
 import StellarState
 import StellarSystem
 

@@ -1,5 +1,9 @@
 import StellarAgent
 import StellarCore
+import StellarMonitoring
+import StellarNode
+import StellarPeers
+import StellarProxy
 import StellarRPC
 import StellarState
 

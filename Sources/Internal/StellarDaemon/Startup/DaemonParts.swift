@@ -1,11 +1,16 @@
 import StellarAPI
 import StellarAgent
 import StellarCore
+import StellarMonitoring
 import StellarNet
+import StellarNode
 import StellarOrchestrator
+import StellarPeers
+import StellarProxy
 import StellarRuntime
 import StellarState
 import StellarStore
+import StellarSystem
 
 /// All daemon components, wired together. Creating them changes nothing outside the data directory.
 struct DaemonParts: Sendable {

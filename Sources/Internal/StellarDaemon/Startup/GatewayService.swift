@@ -5,7 +5,10 @@ import StellarAPI
 import StellarAgent
 import StellarCore
 import StellarGateway
+import StellarMonitoring
 import StellarNet
+import StellarPeers
+import StellarProxy
 import StellarRPC
 import StellarState
 import StellarStore

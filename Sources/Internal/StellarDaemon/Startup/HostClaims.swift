@@ -1,6 +1,8 @@
-import SystemPackage
 import Glibc
+import StellarCore
 import StellarRPC
+import StellarSystem
+import SystemPackage
 
 /// Exclusive locks on the host resources that a daemon uses. The kernel releases them when the process exits.
 ///

@@ -2,7 +2,10 @@ import Logging
 import ServiceLifecycle
 import StellarAgent
 import StellarNet
+import StellarNode
 import StellarOrchestrator
+import StellarPeers
+import StellarProxy
 import StellarRPC
 import StellarRuntime
 import StellarState

@@ -2,6 +2,7 @@ import Glibc
 import Logging
 import StellarCore
 import StellarNet
+import StellarNode
 import StellarState
 import StellarSystem
 

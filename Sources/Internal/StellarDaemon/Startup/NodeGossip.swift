@@ -4,6 +4,7 @@ import StellarCore
 package import StellarGossip
 import StellarState
 import StellarStore
+import StellarSystem
 import Synchronization
 
 /// Implements ``GossipPort`` with a real ``GossipNode``.

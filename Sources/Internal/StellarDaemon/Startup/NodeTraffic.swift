@@ -1,6 +1,9 @@
 import StellarAPI
 import StellarCore
 import StellarNet
+import StellarNode
+import StellarPeers
+import StellarProxy
 import StellarState
 import StellarSystem
 

@@ -1,7 +1,10 @@
 import Logging
 import StellarAgent
 import StellarCore
+import StellarNode
 import StellarOrchestrator
+import StellarPeers
+import StellarProxy
 import StellarRuntime
 import StellarState
 import StellarStore

@@ -2,6 +2,7 @@ import Logging
 import ServiceLifecycle
 import StellarAgent
 import StellarCore
+import StellarPeers
 import StellarState
 import StellarSystem
 

@@ -1,9 +1,11 @@
 import Logging
 import StellarAgent
 import StellarCore
+import StellarNode
+import StellarPeers
 import StellarState
-import StellarStorage
 import StellarStore
+import StellarSystem
 
 /// The node's disk: the database, the replicated store, and the state that is loaded from them.
 struct StoreArea: Sendable {

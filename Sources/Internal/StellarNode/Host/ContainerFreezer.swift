@@ -1,13 +1,13 @@
 import Glibc
-import Logging
+package import Logging
 import StellarCore
-import StellarRuntime
+package import StellarRuntime
 import StellarState
-import StellarSystem
+package import StellarSystem
 import Synchronization
 
 /// Freezes containers for the final pass of a copy, and makes sure that they are thawed again.
-final class ContainerFreezer: Sendable {
+package final class ContainerFreezer: Sendable {
     private static let retryDelay = Duration.seconds(1)
 
     private let runtime: ContainerRuntime
@@ -21,7 +21,7 @@ final class ContainerFreezer: Sendable {
     /// Held from a container's freeze to its thaw.
     private let lock = KeyedLock<ContainerID>()
 
-    init(runtime: ContainerRuntime, directory: String, clock: HostClock, logger: Logger) {
+    package init(runtime: ContainerRuntime, directory: String, clock: HostClock, logger: Logger) {
         self.runtime = runtime
         self.directory = directory
         self.clock = clock
@@ -59,7 +59,7 @@ final class ContainerFreezer: Sendable {
     }
 
     /// Thaws the containers that an earlier daemon left frozen.
-    func recover() throws {
+    package func recover() throws {
         for id in try VolumeFolders.names(in: directory).compactMap({ ContainerID($0) }) {
             thawedAt.withLock { $0[id] = .some(nil) }
             thawInBackground(id)
@@ -82,7 +82,10 @@ final class ContainerFreezer: Sendable {
         do {
             try await runtime.thaw(id.description)
         } catch {
-            logger.debug("cannot thaw a container", metadata: ["id": "\(id)", "reason": "\(StellarError(of: error).message)"])
+            logger.debug(
+                "cannot thaw a container",
+                metadata: ["id": "\(id)", "reason": "\(StellarError(of: error).message)"]
+            )
             return false
         }
         unlink("\(directory)/\(id)")

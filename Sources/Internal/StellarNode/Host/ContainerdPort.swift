@@ -1,71 +1,93 @@
 import FoundationEssentials
 import StellarAPI
-import StellarAgent
-import StellarCore
+package import StellarAgent
+package import StellarCore
 import StellarNet
-import StellarRuntime
-import StellarState
-import StellarSystem
+package import StellarRuntime
+package import StellarState
+package import StellarSystem
 import SwiftProtobuf
 
 /// Provides the registry credentials and the peer nodes for an image pull.
-protocol PullSettings: Sendable {
+package protocol PullSettings: Sendable {
     func options(for image: String) -> PullOptions
 }
 
 /// Implements `RuntimePort` on containerd, through ``ContainerRuntime``.
-struct ContainerdPort: RuntimePort {
+package struct ContainerdPort: RuntimePort {
     /// The extension with the ``SpecificationHash``. It is not a label, because every role can filter containers by label, and
     /// could use the hash to test guesses of a password in the environment.
     private static let hashExtension = "stellar.io/extensions/Hash"
 
     private static let firstRuntime = "io.containerd.runtime.v1.linux"
 
-    var runtime: ContainerRuntime
+    package var runtime: ContainerRuntime
     var pulls: any PullSettings
     /// The runtime paths that apps are allowed to use.
-    var allowedRuntimes: [String]
-    var policy: PrivilegePolicy
+    package var allowedRuntimes: [String]
+    package var policy: PrivilegePolicy
     /// The directory that contains the apps' API sockets.
-    var stateDirectory: String
+    package var stateDirectory: String
     /// The directory with this node's volumes.
-    var volumes: String
+    package var volumes: String
     var helpers: HelperBinaries
     /// The store that holds the contents of the services' files.
-    var store: any StorePort
-    var clock: HostClock
-    let reservations = DataReservations()
+    package var store: any StorePort
+    package var clock: HostClock
+    package let reservations = DataReservations()
 
-    func waitForPendingWork() async throws {
+    package init(
+        runtime: ContainerRuntime,
+        pulls: any PullSettings,
+        allowedRuntimes: [String],
+        policy: PrivilegePolicy,
+        stateDirectory: String,
+        volumes: String,
+        helpers: HelperBinaries,
+        store: any StorePort,
+        clock: HostClock
+    ) {
+        self.runtime = runtime
+        self.pulls = pulls
+        self.allowedRuntimes = allowedRuntimes
+        self.policy = policy
+        self.stateDirectory = stateDirectory
+        self.volumes = volumes
+        self.helpers = helpers
+        self.store = store
+        self.clock = clock
+    }
+
+    package func waitForPendingWork() async throws {
         try await runtime.waitForPendingWork()
     }
 
-    func containers() async throws -> [ObservedContainer] {
+    package func containers() async throws -> [ObservedContainer] {
         let filter = "labels.\"\(ContainerLabels.application)\""
         return try await runtime.containers(filters: [filter]).map(Self.observed)
     }
 
-    func container(_ id: ContainerID) async throws -> ObservedContainer? {
+    package func container(_ id: ContainerID) async throws -> ObservedContainer? {
         try await runtime.container(id.description).map(Self.observed)
     }
 
-    func registryDigest(_ reference: String) async throws -> String {
+    package func registryDigest(_ reference: String) async throws -> String {
         try await namingNode {
             try await runtime.registryDigest(reference, options: pulls.options(for: reference).registry)
         }
     }
 
-    func localDigest(_ reference: String) async throws -> String? { try await runtime.localDigest(reference) }
+    package func localDigest(_ reference: String) async throws -> String? { try await runtime.localDigest(reference) }
 
-    func hasImage(_ reference: String, snapshotter: String) async throws -> Bool {
+    package func hasImage(_ reference: String, snapshotter: String) async throws -> Bool {
         try await runtime.hasImage(reference, snapshotter: snapshotter) != nil
     }
 
-    func declaredVolumes(_ reference: String) async throws -> [String] {
+    package func declaredVolumes(_ reference: String) async throws -> [String] {
         try await runtime.imageConfiguration(reference).volumes
     }
 
-    func pull(
+    package func pull(
         _ reference: String,
         snapshotter: String,
         progress: @escaping @Sendable (PullStep) -> Void
@@ -84,7 +106,7 @@ struct ContainerdPort: RuntimePort {
         }
     }
 
-    func create(_ slot: Slot, files: SlotFiles, namespace: String) async throws {
+    package func create(_ slot: Slot, files: SlotFiles, namespace: String) async throws {
         let name = slot.service.runtime
         // containerd runs the runtime binary as root on the host, so arbitrary paths are not allowed.
         guard !name.hasSlash || allowedRuntimes.contains(name) else {
@@ -126,7 +148,7 @@ struct ContainerdPort: RuntimePort {
         try await runtime.create(specification)
     }
 
-    func relabel(_ slot: Slot, replacing old: Labels) async throws {
+    package func relabel(_ slot: Slot, replacing old: Labels) async throws {
         let removed = Set(old.dictionary.keys)
         try await runtime.update(
             slot.id.description,
@@ -149,7 +171,7 @@ struct ContainerdPort: RuntimePort {
         ]
     }
 
-    func createTask(for slot: Slot, log: String) async throws -> UInt32 {
+    package func createTask(for slot: Slot, log: String) async throws -> UInt32 {
         let limits = slot.service.logging
         let writer = helpers.logWriter.map {
             LogWriter(program: $0, maximumBytes: limits.maxSize, maximumFiles: limits.maxFiles)
@@ -164,20 +186,20 @@ struct ContainerdPort: RuntimePort {
         }
     }
 
-    func startTask(_ id: ContainerID) async throws {
+    package func startTask(_ id: ContainerID) async throws {
         try await runtime.startTask(id.description)
     }
 
-    func stop(_ id: ContainerID, grace: Duration) async throws -> UInt32? {
+    package func stop(_ id: ContainerID, grace: Duration) async throws -> UInt32? {
         try await runtime.stop(id.description, signal: nil, grace: grace)?.code
     }
 
-    func delete(_ id: String) async throws {
+    package func delete(_ id: String) async throws {
         try await runtime.delete(id)
         try await runtime.secrets?.remove(id)
     }
 
-    func sweep(keeping: Set<String>) async throws -> [String] {
+    package func sweep(keeping: Set<String>) async throws -> [String] {
         let leases = try await runtime.removeAbandonedLeases()
         return try await leases.map { "lease \($0)" } + runtime.sweep(keeping: keeping)
     }
@@ -218,7 +240,7 @@ extension ContainerRuntime {
     /// Checks that the requester has the role that a local container is labeled with.
     ///
     /// A container can outlive the revision that it was created from, so checking the app's record is not enough.
-    func checkAccess(to id: ContainerID, by requester: Requester) async throws {
+    package func checkAccess(to id: ContainerID, by requester: Requester) async throws {
         guard !requester.isAdmin else { return }
         guard let container = try await container(id.description) else {
             throw StellarError(.notFound, "container \(id) not found")
@@ -230,7 +252,7 @@ extension ContainerRuntime {
 }
 
 extension PullStep {
-    init(_ progress: PullProgress) {
+    package init(_ progress: PullProgress) {
         self.init(
             layer: progress.kind == .image ? "" : progress.digest,
             status: Reported(rawValue: progress.state.rawValue),

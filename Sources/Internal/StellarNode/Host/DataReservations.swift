@@ -1,4 +1,4 @@
-import StellarCore
+package import StellarCore
 import StellarState
 import StellarSystem
 import Synchronization
@@ -6,7 +6,7 @@ import Synchronization
 /// Keeps a replica and `sctl run` from running the service's command on the same data at once, which would corrupt a database.
 ///
 /// The lock files of databases do not prevent that: they hold a process id, which means nothing in another container.
-final class DataReservations: Sendable {
+package final class DataReservations: Sendable {
     /// The value says whether the reservation covers all replicas of the service.
     private let reserved = Mutex<[ContainerID: Bool]>([:])
     /// Held while a replica's task is created or its data is reserved.
@@ -35,12 +35,12 @@ final class DataReservations: Sendable {
         }
     }
 
-    func release(_ replica: ContainerID) {
+    package func release(_ replica: ContainerID) {
         reserved.withLock { $0[replica] = nil }
     }
 
     /// Runs `createTask` for a replica, unless its data is reserved.
-    func starting(_ replica: ContainerID, createTask: () async throws -> UInt32) async throws -> UInt32 {
+    package func starting(_ replica: ContainerID, createTask: () async throws -> UInt32) async throws -> UInt32 {
         try await lock.withLock(replica) {
             if !replica.isTemporary { try checkFree(replica) }
             return try await createTask()

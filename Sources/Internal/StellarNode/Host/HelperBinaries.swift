@@ -6,22 +6,22 @@ import StellarSystem
 /// so a node needs only the `stellar` binary.
 ///
 /// `stellar-cni-ipam` is a link to `stellar`. `stellar-log` is a separate executable, because one copy runs for each container,
-/// and loading `stellar` would cost each of them megabytes. A release appends it to `stellar` (scripts/bundle.sh); a development
+/// and loading `stellar` would cost each of them megabytes. A release appends it to `stellar` (scripts/build/bundle.sh); a development
 /// build has it in the same directory.
-struct HelperBinaries: Sendable {
+package struct HelperBinaries: Sendable {
     private static let logName = "stellar-log"
     /// A bundle ends with the size of the log writer in ten decimal digits, and then this text.
     private static let mark = Array(" \(logName)\n".utf8)
     private static let trailerBytes = 10 + mark.count
 
-    let directory: String
+    package let directory: String
 
-    init(dataDirectory: String) { directory = "\(dataDirectory)/bin" }
+    package init(dataDirectory: String) { directory = "\(dataDirectory)/bin" }
 
     /// The path of `stellar-log`. If it is nil, container logs have no timestamps and no size limit.
     var logWriter: String? { ProgramSearch.path(of: Self.logName, in: "\(directory):\(Disk.ownFolder)") }
 
-    var problem: String? {
+    package var problem: String? {
         guard logWriter == nil else { return nil }
         return "cannot run \(directory)/\(Self.logName), so container logs have no timestamps and no size limit; "
             + "use an unmodified release of stellar, and do not mount the data directory with noexec"
@@ -29,7 +29,7 @@ struct HelperBinaries: Sendable {
 
     /// Creates or updates the helper binaries. Writes nothing if they are up to date, so that the daemon can start on a
     /// full disk.
-    func install() throws {
+    package func install() throws {
         try Disk.makeDirectory(directory)
         let plugin = "\(directory)/\(IPAMPluginRequest.program)"
         if Disk.linkTarget(plugin) != Disk.ownProgram {

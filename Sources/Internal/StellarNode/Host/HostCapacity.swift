@@ -1,9 +1,9 @@
-import StellarCore
+package import StellarCore
 import StellarRuntime
 
 extension NodeCapacity {
     /// Returns this node's capacity, as used by the scheduler.
-    static func ofThisMachine() -> NodeCapacity {
+    package static func ofThisMachine() -> NodeCapacity {
         let host = HostHealth.now()
         return NodeCapacity(
             platform: "\(Platform.current)",

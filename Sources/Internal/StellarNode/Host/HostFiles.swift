@@ -1,24 +1,29 @@
 import Glibc
 import NIOPosix
 import StellarAgent
-import StellarCore
+package import StellarCore
 import StellarLogs
 import StellarNet
 import StellarRuntime
-import StellarState
+package import StellarState
 import StellarSystem
 
 /// Manages the per-container files in the data directory. `containers/<id>/` holds a container's log and its hosts,
 /// hostname and resolv.conf files. New containers get a copy of the data directory's `resolv.conf`.
-struct HostFiles: FilesPort {
-    var dataDirectory: String
+package struct HostFiles: FilesPort {
+    package var dataDirectory: String
     /// The store with the secrets to mask in quoted output.
-    var store: (any StorePort)?
+    package var store: (any StorePort)?
+
+    package init(dataDirectory: String, store: (any StorePort)? = nil) {
+        self.dataDirectory = dataDirectory
+        self.store = store
+    }
 
     private var containers: String { "\(dataDirectory)/containers" }
 
     /// Creates the `containers` directory.
-    func prepareDirectory() async throws {
+    package func prepareDirectory() async throws {
         let containers = containers
         // Container logs can contain sensitive data, so only root may read them.
         try await NIOThreadPool.singleton.runIfActive { try Disk.makeDirectory(containers, mode: 0o700) }
@@ -33,9 +38,9 @@ struct HostFiles: FilesPort {
         }
     }
 
-    func files(_ id: ContainerID) -> SlotFiles { SlotFiles(directory: "\(containers)/\(id)") }
+    package func files(_ id: ContainerID) -> SlotFiles { SlotFiles(directory: "\(containers)/\(id)") }
 
-    func prepare(_ slot: Slot, address: IPv4Address?) async throws -> SlotFiles {
+    package func prepare(_ slot: Slot, address: IPv4Address?) async throws -> SlotFiles {
         let files = files(slot.id)
         let (directory, shared) = ("\(containers)/\(slot.id)", "\(dataDirectory)/resolv.conf")
         try await NIOThreadPool.singleton.runIfActive {
@@ -52,7 +57,7 @@ struct HostFiles: FilesPort {
         return files
     }
 
-    func remove(_ id: String) async throws {
+    package func remove(_ id: String) async throws {
         // The id is used as a directory name, so reject path traversal. No directory exists for such an id.
         guard !id.hasSlash, id != ".", id != "..", !id.isEmpty else { return }
         let (directory, ended) = ("\(containers)/\(id)", ended)
@@ -69,20 +74,20 @@ struct HostFiles: FilesPort {
     }
 
     /// The path of this node's event log.
-    var events: String { "\(dataDirectory)/events.log" }
+    package var events: String { "\(dataDirectory)/events.log" }
 
     /// The directory with the logs of removed replicas.
     private var ended: String { "\(dataDirectory)/ended" }
 
     /// The log of a replica.
-    struct Log: Sendable, Hashable {
-        var path: String
+    package struct Log: Sendable, Hashable {
+        package var path: String
         /// Whether the replica has been removed.
         var isEnded: Bool
     }
 
     /// Returns all logs on this node, keyed by replica id.
-    func logs() throws -> [String: Log] {
+    package func logs() throws -> [String: Log] {
         var logs: [String: Log] = [:]
         for folder in [ended, containers] {
             for id in try Disk.names(in: folder) {
@@ -93,7 +98,7 @@ struct HostFiles: FilesPort {
         return logs
     }
 
-    func ids() async throws -> [String] {
+    package func ids() async throws -> [String] {
         let containers = containers
         return try await NIOThreadPool.singleton.runIfActive { try Disk.names(in: containers) }
     }
@@ -108,7 +113,7 @@ struct HostFiles: FilesPort {
         return "the disk of \(dataDirectory) is full (\(HumanSize.format(space.freeBytes)) left)"
     }
 
-    func lastLines(_ id: ContainerID, count: Int, since: Int64) async -> [String] {
+    package func lastLines(_ id: ContainerID, count: Int, since: Int64) async -> [String] {
         let path = files(id).log
         let records = try? await NIOThreadPool.singleton.runIfActive {
             let start = LogStarts.nearest(to: since, in: LogStarts.read(of: path)) ?? 0
@@ -122,7 +127,7 @@ struct HostFiles: FilesPort {
     /// Returns the contents of a container's `/etc/hosts`, which maps its own names to its IP address.
     ///
     /// For a replica, these include its service's names, so that a health check that uses them tests this replica.
-    static func hosts(_ slot: Slot, address: IPv4Address?, gateway: IPv4Address?) -> String {
+    package static func hosts(_ slot: Slot, address: IPv4Address?, gateway: IPv4Address?) -> String {
         let names = [slot.service.hostname, slot.id.description].compactMap(\.self).joined(separator: " ")
         let loopback = IPv4Address(127, 0, 0, 1)
         let extra = slot.service.extraHosts.map { entry in

@@ -2,17 +2,17 @@ import Glibc
 import StellarSystem
 
 /// The host information that the Health service reports.
-struct HostHealth: Sendable, Hashable {
+package struct HostHealth: Sendable, Hashable {
     /// The system name (`Linux`) and the kernel release, from uname(2).
-    var systemName: String
-    var systemRelease: String
-    var cpus: Int64
+    package var systemName: String
+    package var systemRelease: String
+    package var cpus: Int64
     /// Memory sizes in bytes, from /proc/meminfo (proc_meminfo(5)).
-    var memoryTotal: Int64
-    var memoryFree: Int64
-    var memoryUsed: Int64
+    package var memoryTotal: Int64
+    package var memoryFree: Int64
+    package var memoryUsed: Int64
 
-    static func now() -> HostHealth {
+    package static func now() -> HostHealth {
         var name = utsname()
         uname(&name)
         let memory = Memory(meminfo: ProcFile.read("/proc/meminfo") ?? "")

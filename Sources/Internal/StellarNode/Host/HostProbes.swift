@@ -1,14 +1,15 @@
 import NIOCore
 import NIOPosix
-import StellarAgent
-import StellarCore
+package import StellarAgent
+package import StellarCore
 import StellarNet
 import StellarRPC
-import StellarRuntime
-import StellarState
+package import StellarRuntime
+package import StellarState
+package import StellarSystem
 
 /// Runs health checks from the host: command checks through containerd, and all others over the network.
-struct HostProbes: ProbePort {
+package struct HostProbes: ProbePort {
     /// The exec id of a command check. A fixed id works because checks of one replica never overlap.
     private static let commandName = "stellar-health"
     /// The maximum number of response bytes to search for the expected text.
@@ -16,21 +17,27 @@ struct HostProbes: ProbePort {
     /// The maximum number of bytes of check output that is shared with other nodes.
     private static let shownBytes = 300
 
-    var runtime: ContainerRuntime
-    var freezer: ContainerFreezer?
+    package var runtime: ContainerRuntime
+    package var freezer: ContainerFreezer?
     /// The store with the secrets to mask in a check's output.
-    var store: (any StorePort)?
+    package var store: (any StorePort)?
 
-    func check(ofImage reference: String) async throws -> HealthCheck? {
+    package init(runtime: ContainerRuntime, freezer: ContainerFreezer? = nil, store: (any StorePort)? = nil) {
+        self.runtime = runtime
+        self.freezer = freezer
+        self.store = store
+    }
+
+    package func check(ofImage reference: String) async throws -> HealthCheck? {
         try await runtime.imageConfiguration(reference).healthCheck
     }
 
-    func run(_ check: HealthCheck, _ id: ContainerID, at address: IPv4Address?) async -> ProbeResult {
+    package func run(_ check: HealthCheck, _ id: ContainerID, at address: IPv4Address?) async -> ProbeResult {
         guard let freezer else { return await probe(check, id, at: address) }
         return await freezer.unlessFrozen(id) { await probe(check, id, at: address) } ?? .unknown
     }
 
-    func listeningSockets(ofProcess pid: UInt32) async -> [Listener] {
+    package func listeningSockets(ofProcess pid: UInt32) async -> [Listener] {
         (try? await NIOThreadPool.singleton.runIfActive { PortHolder.listeners(ofProcess: pid) }) ?? []
     }
 

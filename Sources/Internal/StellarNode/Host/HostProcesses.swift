@@ -1,13 +1,17 @@
 import Glibc
 import StellarAgent
-import StellarCore
+package import StellarCore
 import StellarRuntime
 import StellarSystem
 
 /// Inspects this host's processes through /proc and /sys/fs/cgroup.
-struct HostProcesses: ProcessPort {
+package struct HostProcesses: ProcessPort {
     /// The containerd namespace of the containers.
-    var namespace: String
+    package var namespace: String
+
+    package init(namespace: String) {
+        self.namespace = namespace
+    }
     /// The maximum number of processes to sample. A container with more has certainly finished starting.
     private static let maximumProcesses = 64
 
@@ -35,7 +39,7 @@ struct HostProcesses: ProcessPort {
         (ContainerCgroup(namespace: namespace, id: id.description).outOfMemoryKills() ?? 0) > 0
     }
 
-    func kill(_ id: ContainerID) {
+    package func kill(_ id: ContainerID) {
         for process in ContainerCgroup(namespace: namespace, id: id.description).processes() where process > 1 {
             _ = Glibc.kill(process, SIGKILL)
         }

@@ -1,19 +1,25 @@
 import StellarCore
-import StellarRuntime
-import StellarState
-import StellarSystem
+package import StellarRuntime
+package import StellarState
+package import StellarSystem
 
 /// Copies the secret versions that a container uses from the store into the container.
-struct HostSecrets: Sendable {
+package struct HostSecrets: Sendable {
     /// How long a container start waits for a secret, which can arrive after the revision that uses it.
     private static let arrivalTimeout = Duration.seconds(5)
 
-    let containers: ContainerSecrets
-    let store: any StorePort
-    let clock: HostClock
+    package let containers: ContainerSecrets
+    package let store: any StorePort
+    package let clock: HostClock
+
+    package init(containers: ContainerSecrets, store: any StorePort, clock: HostClock) {
+        self.containers = containers
+        self.store = store
+        self.clock = clock
+    }
 
     /// - Throws: a `SlotFailure` that shows the replica as waiting, if this node does not have a value.
-    func prepare(_ slot: Slot) async throws {
+    package func prepare(_ slot: Slot) async throws {
         let deadline = clock.now + Self.arrivalTimeout
         var values: [String: [UInt8]] = [:]
         for name in slot.service.secretNames.sorted() {

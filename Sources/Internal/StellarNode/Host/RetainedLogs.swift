@@ -1,5 +1,6 @@
 import Glibc
 import StellarCore
+import StellarSystem
 
 /// Retains the logs of removed containers.
 struct RetainedLogs: Sendable {

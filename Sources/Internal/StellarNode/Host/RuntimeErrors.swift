@@ -1,15 +1,6 @@
-import StellarCore
-import StellarRPC
+package import StellarCore
 import StellarRuntime
-package import StellarState
-
-extension RPCError: StellarErrorConvertible {
-    package var stellarError: StellarError { StellarError(StellarError.Code(rawValue: code.rawValue) ?? .unknown, message) }
-}
-
-extension ConfigurationError: StellarErrorConvertible {
-    package var stellarError: StellarError { StellarError(.invalidArgument, description) }
-}
+import StellarState
 
 extension SpecError: StellarErrorConvertible {
     package var stellarError: StellarError { StellarError(.failedPrecondition, description) }

@@ -1,8 +1,9 @@
 import FoundationEssentials
-import StellarAPI
+package import StellarAPI
 import StellarCore
-import StellarRuntime
-import StellarState
+package import StellarPeers
+package import StellarRuntime
+package import StellarState
 import StellarSystem
 import SwiftProtobuf
 import Synchronization
@@ -36,7 +37,7 @@ struct LayerClaims {
 }
 
 /// Shares images between nodes: lets this node's pulls fetch blobs from other nodes, and serves blobs to them.
-final class ImageExchange: PullSettings {
+package final class ImageExchange: PullSettings {
     /// The interval between progress reports to a node that is waiting for one of this node's downloads.
     private static let reportInterval = Duration.milliseconds(100)
 
@@ -45,21 +46,22 @@ final class ImageExchange: PullSettings {
         var progress: Int64 = 0
     }
 
-    let cluster: ClusterOperations
-    let runtime: ContainerRuntime
-    let cache: LiveAppCache
+    package let cluster: ClusterOperations
+    package let runtime: ContainerRuntime
+    package let cache: LiveAppCache
     private let registry: RegistryOptions
     private let downloads = Mutex<[ContentDigest: Download]>([:])
     private let claims = Mutex(LayerClaims())
 
-    init(cluster: ClusterOperations, runtime: ContainerRuntime, cache: LiveAppCache, registry: RegistryOptions) {
+    package init(cluster: ClusterOperations, runtime: ContainerRuntime, cache: LiveAppCache, registry: RegistryOptions)
+    {
         self.cluster = cluster
         self.runtime = runtime
         self.cache = cache
         self.registry = registry
     }
 
-    func options(for image: String) -> PullOptions {
+    package func options(for image: String) -> PullOptions {
         var options = PullOptions(registry: registry)
         for row in cluster.store.rows(in: Tables.registryLogins) {
             options.registry.logins[row.key] = .basic(user: row.value.user, password: row.value.password)
@@ -69,7 +71,7 @@ final class ImageExchange: PullSettings {
     }
 
     /// The platforms of the nodes, the most common one first.
-    var platforms: [Platform] {
+    package var platforms: [Platform] {
         let names = cluster.store.rows(in: Tables.nodeInfo).map(\.value.platform)
         let counts = Dictionary(names.map { ($0, 1) }, uniquingKeysWith: +)
         let platforms = counts.sorted { ($1.value, $0.key) < ($0.value, $1.key) }.compactMap { Platform($0.key) }
@@ -106,16 +108,16 @@ final class ImageExchange: PullSettings {
 
     // MARK: Requests from other nodes
 
-    func claim(_ request: PeerBlobClaim) -> [String] {
+    package func claim(_ request: PeerBlobClaim) -> [String] {
         claims.withLock { $0.claim(request.digest, for: request.node, now: cluster.clock.now) }
     }
 
-    func has(_ blob: PeerBlob) async throws -> Bool {
+    package func has(_ blob: PeerBlob) async throws -> Bool {
         try await runtime.hasBlob(try Self.digest(of: blob), for: blob.domain.isEmpty ? nil : blob.domain)
     }
 
     /// Sends a blob. If this node is still downloading it, sends the progress until it is complete.
-    func send(_ blob: PeerBlob, to sink: (PeerBlobChunk) async throws -> Void) async throws {
+    package func send(_ blob: PeerBlob, to sink: (PeerBlobChunk) async throws -> Void) async throws {
         let digest = try Self.digest(of: blob)
         while true {
             // Read this first, so that a download that ends meanwhile is found in the content store.

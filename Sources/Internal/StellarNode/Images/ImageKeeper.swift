@@ -1,18 +1,19 @@
 import FoundationEssentials
-import Logging
-import StellarAPI
-import StellarCore
+package import Logging
+package import StellarAPI
+package import StellarCore
 import StellarOrchestrator
-import StellarRuntime
-import StellarState
+import StellarPeers
+package import StellarRuntime
+package import StellarState
 import StellarStore
 import StellarSystem
 import Synchronization
 
 /// Stores this node's copies of pushed images, and removes unused images.
-final class ImageKeeper: Sendable {
+package final class ImageKeeper: Sendable {
     /// How many nodes keep each pushed image.
-    static let copies = 2
+    package static let copies = 2
     /// The debounce delay. A rollout changes the store many times, and one pass covers all of them.
     private static let delay = Duration.seconds(2)
 
@@ -25,13 +26,13 @@ final class ImageKeeper: Sendable {
         var arriving: [ImageReference] = []
     }
 
-    let exchange: ImageExchange
+    package let exchange: ImageExchange
     private let state = Mutex(State())
     private let copying: Controller
     private let cleanup: Controller
     private let logger: Logger
 
-    init(exchange: ImageExchange, logger: Logger) {
+    package init(exchange: ImageExchange, logger: Logger) {
         let clock = exchange.cluster.clock
         self.exchange = exchange
         self.logger = logger
@@ -53,10 +54,10 @@ final class ImageKeeper: Sendable {
     private var store: ReplicatedStore { cluster.store }
     private var runtime: ContainerRuntime { exchange.runtime }
 
-    var problems: [String] { copying.problems }
+    package var problems: [String] { copying.problems }
 
     /// Runs until cancelled.
-    func run() async {
+    package func run() async {
         async let copied: Void = copying.run(on: [store.changes(in: Tables.pushedImages), cluster.gossip.changes()]) {
             try await cluster.clock.sleep(for: Self.delay)
             try await keepCopies()
@@ -69,7 +70,7 @@ final class ImageKeeper: Sendable {
     }
 
     /// The images of all apps: their current revisions, their history, and the deploys that are still pulling.
-    func usage() -> ImageUsage {
+    package func usage() -> ImageUsage {
         var usage = ImageUsage()
         let cache = exchange.cache.current
         var specs = store.pendingCommands(on: store.machines, cache).compactMap {
@@ -109,7 +110,7 @@ final class ImageKeeper: Sendable {
     }
 
     /// Pulls a pushed image from the other nodes, even if it is for another platform than this node's.
-    func keep(_ image: ImageReference) async throws {
+    package func keep(_ image: ImageReference) async throws {
         var options = exchange.options(for: image.description)
         options.platforms = exchange.platforms
         try await runtime.pull(image.description, options: options)
@@ -154,7 +155,7 @@ final class ImageKeeper: Sendable {
     }
 
     /// Removes this node's unused images, or those with one name, and returns them.
-    func remove(_ request: PeerImageRemoval) async throws -> [ImageInfo] {
+    package func remove(_ request: PeerImageRemoval) async throws -> [ImageInfo] {
         var images: [ImageInfo]
         if request.name.isEmpty {
             guard store.hasSynced else {

@@ -1,9 +1,10 @@
-import FoundationEssentials
-import StellarAPI
+package import FoundationEssentials
+package import StellarAPI
 import StellarCore
+import StellarPeers
 import StellarRPC
-import StellarRPCProtobuf
-import StellarRuntime
+package import StellarRPCProtobuf
+package import StellarRuntime
 import StellarState
 import StellarStore
 import StellarSystem
@@ -11,7 +12,7 @@ import SwiftProtobuf
 import Synchronization
 
 /// Receives one image from a client. A push is a pull in which the client takes the place of the registry.
-final class ImagePush: ContentSource {
+package final class ImagePush: ContentSource {
     /// The maximum number of tags for each app, and of tags shared by all apps.
     private static let maximumTags = 1000
     private static let stallLimit = Duration.seconds(60)
@@ -23,7 +24,7 @@ final class ImagePush: ContentSource {
     private let turn = KeyedLock<Bool>()
     private let lastID = Atomic<UInt32>(0)
 
-    init(
+    package init(
         keeper: ImageKeeper,
         requests: RPCRequests<ImagesPushRequest>,
         responses: RPCResponseWriter<ImagesPushResponse>
@@ -37,7 +38,7 @@ final class ImagePush: ContentSource {
     private var cluster: ClusterOperations { exchange.cluster }
 
     /// Stores the image on this node and on a second one, and points its tag to it.
-    func run(_ start: ImagesPushStart) async throws {
+    package func run(_ start: ImagesPushStart) async throws {
         let tag = try checkedTag(of: start)
         guard let digest = ContentDigest(start.digest), (1...Int64(ManifestDocument.maximumSize)).contains(start.size)
         else { throw StellarError(.invalidArgument, "the image's manifest has an invalid digest or size") }
@@ -111,7 +112,7 @@ final class ImagePush: ContentSource {
 
     // MARK: The client as a source
 
-    func read(
+    package func read(
         _ descriptor: Descriptor,
         from offset: Int64,
         idle: () -> Void,

@@ -1,6 +1,7 @@
 import FoundationEssentials
 import StellarAPI
 import StellarCore
+import StellarPeers
 import StellarRPC
 import StellarRPCProtobuf
 import StellarRuntime
@@ -140,7 +141,7 @@ final class PeerContent: ImagePeers {
     private func call<Response>(
         _ node: NodeView,
         limit: Duration,
-        _ body: (StellarClient.PeerImages) async throws -> Response
+        _ body: (APIClient.PeerImages) async throws -> Response
     ) async -> Response? {
         do {
             return try await body(try await cluster.clients.client(node, limit: limit).peerImages)

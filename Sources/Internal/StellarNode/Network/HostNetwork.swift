@@ -1,21 +1,27 @@
 import StellarAgent
-import StellarCore
-import StellarNet
+package import StellarCore
+package import StellarNet
 import StellarState
 
 /// Implements `NetworkPort` on the host, through ``ContainerNetwork``.
-struct HostNetwork: NetworkPort {
-    var network: ContainerNetwork
-    var nodeNetwork: NodeNetwork
-    var services: ServiceAddresses
+package struct HostNetwork: NetworkPort {
+    package var network: ContainerNetwork
+    package var nodeNetwork: NodeNetwork
+    package var services: ServiceAddresses
+
+    package init(network: ContainerNetwork, nodeNetwork: NodeNetwork, services: ServiceAddresses) {
+        self.network = network
+        self.nodeNetwork = nodeNetwork
+        self.services = services
+    }
 
     func namespacePath(_ id: ContainerID) -> String { network.namespacePath(id.description) }
 
-    func makeNamespace(_ id: ContainerID) async throws {
+    package func makeNamespace(_ id: ContainerID) async throws {
         try await network.makeNamespace(id.description)
     }
 
-    func attach(_ id: ContainerID, loopbackOnly: Bool) async throws -> IPv4Address? {
+    package func attach(_ id: ContainerID, loopbackOnly: Bool) async throws -> IPv4Address? {
         // Never start a container on a subnet that may belong to another node.
         if !loopbackOnly { try await nodeNetwork.confirmedSubnet() }
         async let attachment = network.attach(id.description, loopbackOnly: loopbackOnly)
@@ -27,19 +33,19 @@ struct HostNetwork: NetworkPort {
         return try await attachment.address
     }
 
-    func isAttached(_ id: ContainerID) async throws -> Bool {
+    package func isAttached(_ id: ContainerID) async throws -> Bool {
         try await network.check(id.description)
     }
 
-    func address(_ id: String) async throws -> IPv4Address? {
+    package func address(_ id: String) async throws -> IPv4Address? {
         try await network.attachment(id)?.address
     }
 
-    func detach(_ id: String) async throws {
+    package func detach(_ id: String) async throws {
         try await network.detach(id)
     }
 
-    func attachedIDs() async throws -> [String] {
+    package func attachedIDs() async throws -> [String] {
         try await network.attachedIDs()
     }
 }

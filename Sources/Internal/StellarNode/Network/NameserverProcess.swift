@@ -1,22 +1,29 @@
 import FoundationEssentials
 import Glibc
-import Logging
-import NIOPosix
-import StellarCore
-import StellarNet
+package import Logging
+package import NIOPosix
+package import StellarCore
+package import StellarNet
 import StellarSystem
 
 /// The settings of a node's nameserver.
-struct NameserverSettings: Sendable, Codable {
+package struct NameserverSettings: Sendable, Codable {
     /// The node's subnet. The nameserver listens on its gateway.
-    var subnet: IPv4Subnet
+    package var subnet: IPv4Subnet
     /// Additional networks that may send queries.
-    var clients: [IPv4Subnet]
-    var domain: String
+    package var clients: [IPv4Subnet]
+    package var domain: String
     /// The upstream servers as `host:port`; empty to use the host's resolvers.
-    var upstreams: [String]
+    package var upstreams: [String]
 
-    func nameserver(
+    package init(subnet: IPv4Subnet, clients: [IPv4Subnet], domain: String, upstreams: [String]) {
+        self.subnet = subnet
+        self.clients = clients
+        self.domain = domain
+        self.upstreams = upstreams
+    }
+
+    package func nameserver(
         zone: LiveZone,
         log: ZoneLogReader? = nil,
         eventLoopGroup: MultiThreadedEventLoopGroup = .singleton,
@@ -99,12 +106,12 @@ package struct NameserverProcess: Sendable {
 }
 
 extension NameserverSettings {
-    init(json: String) throws {
+    package init(json: String) throws {
         self = try JSONDecoder().decode(Self.self, from: Data(json.utf8))
     }
 
     /// Returns deterministic JSON, so that settings can be compared as text.
-    func json() throws -> String {
+    package func json() throws -> String {
         let encoder = JSONEncoder()
         encoder.outputFormatting = [.sortedKeys, .withoutEscapingSlashes]
         return String(decoding: try encoder.encode(self), as: UTF8.self)

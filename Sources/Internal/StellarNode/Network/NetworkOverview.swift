@@ -1,21 +1,21 @@
-import StellarAPI
-import StellarCore
-import StellarNet
-import StellarState
+package import StellarAPI
+package import StellarCore
+package import StellarNet
+package import StellarState
 import StellarStore
 
 /// The cluster's network as one node sees it.
-struct NetworkOverview: Sendable {
-    var node: String
-    var network: IPv4Subnet
-    var mode: OverlayMode
-    var standing: SubnetClaims.Standing
-    var table: SubnetTable
-    var statuses: [String: NetworkStatus]
-    var outcome: Overlay.Outcome
-    var foreign: [ForeignNetwork]
+package struct NetworkOverview: Sendable {
+    package var node: String
+    package var network: IPv4Subnet
+    package var mode: OverlayMode
+    package var standing: SubnetClaims.Standing
+    package var table: SubnetTable
+    package var statuses: [String: NetworkStatus]
+    package var outcome: Overlay.Outcome
+    package var foreign: [ForeignNetwork]
     /// The reason containers cannot start on this node; empty if they can.
-    var waiting: String
+    package var waiting: String
 
     /// Returns the state of an undisputed claim.
     private func state(_ claim: SubnetClaim) -> ClaimState {
@@ -23,7 +23,7 @@ struct NetworkOverview: Sendable {
         return .held
     }
 
-    func message() -> NetworkOverviewResponse {
+    package func message() -> NetworkOverviewResponse {
         var message = NetworkOverviewResponse()
         message.node = node
         message.network = network.description

@@ -1,12 +1,12 @@
 import Glibc
-import Logging
-import StellarCore
-import StellarNet
+package import Logging
+package import StellarCore
+package import StellarNet
 import StellarState
-import StellarSystem
+package import StellarSystem
 
 /// Supervises the node's ``NameserverProcess``, and writes the zone for it. The process keeps running when the daemon stops.
-actor NodeNameserver {
+package actor NodeNameserver {
     /// How often the process is checked.
     private static let period = Duration.seconds(2)
     /// The timeout for the process to start or exit. It takes a few milliseconds on an idle host.
@@ -27,7 +27,7 @@ actor NodeNameserver {
     /// Replaced processes that have yet to exit.
     private var retired: [DetachedProcess] = []
 
-    init(
+    package init(
         stateDirectory: String,
         zone: LiveZone,
         clock: HostClock,
@@ -43,19 +43,19 @@ actor NodeNameserver {
     }
 
     /// The reasons containers cannot resolve names. Empty if DNS works, or if the node has no subnet yet.
-    nonisolated var problems: [String] { controller.problems }
+    package nonisolated var problems: [String] { controller.problems }
 
     /// Resolves a name as a container of `app` does, or as the host does if `app` is nil.
     ///
     /// - Throws: `StellarError`.
-    func ask(_ name: String, type: String, app: String?) async throws -> NameserverAnswer {
+    package func ask(_ name: String, type: String, app: String?) async throws -> NameserverAnswer {
         guard let current else { throw StellarError(.unavailable, "the nameserver is waiting for this node's subnet") }
         if let problem = problems.first { throw StellarError(.unavailable, problem) }
         return try await current.resolver.ask(name, type: type, app: app)
     }
 
     /// Serves on the subnet's gateway. If that fails, ``run()`` retries.
-    func use(_ subnet: IPv4Subnet) async {
+    package func use(_ subnet: IPv4Subnet) async {
         guard current?.settings.subnet != subnet else { return }
         let settings = settings(subnet)
         current = (settings, settings.nameserver(zone: zone, logger: logger))
@@ -71,12 +71,12 @@ actor NodeNameserver {
     }
 
     /// Restarts the process whenever it has exited, until the task is cancelled.
-    func run() async {
+    package func run() async {
         await controller.run(waitsFirst: true) { try await check() }
     }
 
     /// Stops the process, and waits until its port is free.
-    func stop() async {
+    package func stop() async {
         guard let process = files.process else { return }
         unlink(files.pid)
         for process in retired + [process] {

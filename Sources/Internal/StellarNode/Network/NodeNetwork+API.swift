@@ -1,14 +1,14 @@
-import StellarCore
-import StellarNet
+package import StellarCore
+package import StellarNet
 import StellarState
 import StellarStore
 
 /// Network status for health checks and the API, and user-defined routes.
 extension NodeNetwork {
-    var standing: SubnetClaims.Standing { claims.standing }
+    package var standing: SubnetClaims.Standing { claims.standing }
 
     /// Returns the current network problems. It checks the link first, because users often ask just after it went down.
-    func problems() async -> [String] {
+    package func problems() async -> [String] {
         if let address = settings.address { _ = try? await checkLink(address) }
         var problems = [linkProblem].compactMap { $0 }
         switch claims.standing {
@@ -36,7 +36,7 @@ extension NodeNetwork {
     }
 
     /// Returns all subnet claims and this host's routes to them.
-    func overview() -> NetworkOverview {
+    package func overview() -> NetworkOverview {
         NetworkOverview(
             node: settings.node,
             network: settings.network,
@@ -51,16 +51,16 @@ extension NodeNetwork {
     }
 
     /// Returns the node subnets that the cluster network is divided into.
-    func allSubnets() -> [IPv4Subnet] { (try? settings.network.nodeSubnets()) ?? [] }
+    package func allSubnets() -> [IPv4Subnet] { (try? settings.network.nodeSubnets()) ?? [] }
 
     /// Returns a node's subnet, or nil if the node has no undisputed claim.
-    func knownSubnet(of node: String) -> IPv4Subnet? {
+    package func knownSubnet(of node: String) -> IPv4Subnet? {
         SubnetTable(storedClaims).standing.first { $0.node == node }?.subnet
     }
 
     /// Returns a node's subnet. For this node, it waits until the subnet is confirmed. For another node, it requires an
     /// undisputed claim.
-    func subnet(of node: String) async throws -> IPv4Subnet {
+    package func subnet(of node: String) async throws -> IPv4Subnet {
         guard !node.isEmpty else { throw StellarError(.invalidArgument, "a node name is required") }
         if node == settings.node { return try await confirmedSubnet() }
         if let subnet = knownSubnet(of: node) { return subnet }
@@ -68,7 +68,7 @@ extension NodeNetwork {
     }
 
     /// Returns the routes to the nodes' subnets, via each node's IP address, and the user-defined routes.
-    func routes() -> [AddedRoute] {
+    package func routes() -> [AddedRoute] {
         let statuses = statuses()
         let nodes = SubnetTable(storedClaims).standing.compactMap { claim in
             statuses[claim.node].map { AddedRoute(destination: claim.subnet, target: $0.address) }
@@ -77,7 +77,7 @@ extension NodeNetwork {
     }
 
     /// Adds or replaces a route on all nodes.
-    func addRoute(_ route: AddedRoute) async throws {
+    package func addRoute(_ route: AddedRoute) async throws {
         let link =
             if let address = settings.address { try? await host.link(at: address)?.subnet } else { nil as IPv4Subnet? }
         if let reason = Self.refusal(of: route, hosts: statuses().values.map(\.address), link: link) {
@@ -103,7 +103,7 @@ extension NodeNetwork {
     /// - Parameters:
     ///   - hosts: The IP addresses of all nodes. A route that covers one would make that node unreachable.
     ///   - link: The network that connects the nodes. A route that overlaps it would divert local traffic.
-    static func refusal(of route: AddedRoute, hosts: [IPv4Address], link: IPv4Subnet? = nil) -> String? {
+    package static func refusal(of route: AddedRoute, hosts: [IPv4Address], link: IPv4Subnet? = nil) -> String? {
         if let network = reserved.first(where: { $0.overlaps(route.destination) }) { return "it overlaps \(network)" }
         if let host = hosts.first(where: { route.destination.contains($0) }) {
             return "\(host) is the address of a node"
@@ -116,7 +116,7 @@ extension NodeNetwork {
     }
 
     /// Removes a user-defined route from all nodes, if it exists.
-    func deleteRoute(_ destination: IPv4Subnet) async throws {
+    package func deleteRoute(_ destination: IPv4Subnet) async throws {
         try await store.update(destination, in: Tables.routes, to: nil)
     }
 }

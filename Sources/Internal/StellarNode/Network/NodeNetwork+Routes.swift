@@ -1,14 +1,13 @@
 import Logging
 import StellarCore
 import StellarNet
-import StellarState
-import StellarStorage
+package import StellarState
 import StellarStore
 
 /// The routes to the other nodes' containers.
 extension NodeNetwork {
     /// Returns the network status of each node that has a claim, keyed by node name.
-    func statuses() -> [String: NetworkStatus] {
+    package func statuses() -> [String: NetworkStatus] {
         var statuses: [String: NetworkStatus] = [:]
         for claim in storedClaims { statuses[claim.node] = store.network(of: claim.node) }
         return statuses
@@ -73,7 +72,7 @@ extension NodeNetwork {
     }
 
     /// Whether this node knows that it is unreachable, because its link is down or it has lost its advertised address.
-    var isCutOff: Bool {
+    package var isCutOff: Bool {
         get async {
             guard let address = settings.address else { return false }
             _ = try? await checkLink(address)

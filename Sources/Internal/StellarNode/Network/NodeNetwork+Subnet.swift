@@ -1,8 +1,7 @@
 import Logging
-import StellarCore
+package import StellarCore
 import StellarNet
 import StellarState
-import StellarStorage
 import StellarStore
 import StellarSystem
 
@@ -17,7 +16,7 @@ extension NodeNetwork {
     ///
     /// - Throws: `StellarError` with `unavailable` if the wait times out.
     @discardableResult
-    func confirmedSubnet() async throws -> IPv4Subnet {
+    package func confirmedSubnet() async throws -> IPv4Subnet {
         if let usableSubnet { return usableSubnet }
         let (change, deadline) = (Alarm(clock: clock), clock.now + Self.subnetTimeout)
         nextWaiter += 1

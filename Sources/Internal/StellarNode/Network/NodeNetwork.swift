@@ -1,25 +1,24 @@
-import Logging
-import StellarCore
-import StellarNet
-import StellarState
-import StellarStorage
-import StellarStore
-import StellarSystem
+package import Logging
+package import StellarCore
+package import StellarNet
+package import StellarState
+package import StellarStore
+package import StellarSystem
 
 /// Manages this node's networking. It claims a subnet (``SubnetClaims``), configures it on the host, moves the
 /// containers if it changes (``SubnetMove``), and maintains the routes to other nodes' containers (``OverlayPlan``).
 ///
 /// It reconciles whenever a claim or a node's status changes in the store, continuously while the subnet is
 /// unconfirmed, and every ``Settings/repairPeriod`` to restore anything that was removed from the host.
-actor NodeNetwork {
+package actor NodeNetwork {
     /// The network settings from the daemon's configuration.
-    struct Settings: Sendable {
-        var node: String
+    package struct Settings: Sendable {
+        package var node: String
         /// The cluster network, which is divided into one subnet per node.
-        var network: IPv4Subnet
+        package var network: IPv4Subnet
         /// This node's advertised IP address; nil if it is not an IPv4 address.
-        var address: IPv4Address?
-        var overlay: OverlayMode
+        package var address: IPv4Address?
+        package var overlay: OverlayMode
         /// This node's ports that containers may not connect to; nil lets containers reach every port of every node.
         var guarded: GuardedHost?
         /// Whether containers may reach the cloud's metadata service.
@@ -29,6 +28,26 @@ actor NodeNetwork {
         /// The interval between repairs of the host's network configuration. Each repair costs a few milliseconds of
         /// CPU time.
         var repairPeriod = Duration.seconds(30)
+
+        package init(
+            node: String,
+            network: IPv4Subnet,
+            address: IPv4Address? = nil,
+            overlay: OverlayMode,
+            guarded: GuardedHost? = nil,
+            allowsMetadata: Bool = false,
+            hasPeers: Bool,
+            repairPeriod: Duration = .seconds(30)
+        ) {
+            self.node = node
+            self.network = network
+            self.address = address
+            self.overlay = overlay
+            self.guarded = guarded
+            self.allowsMetadata = allowsMetadata
+            self.hasPeers = hasPeers
+            self.repairPeriod = repairPeriod
+        }
     }
 
     /// The interval for evaluating an unconfirmed claim. Polling is needed because other nodes' watermarks advance
@@ -40,16 +59,16 @@ actor NodeNetwork {
     /// ``SubnetClaims/searchLimit`` plus ``SubnetClaims/confirmLimit``.
     static let subnetTimeout = Duration.seconds(25)
 
-    let settings: Settings
-    let store: any StorePort
-    let database: Database
-    let gossip: any GossipPort
-    let host: any SubnetPort
-    let addresses: IPAllocator
-    let files: HostFiles
-    let logger: Logger
-    let clock: HostClock
-    let now: @Sendable () -> Duration
+    package let settings: Settings
+    package let store: any StorePort
+    package let database: Database
+    package let gossip: any GossipPort
+    package let host: any SubnetPort
+    package let addresses: IPAllocator
+    package let files: HostFiles
+    package let logger: Logger
+    package let clock: HostClock
+    package let now: @Sendable () -> Duration
     private let turn = AsyncLock()
 
     var claims: SubnetClaims
@@ -58,10 +77,10 @@ actor NodeNetwork {
     /// Whether this node has configured or remembered peers.
     private(set) var expectsOthers = false
 
-    var move = SubnetMove()
+    package var move = SubnetMove()
     var moveContainers: (@Sendable () async throws -> Void)?
 
-    var outcome = Overlay.Outcome()
+    package var outcome = Overlay.Outcome()
     /// The plan that this daemon last applied to the host.
     var appliedPlan: OverlayPlan?
     var overlayProblem: String?
@@ -70,7 +89,7 @@ actor NodeNetwork {
     /// Whether the host has had the advertised address at any time since the daemon started.
     var hasHadAddress = false
     /// The host's own networks that overlap the cluster network.
-    var foreign: [ForeignNetwork] = []
+    package var foreign: [ForeignNetwork] = []
     /// One message for each node that is unreachable because its overlay settings differ.
     var mismatches: [String] = []
 
@@ -81,7 +100,7 @@ actor NodeNetwork {
     private let (unconfirmed, unconfirmedSignal) = AsyncStream<Void>.makeStream(bufferingPolicy: .bufferingNewest(1))
     private var loggedReasons: Set<String> = []
 
-    init(
+    package init(
         _ settings: Settings,
         store: any StorePort,
         database: Database,
@@ -101,19 +120,19 @@ actor NodeNetwork {
         claims = SubnetClaims(node: settings.node, network: settings.network, now: now())
     }
 
-    static func sinceStart(on clock: HostClock) -> @Sendable () -> Duration {
+    package static func sinceStart(on clock: HostClock) -> @Sendable () -> Duration {
         let start = clock.now
         return { clock.now - start }
     }
 
     /// Sets the handler that moves containers to a new subnet. Call this once, before ``load()``.
-    func onSubnetChange(_ body: @escaping @Sendable () async throws -> Void) { moveContainers = body }
+    package func onSubnetChange(_ body: @escaping @Sendable () async throws -> Void) { moveContainers = body }
 
     /// Loads the saved state and reconciles once. If the saved subnet was confirmed, or the node has no peers, the
     /// subnet is in use when this returns.
     ///
     /// - Throws: `StorageError`, `StoreError`. Errors from configuring the host are logged, and retried by ``run()``.
-    func load() async throws {
+    package func load() async throws {
         let peers = await gossip.peers()
         expectsOthers = settings.hasPeers || !peers.isEmpty
         let (claim, subnet) = try await database.read { (try StoredClaim.read($0), try ContainerSubnet.read($0)) }
@@ -128,7 +147,7 @@ actor NodeNetwork {
     }
 
     /// Reconciles until the task is cancelled.
-    func run() async {
+    package func run() async {
         let feeds = [
             store.changes(in: Tables.subnets), store.changes(in: Tables.routes), store.changes(in: Tables.nodeNetwork),
         ]

@@ -1,16 +1,16 @@
-import Logging
+package import Logging
 import StellarCore
-import StellarNet
-import StellarState
+package import StellarNet
+package import StellarState
 import StellarStore
-import StellarSystem
+package import StellarSystem
 
 /// Gives every service a stable address from this node's subnet, forwards it to the serving replicas, and puts it into DNS.
 ///
 /// Each node does this on its own, so no agreement is needed. The addresses keep working while the daemon is down.
-actor ServiceAddresses {
+package actor ServiceAddresses {
     /// Decides who may use the addresses and their names.
-    let members: NetworkMembers
+    package nonisolated let members: NetworkMembers
     private let cache: LiveAppCache
     private let directory: ServiceDirectory
     private let allocator: IPAllocator
@@ -29,7 +29,7 @@ actor ServiceAddresses {
     /// The number of services that got no address.
     private var shortage = 0
 
-    init(
+    package init(
         cache: LiveAppCache,
         directory: ServiceDirectory,
         allocator: IPAllocator,
@@ -56,10 +56,10 @@ actor ServiceAddresses {
         controller = Controller(failure: "cannot update service addresses", clock: clock, logger: logger)
     }
 
-    nonisolated var problems: [String] { controller.problems + members.problems }
+    package nonisolated var problems: [String] { controller.problems + members.problems }
 
     /// Follows apps and replicas until cancelled. The directory must already have the replicas that are known at startup.
-    func run() async {
+    package func run() async {
         async let _ = members.run()
         await controller.run(on: [cache.changes(), directory.news(), allocator.subnetChanges]) {
             try await turn.withLock { try await self.updateInTurn() }
@@ -67,7 +67,7 @@ actor ServiceAddresses {
     }
 
     /// Returns when the firewall and DNS reflect the current apps and replicas. After an error, ``run()`` retries.
-    func update() async throws {
+    package func update() async throws {
         do {
             try await turn.withLock { try await self.updateInTurn() }
         } catch {

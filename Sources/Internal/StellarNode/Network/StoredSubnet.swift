@@ -1,6 +1,6 @@
 import StellarCore
 import StellarNet
-import StellarStorage
+import StellarStore
 
 /// The node-local bucket, which is not replicated.
 private let localBucket = "stellar.v1.local"

@@ -1,11 +1,11 @@
-import StellarCore
-import StellarNet
+package import StellarCore
+package import StellarNet
 
 /// The host operations that ``NodeNetwork`` needs to configure the node's subnet and the routes to other nodes.
 /// ``HostSubnet`` implements it.
 ///
 /// All methods are idempotent.
-protocol SubnetPort: Sendable {
+package protocol SubnetPort: Sendable {
     /// The error from the last attempt to configure the host; nil if the host is ready for containers.
     var problem: String? { get }
     /// Sets up the bridge, the gateway's address and the firewall.
@@ -52,12 +52,12 @@ protocol SubnetPort: Sendable {
 }
 
 /// A network interface of the host.
-struct HostLink: Sendable, Hashable {
-    var name: String
+package struct HostLink: Sendable, Hashable {
+    package var name: String
     /// The MTU, in bytes.
     var mtu: UInt32
     /// Whether the interface is up and has a carrier.
     var isConnected: Bool
     /// The directly connected network.
-    var subnet: IPv4Subnet?
+    package var subnet: IPv4Subnet?
 }

@@ -1,22 +1,27 @@
-import StellarAPI
-import StellarCore
-import StellarState
+package import StellarAPI
+package import StellarCore
+package import StellarState
 import SwiftProtobuf
 
 /// A snapshot of one app's jobs, `pre_start` steps and their runs.
-struct AppJobs {
-    var desired: DesiredApp
+package struct AppJobs {
+    package var desired: DesiredApp
     /// Oldest first.
-    var runs: [JobRun]
+    package var runs: [JobRun]
+
+    package init(desired: DesiredApp, runs: [JobRun]) {
+        self.desired = desired
+        self.runs = runs
+    }
 
     /// The sorted names of the selected services that have runs or can have them. This includes a job that was rolled back.
-    func services(in selection: Selection) -> [String] {
+    package func services(in selection: Selection) -> [String] {
         let configured = desired.app.services.filter { $0.job != nil || !$0.preStart.isEmpty }.map(\.name)
         return Set(configured + runs.map(\.replica.service)).filter { $0 == selection.service ?? $0 }.sorted()
     }
 
     /// The replica of the selected job, and the node that starts its runs.
-    func jobToStart(in selection: Selection) throws(StellarError) -> (replica: ContainerID, node: String) {
+    package func jobToStart(in selection: Selection) throws(StellarError) -> (replica: ContainerID, node: String) {
         let jobs = services(in: selection).filter { desired.app.service(named: $0)?.job != nil }
         let replica = ContainerID(app: selection.app, service: try only(jobs, in: selection), replica: 0)
         guard let node = desired.assignment[replica] else {
@@ -31,7 +36,7 @@ struct AppJobs {
     /// - Parameters:
     ///   - number: nil for the latest run.
     ///   - node: nil for any node.
-    func run(in selection: Selection, number: Int?, node: String?) throws(StellarError) -> JobRun {
+    package func run(in selection: Selection, number: Int?, node: String?) throws(StellarError) -> JobRun {
         let service = try only(services(in: selection), in: selection)
         let match = runs.last {
             $0.replica.service == service && $0.number == number ?? $0.number && $0.node == node ?? $0.node
@@ -45,7 +50,7 @@ struct AppJobs {
     }
 
     /// - Parameter now: seconds since 1970.
-    func message(for name: String, now: Int64) -> JobsJob {
+    package func message(for name: String, now: Int64) -> JobsJob {
         let service = desired.app.service(named: name)
         let own = runs.filter { $0.replica.service == name }
         var message = JobsJob()
@@ -84,7 +89,7 @@ struct AppJobs {
 
 extension JobsRun {
     /// Leaves out the run's output, which only callers who may read logs get.
-    init(_ run: JobRun) {
+    package init(_ run: JobRun) {
         self.init()
         job = "\(run.replica.app).\(run.replica.service)"
         number = UInt32(clamping: run.number)

@@ -138,9 +138,9 @@ final class ReplicaLog: LogSource {
 
 extension ReplicaLogRecord {
     /// The record's time in nanoseconds since 1970; 0 if it is unknown.
-    var nanoseconds: Int64 { Self.nanoseconds(of: time) }
+    package var nanoseconds: Int64 { Self.nanoseconds(of: time) }
     /// The start time of the process that printed the record, in nanoseconds since 1970.
-    var runNanoseconds: Int64 { Self.nanoseconds(of: run) }
+    package var runNanoseconds: Int64 { Self.nanoseconds(of: run) }
 
     private static func nanoseconds(of time: Google_Protobuf_Timestamp) -> Int64 {
         max(min(time.seconds, Int64.max / 1_000_000_000 - 1), 0) * 1_000_000_000 + Int64(time.nanos)

@@ -1,6 +1,7 @@
 import StellarAPI
 import StellarAgent
 import StellarCore
+import StellarPeers
 import StellarRPC
 import StellarRPCProtobuf
 import StellarRuntime

@@ -1,32 +1,49 @@
 import NIOCore
-import StellarAPI
-import StellarAgent
-import StellarCore
-import StellarRPC
-import StellarRPCProtobuf
-import StellarRuntime
+package import StellarAPI
+package import StellarAgent
+package import StellarCore
+package import StellarPeers
+package import StellarRPC
+package import StellarRPCProtobuf
+package import StellarRuntime
 import StellarState
 import SwiftProtobuf
 
 /// Implements `sctl exec`. The contacted node relays the call to the replica's node.
-struct ReplicaCommands: Sendable {
-    typealias Requests = RPCRequests<ReplicaExecRequest>
-    typealias Responses = RPCResponseWriter<ReplicaExecResponse>
+package struct ReplicaCommands: Sendable {
+    package typealias Requests = RPCRequests<ReplicaExecRequest>
+    package typealias Responses = RPCResponseWriter<ReplicaExecResponse>
 
     private enum Event: Sendable {
         case inputEnded, outputEnded
         case ended(UInt32)
     }
 
-    var cluster: ClusterOperations
-    var search: ReplicaSearch
-    var runtime: ContainerRuntime
+    package var cluster: ClusterOperations
+    package var search: ReplicaSearch
+    package var runtime: ContainerRuntime
     var temporary: TemporaryContainers
-    var volumes: VolumeKeeper
-    var reservations: DataReservations
+    package var volumes: VolumeKeeper
+    package var reservations: DataReservations
+
+    package init(
+        cluster: ClusterOperations,
+        search: ReplicaSearch,
+        runtime: ContainerRuntime,
+        temporary: TemporaryContainers,
+        volumes: VolumeKeeper,
+        reservations: DataReservations
+    ) {
+        self.cluster = cluster
+        self.search = search
+        self.runtime = runtime
+        self.temporary = temporary
+        self.volumes = volumes
+        self.reservations = reservations
+    }
 
     /// Runs a command until it exits. Cancelling the call terminates the command.
-    func run(_ requests: Requests, _ responses: Responses, _ call: RPCServerCall) async throws {
+    package func run(_ requests: Requests, _ responses: Responses, _ call: RPCServerCall) async throws {
         let caller = call.caller
         var iterator = requests.makeAsyncIterator()
         guard case .start(var start)? = try await iterator.next()?.content else {
@@ -57,7 +74,7 @@ struct ReplicaCommands: Sendable {
         )
     }
 
-    func run(
+    package func run(
         _ start: ReplicaExecStart,
         _ id: ContainerID,
         _ requests: Requests,

@@ -1,28 +1,43 @@
-import NIOCore
+package import NIOCore
 import NIOPosix
-import StellarAPI
+package import StellarAPI
 import StellarCore
-import StellarRPC
-import StellarRPCProtobuf
-import StellarRuntime
-import StellarState
+package import StellarPeers
+package import StellarRPC
+package import StellarRPCProtobuf
+package import StellarRuntime
+package import StellarState
 import SwiftProtobuf
 
 /// Tunnels connections to replica ports, for clients outside the cluster network.
-struct ReplicaConnections: Sendable {
-    typealias Requests = RPCRequests<ReplicaForwardRequest>
-    typealias Responses = RPCResponseWriter<ReplicaForwardResponse>
+package struct ReplicaConnections: Sendable {
+    package typealias Requests = RPCRequests<ReplicaForwardRequest>
+    package typealias Responses = RPCResponseWriter<ReplicaForwardResponse>
 
     private static let limit = TimeAmount.seconds(5)
 
-    var cluster: ClusterOperations
-    var search: ReplicaSearch
-    var directory: ServiceDirectory
-    var runtime: ContainerRuntime
+    package var cluster: ClusterOperations
+    package var search: ReplicaSearch
+    package var directory: ServiceDirectory
+    package var runtime: ContainerRuntime
     var temporary: TemporaryContainers
 
+    package init(
+        cluster: ClusterOperations,
+        search: ReplicaSearch,
+        directory: ServiceDirectory,
+        runtime: ContainerRuntime,
+        temporary: TemporaryContainers
+    ) {
+        self.cluster = cluster
+        self.search = search
+        self.directory = directory
+        self.runtime = runtime
+        self.temporary = temporary
+    }
+
     /// Returns when the replica closes the connection, or the call ends.
-    func run(_ requests: Requests, _ responses: Responses, _ call: RPCServerCall) async throws {
+    package func run(_ requests: Requests, _ responses: Responses, _ call: RPCServerCall) async throws {
         var iterator = requests.makeAsyncIterator()
         guard case .start(var start)? = try await iterator.next()?.content else {
             throw StellarError(.invalidArgument, "the first request must specify the target to connect to")
@@ -68,7 +83,7 @@ struct ReplicaConnections: Sendable {
     /// Opens a connection, and copies data between it and a call until either ends.
     ///
     /// - Parameter id: Names the server in the first response and in errors.
-    static func connect(
+    package static func connect(
         to address: SocketAddress,
         of id: String,
         requests: Requests,

@@ -1,16 +1,17 @@
-import StellarAPI
+package import StellarAPI
 import StellarCore
 import StellarLogs
+package import StellarPeers
 import StellarRPC
 import StellarRPCProtobuf
-import StellarState
+package import StellarState
 import StellarSystem
 import SwiftProtobuf
 import Synchronization
 
 /// Merges replica logs or events from all nodes. Each node reads its own files.
-struct ReplicaLogs: Sendable {
-    enum Content: Sendable {
+package struct ReplicaLogs: Sendable {
+    package enum Content: Sendable {
         case output, events
 
         fileprivate var method: RPCMethod {
@@ -21,7 +22,7 @@ struct ReplicaLogs: Sendable {
         }
     }
 
-    typealias Send = @Sendable (ReplicaLogsResponse) async throws -> Void
+    package typealias Send = @Sendable (ReplicaLogsResponse) async throws -> Void
 
     /// The polling interval for new lines. It is short enough that output appears instant.
     private static let period = Duration.milliseconds(10)
@@ -30,15 +31,22 @@ struct ReplicaLogs: Sendable {
     /// The limit on concurrent readers, each of which polls a hundred times a second.
     private static let maximumReaders = 200
     private static let readers = Atomic(0)
-    var cluster: ClusterOperations
-    var files: HostFiles
-    var cache: LiveAppCache
-    var content = Content.output
+    package var cluster: ClusterOperations
+    package var files: HostFiles
+    package var cache: LiveAppCache
+    package var content = Content.output
+
+    package init(cluster: ClusterOperations, files: HostFiles, cache: LiveAppCache, content: Content = Content.output) {
+        self.cluster = cluster
+        self.files = files
+        self.cache = cache
+        self.content = content
+    }
 
     /// Sends the requested lines. With `follow`, it continues until cancelled.
     ///
     /// - Throws: `StellarError`, with `notFound` if the app does not exist and has no logs.
-    func read(_ request: ReplicaLogsRequest, to send: @escaping Send) async throws {
+    package func read(_ request: ReplicaLogsRequest, to send: @escaping Send) async throws {
         defer { Self.readers.subtract(1, ordering: .relaxed) }
         guard Self.readers.add(1, ordering: .relaxed).newValue <= Self.maximumReaders else {
             throw StellarError(.resourceExhausted, "this node already has \(Self.maximumReaders) log readers")

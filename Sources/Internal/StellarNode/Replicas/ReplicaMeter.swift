@@ -1,21 +1,34 @@
-import StellarAPI
-import StellarCore
+package import StellarAPI
+package import StellarCore
+package import StellarPeers
 import StellarRPC
-import StellarRuntime
+package import StellarRuntime
 import StellarState
 import StellarSystem
 import SwiftProtobuf
 
 /// Reads the resource usage of replicas from each node's kernel.
-struct ReplicaMeter: Sendable {
-    var cluster: ClusterOperations
-    var runtime: ContainerRuntime
+package struct ReplicaMeter: Sendable {
+    package var cluster: ClusterOperations
+    package var runtime: ContainerRuntime
     /// The containerd namespace.
-    var namespace: String
+    package var namespace: String
     /// Returns the restart count of a replica on this node.
-    var restarts: @Sendable (ContainerID) -> Int
+    package var restarts: @Sendable (ContainerID) -> Int
 
-    func read(_ request: ReplicaUsageRequest) async throws -> ReplicaUsageResponse {
+    package init(
+        cluster: ClusterOperations,
+        runtime: ContainerRuntime,
+        namespace: String,
+        restarts: @escaping @Sendable (ContainerID) -> Int
+    ) {
+        self.cluster = cluster
+        self.runtime = runtime
+        self.namespace = namespace
+        self.restarts = restarts
+    }
+
+    package func read(_ request: ReplicaUsageRequest) async throws -> ReplicaUsageResponse {
         let selections = request.names.isEmpty ? nil : try ReplicaSearch.selections(request.names)
         let shares = await cluster.everywhere(here: { try await here() }, there: { try await $0.usage() })
         var response = ReplicaUsageResponse()
@@ -33,7 +46,7 @@ struct ReplicaMeter: Sendable {
     }
 
     /// Returns the usage of this node's running replicas.
-    func here() async throws -> [ReplicaUsage] {
+    package func here() async throws -> [ReplicaUsage] {
         try await runtime.containers().compactMap { container -> ReplicaUsage? in
             guard let id = ContainerID(container.id), let task = container.task, task.status == .running,
                 let used = ContainerCgroup(namespace: namespace, id: container.id).usage()
@@ -51,7 +64,7 @@ struct ReplicaMeter: Sendable {
 
     /// Sums the traffic of a network namespace's interfaces, except loopback. In `/proc/PID/net/dev` (proc_pid_net(5)),
     /// each name is followed by eight receive counters and then the transmit counters.
-    static func traffic(_ table: String) -> (received: UInt64, sent: UInt64) {
+    package static func traffic(_ table: String) -> (received: UInt64, sent: UInt64) {
         var (received, sent): (UInt64, UInt64) = (0, 0)
         for line in table.split(separator: "\n") {
             let parts = line.split(separator: ":")

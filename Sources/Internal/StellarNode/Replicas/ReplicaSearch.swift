@@ -1,17 +1,22 @@
-import StellarCore
-import StellarState
+package import StellarCore
+package import StellarState
 import StellarStore
 
 /// Resolves an app, service or replica name to a running replica and its node.
-struct ReplicaSearch: Sendable {
+package struct ReplicaSearch: Sendable {
     /// A running replica.
-    struct Found: Sendable, Hashable {
-        var id: ContainerID
-        var node: String
+    package struct Found: Sendable, Hashable {
+        package var id: ContainerID
+        package var node: String
     }
 
-    var own: String
-    var cache: LiveAppCache
+    package var own: String
+    package var cache: LiveAppCache
+
+    package init(own: String, cache: LiveAppCache) {
+        self.own = own
+        self.cache = cache
+    }
 
     /// - Throws: `StellarError` with `invalidArgument`.
     static func selections(_ names: [String]) throws -> [Selection] {
@@ -33,7 +38,7 @@ struct ReplicaSearch: Sendable {
     ///     preferred.
     ///   - node: The node to search; empty for all nodes.
     /// - Throws: `StellarError` if no running replica matches.
-    func find(_ name: String, on node: String) throws -> Found {
+    package func find(_ name: String, on node: String) throws -> Found {
         let selection = try Self.selections([name])[0]
         guard let desired = cache.current.apps[selection.app] else {
             throw StellarError(.notFound, "application \(selection.app) not found")

@@ -1,9 +1,9 @@
 import FoundationEssentials
-import StellarAPI
+package import StellarAPI
 import StellarCore
-import StellarState
+package import StellarState
 import StellarStore
-import StellarSystem
+package import StellarSystem
 import SwiftProtobuf
 import Synchronization
 
@@ -11,8 +11,8 @@ import Synchronization
 ///
 /// The log file moves whenever an attempt's container is created or removed. So the reader looks for the
 /// file repeatedly, and continues after the time of the last record that it sent.
-struct RunLog {
-    typealias Send = (JobsLogsResponse) async throws -> Void
+package struct RunLog {
+    package typealias Send = (JobsLogsResponse) async throws -> Void
 
     private static let period = Duration.milliseconds(50)
     private static let maximumReaders = 200
@@ -24,7 +24,7 @@ struct RunLog {
     /// The time of the last record sent, in nanoseconds since 1970.
     private var lastSent: Int64?
 
-    init(of run: JobRun, files: HostFiles) {
+    package init(of run: JobRun, files: HostFiles) {
         self.run = run
         self.files = files
     }
@@ -32,10 +32,13 @@ struct RunLog {
     /// Sends the output so far, and then the run's state.
     ///
     /// - Parameter follows: whether to continue until the run has finished.
-    mutating func read(follows: Bool, store: any StorePort, clock: HostClock, to send: Send) async throws {
+    package mutating func read(follows: Bool, store: any StorePort, clock: HostClock, to send: Send) async throws {
         defer { Self.readers.subtract(1, ordering: .relaxed) }
         guard Self.readers.add(1, ordering: .relaxed).newValue <= Self.maximumReaders else {
-            throw StellarError(.resourceExhausted, "\(Self.maximumReaders) clients are already reading job logs on this node")
+            throw StellarError(
+                .resourceExhausted,
+                "\(Self.maximumReaders) clients are already reading job logs on this node"
+            )
         }
         try await sendNewRecords(follows: follows, to: send)
         while follows, run.state == .running {
@@ -78,7 +81,7 @@ struct RunLog {
 
 extension JobsLogsResponse {
     /// The final response for a run whose log cannot be read. It has the last lines, which every node stores.
-    init(storedLinesOf run: JobRun, because reason: String) {
+    package init(storedLinesOf run: JobRun, because reason: String) {
         self.init()
         self.run = JobsRun(run)
         warning = run.output.isEmpty ? reason : "\(reason); showing only the last lines"

@@ -1,15 +1,15 @@
-import Logging
+package import Logging
 import NIOCore
-import StellarAgent
-import StellarCore
-import StellarRuntime
-import StellarState
+package import StellarAgent
+package import StellarCore
+package import StellarRuntime
+package import StellarState
 import StellarSystem
 
 /// The volumes on this host's disk. This type checks no roles.
-struct HostVolumes: VolumePort {
-    let folders: VolumeFolders
-    let freezer: ContainerFreezer
+package struct HostVolumes: VolumePort {
+    package let folders: VolumeFolders
+    package let freezer: ContainerFreezer
     private let containers: any VolumeContainers
     private let receivers: any VolumeReceivers
     private let uploader: VolumeUploader
@@ -17,7 +17,7 @@ struct HostVolumes: VolumePort {
     /// Serializes the calls to ``VolumeDisk``.
     private let lock = AsyncLock()
 
-    init(
+    package init(
         directory: String,
         containers: any VolumeContainers,
         freezer: ContainerFreezer,
@@ -33,7 +33,7 @@ struct HostVolumes: VolumePort {
     }
 
     /// Starts to clean up after the previous daemon. Call this before anything is staged.
-    func recover() async {
+    package func recover() async {
         do {
             try freezer.recover()
             removeInBackground(try await onDisk { try $0.abandonStaging(token: nil) })
@@ -58,19 +58,24 @@ struct HostVolumes: VolumePort {
     }
 
     private func warn(_ error: any Error) {
-        logger.warning("cannot clean up the volumes directory", metadata: ["reason": "\(StellarError(of: error).message)"])
+        logger.warning(
+            "cannot clean up the volumes directory",
+            metadata: ["reason": "\(StellarError(of: error).message)"]
+        )
     }
 
     // MARK: VolumePort
 
-    func diskID() async throws -> String { try await onDisk { try $0.diskID() } }
-    func volumes(of app: String?) async throws -> [VolumeStatus] { try await onDisk { try $0.volumes(of: app) } }
-    func hasEverHad(_ id: String) async throws -> Bool { try await onDisk { $0.hasEverHad(id) } }
-    func write(_ status: VolumeStatus) async throws { try await onDisk { try $0.write(status) } }
-    func trashed() async throws -> [TrashedVolume] { try await onDisk { try $0.trashed() } }
-    func isLowOnSpace() async -> Bool { (try? await onDisk { $0.isLowOnSpace() }) ?? false }
+    package func diskID() async throws -> String { try await onDisk { try $0.diskID() } }
+    package func volumes(of app: String?) async throws -> [VolumeStatus] {
+        try await onDisk { try $0.volumes(of: app) }
+    }
+    package func hasEverHad(_ id: String) async throws -> Bool { try await onDisk { $0.hasEverHad(id) } }
+    package func write(_ status: VolumeStatus) async throws { try await onDisk { try $0.write(status) } }
+    package func trashed() async throws -> [TrashedVolume] { try await onDisk { try $0.trashed() } }
+    package func isLowOnSpace() async -> Bool { (try? await onDisk { $0.isLowOnSpace() }) ?? false }
 
-    func install(_ source: VolumeSource, as status: VolumeStatus, displaced: DisplacedData) async throws {
+    package func install(_ source: VolumeSource, as status: VolumeStatus, displaced: DisplacedData) async throws {
         if status.role == .primary {
             // Only a new container fills a blank volume, and checks that its subpath is not a link.
             for container in try await mounting([status.volume]) where !container.hasProcess {
@@ -83,7 +88,7 @@ struct HostVolumes: VolumePort {
         if case .volume(let old) = source { uploader.forget(old) }
     }
 
-    func discardStaging(token: String) async {
+    package func discardStaging(token: String) async {
         do {
             try await VolumeFolders.remove(try await onDisk { try $0.abandonStaging(token: token) })
         } catch {
@@ -91,14 +96,16 @@ struct HostVolumes: VolumePort {
         }
     }
 
-    func trash(_ item: TrashedVolume) async throws {
+    package func trash(_ item: TrashedVolume) async throws {
         removeInBackground(try await onDisk { try $0.moveToTrash(item) })
         uploader.forget(item.status.volume)
     }
 
-    func purge(_ item: String) async throws { try await VolumeFolders.remove(try await onDisk { try $0.purge(item) }) }
+    package func purge(_ item: String) async throws {
+        try await VolumeFolders.remove(try await onDisk { try $0.purge(item) })
+    }
 
-    func users(of volumes: [VolumeID]) async throws -> [ContainerID] {
+    package func users(of volumes: [VolumeID]) async throws -> [ContainerID] {
         try await mounting(volumes).filter(\.hasProcess).compactMap { ContainerID($0.id) }.sorted()
     }
 
@@ -111,14 +118,14 @@ struct HostVolumes: VolumePort {
         }
     }
 
-    func whileFrozen<Result: Sendable>(
+    package func whileFrozen<Result: Sendable>(
         _ containers: [ContainerID],
         _ body: @Sendable () async throws -> Result
     ) async throws -> Result {
         try await freezer.whileFrozen(containers, body)
     }
 
-    func send(
+    package func send(
         _ volume: VolumeID,
         to node: NodeView,
         token: String,
@@ -139,12 +146,12 @@ struct HostVolumes: VolumePort {
     // MARK: For the API
 
     /// See `TransferReceiver.snapshot()`.
-    func snapshot(of id: VolumeID) async throws -> String? {
+    package func snapshot(of id: VolumeID) async throws -> String? {
         try await onDisk { $0.status(in: $0.folders.home(id)) }.map { $0.snapshot ?? "" }
     }
 
     /// The disk space that a volume uses, in bytes.
-    func size(_ id: VolumeID) async throws -> UInt64 { try await folders.size(id) }
+    package func size(_ id: VolumeID) async throws -> UInt64 { try await folders.size(id) }
 
     /// Reads a volume as a tar archive, and returns its checksum.
     func pack(_ id: VolumeID, _ body: (ByteBuffer) async throws -> Void) async throws -> ContentDigest {
@@ -194,7 +201,7 @@ struct HostVolumes: VolumePort {
 }
 
 /// The calls to containerd that ``HostVolumes`` needs.
-protocol VolumeContainers: Sendable {
+package protocol VolumeContainers: Sendable {
     func containers(filters: [String]) async throws -> [ContainerInfo]
     func delete(_ id: String) async throws
 }
@@ -202,7 +209,7 @@ protocol VolumeContainers: Sendable {
 extension ContainerRuntime: VolumeContainers {}
 
 /// Connects to the nodes that receive volumes.
-protocol VolumeReceivers: Sendable {
+package protocol VolumeReceivers: Sendable {
     func receiver(of volume: VolumeID, on node: NodeView, token: String) -> any TransferReceiver
 }
 

@@ -1,7 +1,8 @@
 import FoundationEssentials
-import NIOCore
+package import NIOCore
 import StellarAPI
 import StellarCore
+import StellarPeers
 import StellarRPC
 import StellarRPCProtobuf
 import StellarRuntime
@@ -68,5 +69,5 @@ extension NodeClients: VolumeReceivers {
 
 extension Data {
     /// Copies the readable bytes of a buffer.
-    init(_ buffer: ByteBuffer) { self = buffer.withUnsafeReadableBytes { Data($0) } }
+    package init(_ buffer: ByteBuffer) { self = buffer.withUnsafeReadableBytes { Data($0) } }
 }

@@ -191,7 +191,10 @@ struct VolumeDisk: Sendable {
 
     private func requireExisting(_ id: VolumeID) throws {
         guard status(in: folders.home(id))?.volume != id else { return }
-        throw StellarError(.failedPrecondition, "volume \(id) is no longer in \(directory); check that its disk is mounted")
+        throw StellarError(
+            .failedPrecondition,
+            "volume \(id) is no longer in \(directory); check that its disk is mounted"
+        )
     }
 
     private func requireAbsent(_ id: VolumeID) throws {

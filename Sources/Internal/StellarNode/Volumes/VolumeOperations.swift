@@ -1,31 +1,39 @@
 import FoundationEssentials
 import NIOCore
-import StellarAPI
-import StellarAgent
+package import StellarAPI
+package import StellarAgent
 import StellarCore
-import StellarOrchestrator
+package import StellarOrchestrator
+package import StellarPeers
 import StellarRPC
-import StellarRPCProtobuf
+package import StellarRPCProtobuf
 import StellarRuntime
 import StellarState
 import StellarSystem
 import SwiftProtobuf
 
 /// The volume calls that read or write the data itself: measuring, backup and restore. Each runs on the node that has the data.
-struct VolumeOperations: Sendable {
+package struct VolumeOperations: Sendable {
     /// Measuring millions of files on a slow disk takes minutes.
     private static let measuringLimit = Duration.seconds(300)
 
-    var cluster: ClusterOperations
-    var host: HostVolumes
+    package var cluster: ClusterOperations
+    package var host: HostVolumes
     var keeper: StellarAgent.VolumeKeeper
-    var apps: Orchestrator
+    package var apps: Orchestrator
+
+    package init(cluster: ClusterOperations, host: HostVolumes, keeper: StellarAgent.VolumeKeeper, apps: Orchestrator) {
+        self.cluster = cluster
+        self.host = host
+        self.keeper = keeper
+        self.apps = apps
+    }
 
     private var own: String { cluster.own.id }
 
     // MARK: List
 
-    func list(_ request: VolumeListRequest) async throws -> VolumeListResponse {
+    package func list(_ request: VolumeListRequest) async throws -> VolumeListResponse {
         let nodes = await apps.context.nodes()
         let view = VolumesView(cache: apps.context.cache, nodes: nodes, now: cluster.clock.unixSeconds)
         var response = try view.list(request)
@@ -53,7 +61,7 @@ struct VolumeOperations: Sendable {
     }
 
     /// The size in bytes of each of these volumes that this node has.
-    func sizes(_ ids: [String]) async throws -> [String: UInt64] {
+    package func sizes(_ ids: [String]) async throws -> [String: UInt64] {
         let wanted = Set(ids)
         var sizes: [String: UInt64] = [:]
         for id in try await keeper.disk.volumes(of: nil).map(\.volume) where wanted.contains("\(id)") {
@@ -64,7 +72,10 @@ struct VolumeOperations: Sendable {
 
     // MARK: Backup and restore
 
-    func backup(_ request: VolumeBackupRequest, to responses: RPCResponseWriter<VolumeBackupResponse>) async throws {
+    package func backup(
+        _ request: VolumeBackupRequest,
+        to responses: RPCResponseWriter<VolumeBackupResponse>
+    ) async throws {
         let (id, node) = try await apps.volumes.backupSource(request.name, on: request.node.nonEmpty)
         guard node == own else {
             return try await cluster.client(of: node).volumes.backup("\(id)", on: node) { archive in
@@ -83,7 +94,7 @@ struct VolumeOperations: Sendable {
     }
 
     /// - Parameter requests: the requests that follow `start`.
-    func restore(
+    package func restore(
         _ start: VolumeRestoreStart,
         from requests: RPCRequests<VolumeRestoreRequest>,
         to responses: RPCResponseWriter<VolumeRestoreResponse>

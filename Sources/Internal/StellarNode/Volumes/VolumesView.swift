@@ -1,19 +1,25 @@
-import StellarAPI
-import StellarCore
-import StellarState
+package import StellarAPI
+package import StellarCore
+package import StellarState
 import StellarStore
 import SwiftProtobuf
 
 /// The state of all volumes, for `sctl volumes list`, `ps`, `why` and `cluster health`. It reads only the local store.
-struct VolumesView: Sendable {
-    var cache: LiveAppCache
-    var nodes: [NodeView]
+package struct VolumesView: Sendable {
+    package var cache: LiveAppCache
+    package var nodes: [NodeView]
     /// Seconds since 1970.
-    var now: Int64
+    package var now: Int64
+
+    package init(cache: LiveAppCache, nodes: [NodeView], now: Int64) {
+        self.cache = cache
+        self.nodes = nodes
+        self.now = now
+    }
 
     /// Returns the volume problems of each of an app's replicas, with possible remedies. Replicas without problems are
     /// omitted.
-    func problemsOfReplicas(in desired: DesiredApp) -> [ContainerID: [String]] {
+    package func problemsOfReplicas(in desired: DesiredApp) -> [ContainerID: [String]] {
         let users = desired.volumeUsers
         guard !users.isEmpty else { return [:] }
         let catalog = cache.volumeCatalog(of: desired.app.name)
@@ -33,7 +39,7 @@ struct VolumesView: Sendable {
 
     /// The volume findings for `sctl cluster health`. An unusable volume is a problem if a service uses it, and a
     /// warning otherwise.
-    var health: (problems: [String], warnings: [String]) {
+    package var health: (problems: [String], warnings: [String]) {
         var problems = Set(cache.current.apps.values.flatMap { problemsOfReplicas(in: $0).values.joined() })
         var warnings: [String] = []
         for report in cache.volumeReports(nodes: nodes) where report.condition != .deleted {
@@ -45,7 +51,7 @@ struct VolumesView: Sendable {
     }
 
     /// The response to `request`, without measured sizes.
-    func list(_ request: VolumeListRequest) throws -> VolumeListResponse {
+    package func list(_ request: VolumeListRequest) throws -> VolumeListResponse {
         if let name = request.names.first(where: { Selection($0) == nil && VolumeID($0) == nil }) {
             throw StellarError(
                 .invalidArgument,

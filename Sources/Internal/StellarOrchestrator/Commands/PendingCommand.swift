@@ -1,6 +1,5 @@
 import StellarCore
 package import StellarState
-import StellarStorage
 import StellarStore
 import StellarSystem
 import Synchronization

@@ -168,8 +168,10 @@ struct RolloutMonitor {
         return true
     }
 
-    private mutating func confirmRoutes(of desired: DesiredApp, includingStoppedDaemons: Bool) async -> [String: StellarError]
-    {
+    private mutating func confirmRoutes(
+        of desired: DesiredApp,
+        includingStoppedDaemons: Bool
+    ) async -> [String: StellarError] {
         let errors = await context.environment.confirmRoutes(
             of: desired,
             includingStoppedDaemons: includingStoppedDaemons

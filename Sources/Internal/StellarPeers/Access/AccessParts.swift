@@ -1,17 +1,24 @@
-import StellarSystem
+package import StellarSystem
 
 /// The access control components of a node in a secured cluster.
-struct AccessParts: Sendable {
-    var identity: NodeIdentity
-    var records: AccessRecords
-    var admissions: Admissions
-    var gossipKeys: GossipKeys
+package struct AccessParts: Sendable {
+    package var identity: NodeIdentity
+    package var records: AccessRecords
+    package var admissions: Admissions
+    package var gossipKeys: GossipKeys
     /// Fires when a CA rotation finishes and certificates from the old CA are no longer valid.
-    let rotated = Alarm()
+    package let rotated = Alarm()
 
-    var credentials: Credentials { Credentials(identity: identity, records: records) }
-    var tokens: Tokens { Tokens(identity: identity, records: records) }
-    var rotation: AuthorityRotation {
+    package init(identity: NodeIdentity, records: AccessRecords, admissions: Admissions, gossipKeys: GossipKeys) {
+        self.identity = identity
+        self.records = records
+        self.admissions = admissions
+        self.gossipKeys = gossipKeys
+    }
+
+    package var credentials: Credentials { Credentials(identity: identity, records: records) }
+    package var tokens: Tokens { Tokens(identity: identity, records: records) }
+    package var rotation: AuthorityRotation {
         AuthorityRotation(credentials: credentials, cluster: gossipKeys.cluster, finished: rotated)
     }
 }

@@ -1,19 +1,23 @@
 import FoundationEssentials
-import StellarAPI
-import StellarRPC
-import StellarState
+package import StellarAPI
+package import StellarRPC
+package import StellarState
 import StellarStore
 import SwiftProtobuf
 
 /// Reads and writes the store's access control records: admission windows, tokens, credentials and revocations.
-struct AccessRecords: Sendable {
+package struct AccessRecords: Sendable {
     /// The allowed clock skew in seconds. A window counts as open this long before its start time.
     private static let clockTolerance: Int64 = 300
 
-    var store: any StorePort
+    package var store: any StorePort
+
+    package init(store: any StorePort) {
+        self.store = store
+    }
 
     /// A period in which hosts join without approval.
-    enum Window: String, CaseIterable {
+    package enum Window: String, CaseIterable {
         /// Opened by `sctl cluster admission open`, for all directly connected networks.
         case manual
         /// Opened when the cluster is created, for private addresses only.
@@ -21,7 +25,7 @@ struct AccessRecords: Sendable {
     }
 
     /// When the last of the windows closes, in seconds since 1970; nil if all are closed.
-    func windowEnd(of windows: [Window] = Window.allCases, now: Int64) -> Int64? {
+    package func windowEnd(of windows: [Window] = Window.allCases, now: Int64) -> Int64? {
         // An operator's decision overrides the initial window, even if a new daemon writes that window later.
         let isDecided = store.contains(Window.manual.rawValue, in: Tables.admissionWindow)
         return windows.filter { $0 == .manual || !isDecided }.compactMap { kind -> Int64? in
@@ -33,57 +37,57 @@ struct AccessRecords: Sendable {
     }
 
     /// Opens a window for `length` seconds.
-    func openWindow(_ kind: Window, length: Int64, now: Int64) async throws {
+    package func openWindow(_ kind: Window, length: Int64, now: Int64) async throws {
         let window = AccessWindow.with { ($0.start.seconds, $0.end.seconds) = (now, now + length) }
         try await store.write([Tables.admissionWindow.put(window, at: kind.rawValue)])
     }
 
-    func closeWindow() async throws {
+    package func closeWindow() async throws {
         try await openWindow(.manual, length: 0, now: 0)
     }
 
     /// The time of the last gossip key rotation, in seconds since 1970; nil if unknown.
-    var gossipKeyTime: Int64? { store.get(.only, from: Tables.gossipKeyTime) }
+    package var gossipKeyTime: Int64? { store.get(.only, from: Tables.gossipKeyTime) }
 
     var retiredGossipKeys: [String] { store.get(.only, from: Tables.retiredGossipKeys) ?? [] }
 
     /// Records a rotation. The fingerprints of the old keys are kept for over a year of weekly rotations.
-    func setGossipKeyTime(_ now: Int64, retiring old: [String] = []) async throws {
+    package func setGossipKeyTime(_ now: Int64, retiring old: [String] = []) async throws {
         let retired = Array((retiredGossipKeys + old).suffix(64))
         try await store.write([
             Tables.retiredGossipKeys.put(retired, at: .only), Tables.gossipKeyTime.put(now, at: .only),
         ])
     }
 
-    func token(_ id: String) -> AccessToken? { store.get(id, from: Tables.joinTokens) }
+    package func token(_ id: String) -> AccessToken? { store.get(id, from: Tables.joinTokens) }
     func allTokens() -> [AccessToken] { store.rows(in: Tables.joinTokens).map(\.value) }
 
     /// - Parameter token: The new value, or nil to delete the token.
-    func setToken(_ id: String, _ token: AccessToken?) async throws {
+    package func setToken(_ id: String, _ token: AccessToken?) async throws {
         try await store.write([Tables.joinTokens.put(token, at: id)])
     }
 
     /// Returns the credentials of all nodes and clients, ordered by role and name.
-    func allCredentials() -> [AccessCredential] { store.rows(in: Tables.credentials).map(\.value) }
+    package func allCredentials() -> [AccessCredential] { store.rows(in: Tables.credentials).map(\.value) }
 
     /// Returns a node's public keys. There is only one, unless both sides of a network partition admitted the same
     /// name.
-    func publicKeys(of node: String, in cluster: String) -> [[UInt8]] {
+    package func publicKeys(of node: String, in cluster: String) -> [[UInt8]] {
         let found = store.rows(in: Tables.credentials, prefix: "\(AccessRole.node.rawValue)/\(node)/").map(\.value)
         return found.filter { $0.name == node && $0.cluster == cluster }.map { Array($0.publicKey) }
     }
 
-    func add(_ credential: AccessCredential) async throws {
+    package func add(_ credential: AccessCredential) async throws {
         try await store.write([Tables.credentials.put(credential, at: Self.key(of: credential))])
     }
 
     /// Removes the record of a certificate that is already invalid, without revoking it.
-    func remove(_ credential: AccessCredential) async throws {
+    package func remove(_ credential: AccessCredential) async throws {
         try await store.write([Tables.credentials.delete(Self.key(of: credential))])
     }
 
     /// Revokes a certificate on all nodes.
-    func revoke(_ credential: AccessCredential) async throws {
+    package func revoke(_ credential: AccessCredential) async throws {
         try await store.write([
             Tables.revokedCertificates.put(credential.name, at: credential.fingerprint),
             Tables.credentials.delete(Self.key(of: credential)),
@@ -91,12 +95,12 @@ struct AccessRecords: Sendable {
     }
 
     /// - Parameter fingerprint: SHA-256 of a certificate or of a node's key, in hexadecimal.
-    func isRevoked(_ fingerprint: String) -> Bool {
+    package func isRevoked(_ fingerprint: String) -> Bool {
         store.contains(fingerprint, in: Tables.revokedCertificates)
     }
 
     /// Whether a certificate was revoked, or its node removed.
-    func isRevoked(_ owner: AccessIdentity, _ certificate: RPCPeerCertificate) -> Bool {
+    package func isRevoked(_ owner: AccessIdentity, _ certificate: RPCPeerCertificate) -> Bool {
         if isRevoked(certificate.fingerprint) { return true }
         if owner.role == .node { return isRemoved(owner.name) || isRevoked(certificate.keyFingerprint) }
         // An ECDSA signature has a second valid encoding, which gives a revoked certificate another fingerprint.
@@ -108,7 +112,7 @@ struct AccessRecords: Sendable {
     ///
     /// Nodes must be listed from the first removal or revocation on. Until then only members have the CA key, and nodes that
     /// have no list yet (a new one, or all after `cluster secure`) need each other to get it.
-    func refuses(_ owner: AccessIdentity, _ certificate: RPCPeerCertificate) -> Bool {
+    package func refuses(_ owner: AccessIdentity, _ certificate: RPCPeerCertificate) -> Bool {
         if isRevoked(owner, certificate) { return true }
         if isListed(owner, certificate) { return false }
         return owner.role != .node
@@ -125,7 +129,7 @@ struct AccessRecords: Sendable {
     }
 
     /// Whether an operator removed the node. Other nodes neither serve nor call it until it is admitted again.
-    func isRemoved(_ node: String) -> Bool { store.contains(node, in: Tables.removedNodes) }
+    package func isRemoved(_ node: String) -> Bool { store.contains(node, in: Tables.removedNodes) }
 
     /// Whether a node of this name is or was part of the cluster.
     func knows(node: String, in cluster: String) -> Bool {
@@ -137,7 +141,7 @@ struct AccessRecords: Sendable {
     }
 
     /// The changes that can revoke a client's access.
-    func revocations() -> [TableFeed] {
+    package func revocations() -> [TableFeed] {
         [
             store.changes(in: Tables.revokedCertificates), store.changes(in: Tables.removedNodes),
             store.changes(in: Tables.credentials),

@@ -1,12 +1,12 @@
 import FoundationEssentials
-import Logging
-import StellarAPI
-import StellarCore
-import StellarGossip
-import StellarRPC
-import StellarRPCProtobuf
-import StellarState
-import StellarSystem
+package import Logging
+package import StellarAPI
+package import StellarCore
+package import StellarGossip
+package import StellarRPC
+package import StellarRPCProtobuf
+package import StellarState
+package import StellarSystem
 import SwiftProtobuf
 import Synchronization
 
@@ -20,9 +20,9 @@ import Synchronization
 ///                          ◀──  code     only if an operator must approve
 ///                          ◀──  certificate, authority, gossip keys
 /// ```
-final class Admissions: Sendable {
-    typealias Requests = RPCRequests<AccessJoinRequest>
-    typealias Responses = RPCResponseWriter<AccessJoinResponse>
+package final class Admissions: Sendable {
+    package typealias Requests = RPCRequests<AccessJoinRequest>
+    package typealias Responses = RPCResponseWriter<AccessJoinResponse>
 
     /// The maximum number of hosts that can wait for approval at this node. Each one holds a call open.
     static let maximumWaiting = 64
@@ -45,7 +45,7 @@ final class Admissions: Sendable {
 
     private let identity: NodeIdentity
     private let records: AccessRecords
-    private let mode: DaemonConfiguration.Admission
+    private let mode: AdmissionPolicy
     private let keys: @Sendable () async -> [GossipKey]
     /// Returns the gossip state of the node with this name, or nil if there is none.
     private let state: @Sendable (String) async -> ClusterMember.State?
@@ -58,10 +58,10 @@ final class Admissions: Sendable {
     private let waiting = Mutex<[UInt64: Waiting]>([:])
     private let turn = KeyedLock<String>()
 
-    init(
+    package init(
         identity: NodeIdentity,
         records: AccessRecords,
-        mode: DaemonConfiguration.Admission,
+        mode: AdmissionPolicy,
         keys: @escaping @Sendable () async -> [GossipKey],
         state: @escaping @Sendable (String) async -> ClusterMember.State?,
         isNear: @escaping @Sendable (Caller) async -> Bool,
@@ -76,7 +76,7 @@ final class Admissions: Sendable {
 
     // MARK: Join and login requests
 
-    func join(_ requests: Requests, _ responses: Responses, _ caller: Caller) async throws {
+    package func join(_ requests: Requests, _ responses: Responses, _ caller: Caller) async throws {
         let address = try count(caller)
         let (hello, nonces) = try await greet(requests, responses)
         let (authority, key) = (try identity.authority, Array(hello.publicKey))
@@ -125,7 +125,7 @@ final class Admissions: Sendable {
     }
 
     /// Exchanges a login token for credentials.
-    func login(token: String, _ caller: Caller) async throws -> AccessGrantResponse {
+    package func login(token: String, _ caller: Caller) async throws -> AccessGrantResponse {
         let address = try count(caller)
         let known = try await use(JoinToken(token), forLogin: true)
         logger.notice(
@@ -168,7 +168,10 @@ final class Admissions: Sendable {
                     nonce.count == AdmissionCode.nonceBytes,
                     AdmissionCode.commitment(to: Array(nonce)) == Array(hello.commitment)
                 else {
-                    throw StellarError(.invalidArgument, "invalid join request: the nonce does not match its commitment")
+                    throw StellarError(
+                        .invalidArgument,
+                        "invalid join request: the nonce does not match its commitment"
+                    )
                 }
                 return (hello, (Array(nonce), own))
             }
@@ -183,7 +186,7 @@ final class Admissions: Sendable {
     }
 
     /// Validates the request early, so that a host that could never get a certificate does not wait for approval.
-    static func validate(_ hello: AccessJoinRequest.Hello) throws(StellarError) {
+    package static func validate(_ hello: AccessJoinRequest.Hello) throws(StellarError) {
         guard NodeName.isValid(hello.name) else { throw StellarError(.invalidArgument, "invalid node name") }
         do {
             _ = try PublicKey(Array(hello.publicKey))
@@ -231,7 +234,7 @@ final class Admissions: Sendable {
     }
 
     /// A warning for the log and `cluster health`; nil unless this node admits hosts without approval.
-    var windowWarning: String? {
+    package var windowWarning: String? {
         let now = WallClock.now()
         guard mode == .window, let end = records.windowEnd(now: now) else { return nil }
         let networks = records.windowEnd(of: [.manual], now: now) == nil ? "private network" : "network"
@@ -295,7 +298,7 @@ final class Admissions: Sendable {
     // MARK: Operator approval
 
     /// Returns the hosts that are waiting for approval at this node, oldest first.
-    func waitingHosts() -> [AccessWaitingHost] {
+    package func waitingHosts() -> [AccessWaitingHost] {
         waiting.withLock { $0.values.map(\.host) }.sorted { ($0.since.seconds, $0.name) < ($1.since.seconds, $1.name) }
     }
 
@@ -303,7 +306,7 @@ final class Admissions: Sendable {
     ///
     /// - Throws: `StellarError`: `notFound` if no host with this name is waiting here, or `invalidArgument` if the
     ///   code does not match.
-    func admit(_ name: String, code: String) throws {
+    package func admit(_ name: String, code: String) throws {
         let found = waiting.withLock { $0.filter { $0.value.host.name == name } }
         guard !found.isEmpty else { throw StellarError(.notFound, "no node named \(name) is waiting to be admitted") }
         guard let (id, host) = found.first(where: { $0.value.code.matches(code) }) else {

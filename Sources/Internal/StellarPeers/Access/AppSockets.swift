@@ -1,13 +1,13 @@
 import Glibc
 import StellarCore
-import StellarRPC
-import StellarState
+package import StellarRPC
+package import StellarState
 import StellarSystem
 
 /// Serves the API on this node's ``AppSocket``s for as long as their apps request API access.
-actor AppSockets {
+package actor AppSockets {
     /// Returns a server that listens at a path.
-    typealias Listen = @Sendable (_ path: String) async throws -> RPCServer
+    package typealias Listen = @Sendable (_ path: String) async throws -> RPCServer
 
     private let stateDirectory: String
     private let cache: LiveAppCache
@@ -15,16 +15,16 @@ actor AppSockets {
     private var servers: [AppSocket: RPCServer] = [:]
     private let turn = AsyncLock()
 
-    init(stateDirectory: String, cache: LiveAppCache) {
+    package init(stateDirectory: String, cache: LiveAppCache) {
         (self.stateDirectory, self.cache) = (stateDirectory, cache)
     }
 
     /// Sets the server factory. This is not an initializer argument because the services are created after the
     /// reconciler, which depends on this actor.
-    func serve(with listen: @escaping Listen) { self.listen = listen }
+    package func serve(with listen: @escaping Listen) { self.listen = listen }
 
     /// Opens a socket, and returns once it is listening.
-    func open(_ socket: AppSocket) async throws {
+    package func open(_ socket: AppSocket) async throws {
         try await turn.withLock { try await self.openInTurn(socket) }
     }
 
@@ -41,7 +41,7 @@ actor AppSockets {
 
     /// Reopens the sockets of containers that an earlier daemon started. Closes the sockets that no app uses any more,
     /// and ends their calls.
-    func update() async throws {
+    package func update() async throws {
         try await turn.withLock { try await self.updateInTurn() }
     }
 
@@ -59,7 +59,7 @@ actor AppSockets {
         }
     }
 
-    func close() async {
+    package func close() async {
         listen = nil
         for server in exchange(&servers, with: [:]).values { await server.shutdown(grace: .zero) }
     }

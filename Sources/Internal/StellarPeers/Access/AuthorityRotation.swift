@@ -1,9 +1,9 @@
+package import StellarAPI
 import StellarCore
-import StellarAPI
 import StellarRPC
 import StellarState
 import StellarStore
-import StellarSystem
+package import StellarSystem
 import SwiftProtobuf
 
 /// Replaces the cluster's CA, which invalidates all certificates from the old one. Each node also re-encrypts its
@@ -19,18 +19,18 @@ import SwiftProtobuf
 ///
 /// A step starts only after all nodes have finished the previous one, so nodes never reject each other. After a
 /// failure, the command can be run again and starts over with another new CA.
-struct AuthorityRotation: Sendable {
-    typealias Step = PeerNodeChangeAuthorityRequest.Step
+package struct AuthorityRotation: Sendable {
+    package typealias Step = PeerNodeChangeAuthorityRequest.Step
 
     /// The delay between steps. Nodes reload their certificate files when they connect, at most once per second.
     private static let pause = Duration.seconds(2)
 
-    var credentials: Credentials
-    var cluster: ClusterOperations
+    package var credentials: Credentials
+    package var cluster: ClusterOperations
     /// Woken once this node accepts only the new CA.
-    var finished: Alarm
+    package var finished: Alarm
 
-    func run() async throws {
+    package func run() async throws {
         // Otherwise the holder of the old key could join and get the new one.
         try await credentials.records.closeWindow()
         // This includes stopped nodes, which could not rejoin with a certificate from the old CA.
@@ -74,7 +74,7 @@ struct AuthorityRotation: Sendable {
     }
 
     /// Applies one step on this node.
-    func apply(_ request: PeerNodeChangeAuthorityRequest) async throws {
+    package func apply(_ request: PeerNodeChangeAuthorityRequest) async throws {
         let (identity, new) = (
             credentials.identity, CertificateAuthority(certificate: request.certificate, key: request.key)
         )

@@ -1,14 +1,14 @@
+package import StellarAPI
 import StellarCore
-import StellarAPI
-import StellarRPC
-import StellarState
+package import StellarRPC
+package import StellarState
 import StellarStore
-import StellarSystem
+package import StellarSystem
 import SwiftProtobuf
 import Synchronization
 
 /// Issues, verifies and revokes the tokens of the HTTP gateway. They are replicated, so every node accepts them.
-struct BearerTokens: Sendable {
+package struct BearerTokens: Sendable {
     private static let prefix = "stb1-"
     private static let secretBytes = 20
     /// In seconds.
@@ -26,7 +26,7 @@ struct BearerTokens: Sendable {
     private let recentLinks = RecentLinks()
 
     /// - Parameter cluster: The cluster's id; nil for an open cluster. Tokens from before it was secured are not valid.
-    init(store: any StorePort, cluster: String?, clock: HostClock, random: RandomSource = .system) {
+    package init(store: any StorePort, cluster: String?, clock: HostClock, random: RandomSource = .system) {
         self.store = store
         self.cluster = cluster ?? "open"
         self.clock = clock
@@ -36,7 +36,7 @@ struct BearerTokens: Sendable {
     // MARK: Dashboard logins
 
     /// Returns the code of a login link, for a session with the requester's rights that ends no later than its certificate.
-    func createLink(for requester: Requester, caller: Caller, needsTunnel: Bool) async throws -> String {
+    package func createLink(for requester: Requester, caller: Caller, needsTunnel: Bool) async throws -> String {
         let name = !requester.name.isEmpty ? requester.name : caller.user == 0 ? "root" : "anonymous"
         var owner = AccessIdentity(
             cluster: cluster,
@@ -58,7 +58,7 @@ struct BearerTokens: Sendable {
     }
 
     /// Exchanges the code of a link for a session token; nil if the code is unknown, expired or used.
-    func startSession(code: String) async throws -> String? {
+    package func startSession(code: String) async throws -> String? {
         guard record(of: code)?.kind == .link else { return nil }
         return try await lock.withLock {
             guard var session = record(of: code) else { return nil }
@@ -67,7 +67,7 @@ struct BearerTokens: Sendable {
         }
     }
 
-    func endSession(token: String) async throws {
+    package func endSession(token: String) async throws {
         guard record(of: token)?.kind == .session else { return }
         try await store.write([Tables.bearerTokens.delete(Self.key(of: token))])
     }
@@ -75,14 +75,14 @@ struct BearerTokens: Sendable {
     // MARK: API tokens
 
     /// - Parameter expiry: Seconds since 1970.
-    func grant(to owner: AccessIdentity, expiry: Int64, by caller: String) async throws -> String {
+    package func grant(to owner: AccessIdentity, expiry: Int64, by caller: String) async throws -> String {
         var token = BearerToken(kind: .api, identity: owner.uri, createdAt: clock.unixSeconds, expiresAt: expiry)
         token.createdBy = caller
         return try await add(token, deleting: [])
     }
 
     /// The API tokens, for `sctl cluster access list`.
-    var credentials: [AccessCredential] {
+    package var credentials: [AccessCredential] {
         store.rows(in: Tables.bearerTokens).compactMap { row in
             guard row.value.kind == .api, let owner = AccessIdentity(uri: row.value.identity) else { return nil }
             return .with {
@@ -100,14 +100,14 @@ struct BearerTokens: Sendable {
     // MARK: All kinds
 
     /// The owner of a session or API token; nil if the token is unknown, expired or revoked.
-    func owner(of token: String, inTunnel: Bool) -> AccessIdentity? {
+    package func owner(of token: String, inTunnel: Bool) -> AccessIdentity? {
         guard let record = record(of: token), record.kind != .link, inTunnel || !record.needsTunnel else { return nil }
         return AccessIdentity(uri: record.identity)
     }
 
     /// Deletes the matching tokens, and returns whether there were any.
     @discardableResult
-    func revoke(where isRevoked: (BearerToken) -> Bool) async throws -> Bool {
+    package func revoke(where isRevoked: (BearerToken) -> Bool) async throws -> Bool {
         let keys = store.rows(in: Tables.bearerTokens).filter { isRevoked($0.value) }.map(\.key)
         if !keys.isEmpty { try await store.write(keys.map(Tables.bearerTokens.delete)) }
         return !keys.isEmpty
@@ -154,6 +154,8 @@ private final class RecentLinks: Sendable {
             links.append(link)
             return true
         }
-        guard isAllowed else { throw StellarError(.resourceExhausted, "too many login links; try again in ten minutes") }
+        guard isAllowed else {
+            throw StellarError(.resourceExhausted, "too many login links; try again in ten minutes")
+        }
     }
 }

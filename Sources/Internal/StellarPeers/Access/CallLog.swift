@@ -1,20 +1,26 @@
-import Logging
+package import Logging
 import StellarAPI
 import StellarCore
 import StellarOrchestrator
-import StellarRPC
-import StellarState
+package import StellarRPC
+package import StellarState
 
 /// Logs one line per API call, with the caller, address, method, duration and result. Calls that need the `deploy` or
 /// `admin` role are logged at info level, and others at debug level.
-struct CallLog: Sendable {
-    var logger: Logger
+package struct CallLog: Sendable {
+    package var logger: Logger
     /// Whether the cluster is open, in which case callers have no verified names.
-    var isOpen = false
+    package var isOpen = false
     /// Receives an event for each change, except changes to apps, which emit their own events.
-    var events: EventLog?
+    package var events: EventLog?
 
-    func ended(_ call: RPCServerCall, _ duration: Duration, _ error: RPCError?) {
+    package init(logger: Logger, isOpen: Bool = false, events: EventLog? = nil) {
+        self.logger = logger
+        self.isOpen = isOpen
+        self.events = events
+    }
+
+    package func ended(_ call: RPCServerCall, _ duration: Duration, _ error: RPCError?) {
         let (caller, method) = (call.caller, call.method)
         // Unauthenticated clients must not be able to flood the log.
         let isUnauthenticated = error?.code == .unauthenticated && caller.certificate == nil
@@ -46,7 +52,7 @@ struct CallLog: Sendable {
     }
 
     /// The subject of cluster events, used in place of an app name.
-    static let subject = "cluster"
+    package static let subject = "cluster"
     /// The wording of events. Methods that are not listed appear under their API name.
     private static let actions: [RPCMethod: String] = [
         StellarMethods.Access.admit: "admitted node",

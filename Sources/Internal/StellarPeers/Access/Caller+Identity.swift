@@ -1,12 +1,12 @@
-import StellarAPI
-import StellarCore
+package import StellarAPI
+package import StellarCore
 import StellarRPC
 import StellarState
 import StellarSystem
 
 extension Caller {
     /// The identity from the caller's certificate, bearer token or app socket.
-    var identity: AccessIdentity? {
+    package var identity: AccessIdentity? {
         if case .bearer(_, let uri) = self { return AccessIdentity(uri: uri) }
         guard case .unix(let path, _) = self else {
             return certificate?.uris.lazy.compactMap(AccessIdentity.init).first
@@ -17,12 +17,12 @@ extension Caller {
     }
 
     /// A display name for the caller: an identity such as `admin alice`, a local user name, or an address.
-    var name: String { identity?.description ?? user.map(HostUser.name(of:)) ?? address }
+    package var name: String { identity?.description ?? user.map(HostUser.name(of:)) ?? address }
 
     /// Whether the caller's role applies to an app or a part of it.
     ///
     /// - Parameter target: nil for an invalid name, which only an unlimited role covers.
-    func covers(_ target: Selection?) -> Bool {
+    package func covers(_ target: Selection?) -> Bool {
         guard let identity, !identity.apps.isEmpty else { return true }
         return target.map { identity.covers(app: $0.app) } ?? false
     }
@@ -30,7 +30,7 @@ extension Caller {
     /// Refuses a caller whose role is limited to other apps.
     ///
     /// - Parameter names: apps, services, replicas or volumes. Empty means all apps.
-    func checkApps(_ names: [String]) throws(StellarError) {
+    package func checkApps(_ names: [String]) throws(StellarError) {
         guard let identity, !identity.apps.isEmpty else { return }
         let targets = names.map { Selection($0) ?? VolumeID($0).map { Selection(app: $0.app) } }
         guard targets.isEmpty || !targets.allSatisfy(covers) else { return }

@@ -1,9 +1,9 @@
 import StellarAPI
-import StellarRPC
+package import StellarRPC
 
 /// The cluster's CA issues the certificates of its nodes and clients. Every node has the CA's private key.
 extension CertificateAuthority {
-    static func make(cluster: String) throws -> CertificateAuthority { try make(name: "Stellar \(cluster)") }
+    package static func make(cluster: String) throws -> CertificateAuthority { try make(name: "Stellar \(cluster)") }
 
     /// Issues a certificate for an identity.
     ///

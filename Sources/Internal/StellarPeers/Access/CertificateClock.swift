@@ -4,18 +4,18 @@ import Synchronization
 
 /// Derives the time for certificate checks from the clocks of all live nodes, so that one wrong clock cannot lock a
 /// node out.
-final class CertificateClock: Sendable {
+package final class CertificateClock: Sendable {
     private let source = Mutex<(any Source)?>(nil)
 
-    protocol Source: Sendable {
+    package protocol Source: Sendable {
         /// How far each node's clock is ahead of this node's, keyed by node name.
         var clockOffsets: [String: Duration] { get }
     }
 
     /// Starts using the other nodes' clocks. Before this call, only the local clock is used.
-    func follow(_ new: any Source) { source.withLock { $0 = new } }
+    package func follow(_ new: any Source) { source.withLock { $0 = new } }
 
-    var now: CertificateTime {
+    package var now: CertificateTime {
         CertificateTime(own: WallClock.now(), offsets: source.withLock { $0 }?.clockOffsets.map(\.value) ?? [])
     }
 }
@@ -23,9 +23,9 @@ final class CertificateClock: Sendable {
 extension ReplicatedStore: CertificateClock.Source {}
 
 /// A snapshot of the nodes' clocks, in seconds since 1970, and the certificate deadlines that follow from it.
-struct CertificateTime {
+package struct CertificateTime {
     /// The lifetime of a node certificate in seconds, which limits how long a stolen copy is useful.
-    static let lifetime: Int64 = 30 * 86_400
+    package static let lifetime: Int64 = 30 * 86_400
     /// Renewal starts in the last third of the lifetime, which gives operators time to fix problems such as a full
     /// disk.
     private static let margin = lifetime / 3
@@ -40,9 +40,9 @@ struct CertificateTime {
     /// The slowest clock. A certificate counts as expired only once all clocks agree, since some node would accept it
     /// until then.
     var earliest: Int64 { clocks[0] }
-    var median: Int64 { clocks[clocks.count / 2] }
+    package var median: Int64 { clocks[clocks.count / 2] }
     /// The expiry time of a certificate that is issued now.
-    var expiry: Int64 { median + Self.lifetime }
+    package var expiry: Int64 { median + Self.lifetime }
 
     /// Whether a certificate needs renewal because it expires soon or implausibly late. The second case needs more than
     /// one clock to detect.

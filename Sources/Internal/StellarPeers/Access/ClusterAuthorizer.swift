@@ -1,8 +1,8 @@
-import Logging
-import StellarAPI
+package import Logging
+package import StellarAPI
 import StellarCore
-import StellarRPC
-import StellarState
+package import StellarRPC
+package import StellarState
 import StellarSystem
 
 /// The authorizer of a secured cluster. A client with a cluster certificate may call the methods that ``MethodAccess``
@@ -10,16 +10,30 @@ import StellarSystem
 /// container on the host network.
 ///
 /// This is the only place that decides who may use the API, on both the TCP port and the Unix socket.
-struct ClusterAuthorizer: RPCAuthorizer {
+package struct ClusterAuthorizer: RPCAuthorizer {
     /// The cluster's id.
-    var cluster: String
-    var isRevoked: @Sendable (AccessIdentity, RPCPeerCertificate) -> Bool
+    package var cluster: String
+    package var isRevoked: @Sendable (AccessIdentity, RPCPeerCertificate) -> Bool
     /// If nil, the certificate is checked on every call.
     var acceptedNodes: AcceptedNodes?
-    var events: EventLog?
-    var logger: Logger
+    package var events: EventLog?
+    package var logger: Logger
 
-    func authorize(_ caller: Caller, calling method: RPCMethod) throws {
+    package init(
+        cluster: String,
+        isRevoked: @escaping @Sendable (AccessIdentity, RPCPeerCertificate) -> Bool,
+        acceptedNodes: AcceptedNodes? = nil,
+        events: EventLog? = nil,
+        logger: Logger
+    ) {
+        self.cluster = cluster
+        self.isRevoked = isRevoked
+        self.acceptedNodes = acceptedNodes
+        self.events = events
+        self.logger = logger
+    }
+
+    package func authorize(_ caller: Caller, calling method: RPCMethod) throws {
         guard case .role(let needed) = MethodAccess.needed(for: method) else { return }
         guard let role = role(of: caller) else {
             throw RPCError(
@@ -42,12 +56,12 @@ struct ClusterAuthorizer: RPCAuthorizer {
         }
     }
 
-    func ended(_ call: RPCServerCall, after duration: Duration, _ error: RPCError?) {
+    package func ended(_ call: RPCServerCall, after duration: Duration, _ error: RPCError?) {
         CallLog(logger: logger, events: events).ended(call, duration, error)
     }
 
     /// Returns the caller's role, or nil for an unauthenticated client.
-    func role(of caller: Caller) -> AccessRole? {
+    package func role(of caller: Caller) -> AccessRole? {
         if case .unix = caller { return caller.identity?.role ?? (caller.user == 0 ? .node : .admin) }
         if case .bearer = caller { return caller.identity?.role }
         return certifiedRole(of: caller)
@@ -68,7 +82,7 @@ struct ClusterAuthorizer: RPCAuthorizer {
 extension ClusterAuthorizer {
     /// Creates an authorizer for callers whose identity is already verified: the sockets of apps, and the HTTP gateway. Their
     /// roles apply in an open cluster too.
-    init(rolesOnlyWith events: EventLog, logger: Logger) {
+    package init(rolesOnlyWith events: EventLog, logger: Logger) {
         self.init(cluster: "", isRevoked: { _, _ in false }, events: events, logger: logger)
     }
 }

@@ -1,17 +1,17 @@
-import StellarCore
 import FoundationEssentials
 import Glibc
-import Logging
-import StellarAPI
+package import Logging
+package import StellarAPI
+import StellarCore
 import StellarGossip
-import StellarRPC
+package import StellarRPC
 import StellarRPCProtobuf
 import StellarState
-import StellarSystem
+package import StellarSystem
 import SwiftProtobuf
 
 /// Joins a cluster by asking each configured peer in turn until one admits this node.
-struct ClusterJoiner: Sendable {
+package struct ClusterJoiner: Sendable {
     /// The delay between rounds. It is short because the operator is usually waiting for the node to join.
     private static let period = Duration.seconds(1)
     /// The timeout for calls that do not wait for an operator.
@@ -20,18 +20,36 @@ struct ClusterJoiner: Sendable {
     /// Detects a lost peer while this node waits for approval.
     private static let keepalive = RPCKeepalive(interval: .seconds(30), timeout: .seconds(20))
 
-    var node: String
+    package var node: String
     /// The peers' API addresses, as `host:port`.
-    var addresses: [String]
-    var token: JoinToken?
+    package var addresses: [String]
+    package var token: JoinToken?
     /// The directory in which to save the node's identity.
-    var directory: String
+    package var directory: String
     var keyringFile: KeyringFile
-    var clock = HostClock.system
-    var logger: Logger
+    package var clock = HostClock.system
+    package var logger: Logger
+
+    package init(
+        node: String,
+        addresses: [String],
+        token: JoinToken? = nil,
+        directory: String,
+        keyringFile: KeyringFile,
+        clock: HostClock = HostClock.system,
+        logger: Logger
+    ) {
+        self.node = node
+        self.addresses = addresses
+        self.token = token
+        self.directory = directory
+        self.keyringFile = keyringFile
+        self.clock = clock
+        self.logger = logger
+    }
 
     /// Whether any peer already belongs to a cluster. It gives up quickly, because on a new installation none does.
-    func isCluster() async -> Bool {
+    package func isCluster() async -> Bool {
         let end = clock.now + Self.limit
         while !addresses.isEmpty, clock.now < end {
             if await authority() != nil { return true }
@@ -41,7 +59,7 @@ struct ClusterJoiner: Sendable {
     }
 
     /// Returns the unverified CA certificate of the first peer that belongs to a cluster.
-    func authority() async -> CertificateAuthority? {
+    package func authority() async -> CertificateAuthority? {
         let anyone = RPCTLSConfiguration.Client(skipVerification: true)
         for address in addresses {
             let authority = try? await withClient(address, anyone, limit: Self.period) {
@@ -55,7 +73,7 @@ struct ClusterJoiner: Sendable {
     /// Retries until a peer admits this node. There is no timeout.
     ///
     /// - Throws: ``StartError`` for a failure that retrying cannot fix.
-    func run() async throws -> NodeIdentity {
+    package func run() async throws -> NodeIdentity {
         var reported: [String: String] = [:]
         while true {
             for address in addresses {
@@ -89,7 +107,7 @@ struct ClusterJoiner: Sendable {
         return StartError("\(address) refused to admit this node: \(reason)", status: .badConfiguration)
     }
 
-    func ask(_ address: String) async throws -> NodeIdentity {
+    package func ask(_ address: String) async throws -> NodeIdentity {
         // The CA is not trusted yet. The admission code or the token authenticates it.
         let anyone = RPCTLSConfiguration.Client(skipVerification: true)
         let certificate = try await withClient(address, anyone) { try await $0.access.authority() }
@@ -121,7 +139,7 @@ struct ClusterJoiner: Sendable {
     }
 
     private func join(
-        _ client: StellarClient,
+        _ client: APIClient,
         _ authority: CertificateAuthority,
         _ publicKey: [UInt8],
         _ address: String
@@ -165,7 +183,7 @@ struct ClusterJoiner: Sendable {
         _ address: String,
         _ tls: RPCTLSConfiguration.Client,
         limit: Duration? = Self.limit,
-        _ body: (StellarClient) async throws -> Result
+        _ body: (APIClient) async throws -> Result
     ) async throws -> Result {
         guard let endpoint = HostPort(address) else {
             throw StellarError(.invalidArgument, "invalid address \"\(address)\": expected host:port")
@@ -178,7 +196,7 @@ struct ClusterJoiner: Sendable {
             logger: logger
         )
         do {
-            let result = try await body(StellarClient(rpc, options: RPCCallOptions(timeout: limit)))
+            let result = try await body(APIClient(rpc, options: RPCCallOptions(timeout: limit)))
             await rpc.close()
             return result
         } catch {

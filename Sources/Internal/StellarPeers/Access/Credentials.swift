@@ -1,28 +1,30 @@
-import StellarCore
 import FoundationEssentials
-import StellarAPI
-import StellarRPC
+package import StellarAPI
+import StellarCore
+package import StellarRPC
 import StellarState
 import StellarSystem
 import SwiftProtobuf
 
 /// Issues and revokes client certificates.
-struct Credentials: Sendable {
+package struct Credentials: Sendable {
     /// Long enough to avoid surprise lockouts, and short enough that a lost login file eventually expires.
     private static let defaultLifetime = Duration.seconds(365 * 86_400)
     /// Keeps names readable in logs and lists.
     private static let maximumNameBytes = 64
 
-    var identity: NodeIdentity
-    var records: AccessRecords
+    package var identity: NodeIdentity
+    package var records: AccessRecords
 
-    var bearerTokens: BearerTokens { BearerTokens(store: records.store, cluster: identity.own.cluster, clock: .system) }
+    package var bearerTokens: BearerTokens {
+        BearerTokens(store: records.store, cluster: identity.own.cluster, clock: .system)
+    }
 
     /// The app patterns are limited because they are embedded in the certificate.
     private static let maximumPatterns = 16
 
     /// Validates a request, and returns the identity for its certificate.
-    func owner(of request: AccessGrantRequest) throws -> AccessIdentity {
+    package func owner(of request: AccessGrantRequest) throws -> AccessIdentity {
         let name = request.name
         guard !name.isEmpty, name.utf8.count <= Self.maximumNameBytes,
             name.utf8.allSatisfy({ (0x21...0x7E).contains($0) && $0 != UInt8(ascii: "/") })
@@ -50,7 +52,7 @@ struct Credentials: Sendable {
     }
 
     /// - Parameter caller: The name of the client that grants the access.
-    func grant(_ request: AccessGrantRequest, by caller: String) async throws -> AccessGrantResponse {
+    package func grant(_ request: AccessGrantRequest, by caller: String) async throws -> AccessGrantResponse {
         let owner = try owner(of: request)
         let lifetime = request.hasLifetime ? request.lifetime.duration : Self.defaultLifetime
         guard lifetime > .zero else { throw StellarError(.invalidArgument, "the lifetime must be greater than 0") }
@@ -77,12 +79,12 @@ struct Credentials: Sendable {
 
     /// Whether to reject a certificate that passed the TLS handshake. The handshake uses the cluster's slowest clock, a
     /// leniency that is meant only for nodes.
-    func refuses(_ owner: AccessIdentity, _ certificate: RPCPeerCertificate) -> Bool {
+    package func refuses(_ owner: AccessIdentity, _ certificate: RPCPeerCertificate) -> Bool {
         owner.role != .node && certificate.expiry < identity.clock.now.median || records.refuses(owner, certificate)
     }
 
     /// Revokes all certificates and tokens of a login, and the tokens that it created.
-    func revoke(_ name: String) async throws {
+    package func revoke(_ name: String) async throws {
         let found = all(of: name, areNodes: false)
         let makers = found.map { "\($0.role) \($0.name)" }
         let tokens = records.allTokens().filter {
@@ -99,7 +101,7 @@ struct Credentials: Sendable {
     /// Revokes the certificates of a node.
     ///
     /// - Parameter isKnown: Whether gossip knows the node. A hostile node may not have recorded its certificate.
-    func removeNode(_ name: String, isKnown: Bool) async throws {
+    package func removeNode(_ name: String, isKnown: Bool) async throws {
         guard name != identity.own.name else {
             throw StellarError(.failedPrecondition, "\(name) cannot remove itself; run the command on another node")
         }
@@ -114,7 +116,7 @@ struct Credentials: Sendable {
     }
 
     /// Lists the key of a node that is being admitted, and revokes the earlier keys of its name.
-    func register(node new: AccessCredential) async throws {
+    package func register(node new: AccessCredential) async throws {
         // While a cluster is being secured, it must have no credentials yet. Its nodes report their keys afterwards.
         guard !records.allCredentials().isEmpty else { return }
         let lost = all(of: new.name, areNodes: true).filter { $0.fingerprint != new.fingerprint }
@@ -123,7 +125,7 @@ struct Credentials: Sendable {
     }
 
     /// Records this node's own key, so that it can be verified and revoked.
-    func reportOwn() async throws {
+    package func reportOwn() async throws {
         let own = AccessCredential(
             node: identity.own,
             publicKey: try identity.keyPair.publicKey,

@@ -1,31 +1,32 @@
-import StellarRPC
+package import StellarRPC
+import StellarSystem
 import Synchronization
 
 /// The TLS certificate of the HTTP gateway, issued by the cluster's CA.
 ///
 /// HTTP clients verify an address or a host name, which the node's own certificate does not have.
-final class GatewayCertificate: Sendable {
+package final class GatewayCertificate: Sendable {
     private let identity: NodeIdentity
     private let hosts: [String]
     /// The file with the certificate and its key.
-    let path: String
+    package let path: String
     /// The fingerprint of the CA that issued the current certificate.
     private let issuer = Mutex<[UInt8]?>(nil)
 
-    init(identity: NodeIdentity, hosts: [String], directory: String) {
+    package init(identity: NodeIdentity, hosts: [String], directory: String) {
         self.identity = identity
         self.hosts = Set(hosts).sorted()
         path = "\(directory)/gateway.pem"
     }
 
-    var server: RPCTLSConfiguration.Server {
+    package var server: RPCTLSConfiguration.Server {
         var server = RPCTLSConfiguration.Server(identity: .init(certificateFile: path, privateKeyFile: path))
         server.requiresHTTP2 = false
         return server
     }
 
     /// Issues a certificate for a new key, on the first call and whenever the cluster has a new CA.
-    func update() throws {
+    package func update() throws {
         let authority = try identity.authority
         try issuer.withLock { issuer in
             guard issuer != authority.fingerprint else { return }

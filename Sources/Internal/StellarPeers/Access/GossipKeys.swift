@@ -1,34 +1,41 @@
 import FoundationEssentials
-import Logging
+package import Logging
 import StellarAPI
 import StellarCore
 import StellarGossip
 import StellarRPC
-import StellarState
+package import StellarState
 import StellarSystem
 
 /// Rotates a secured cluster's gossip key weekly, and fetches keys that this node missed while it was disconnected.
 ///
 /// A node that missed a rotation cannot gossip, but it can still use its certificate to fetch the keys from another
 /// node's API. Rotations therefore never wait for nodes that are down.
-struct GossipKeys: Sendable {
+package struct GossipKeys: Sendable {
     /// The key lifetime in seconds. AES-GCM with random nonces is safe for 2^32 messages per key (NIST SP 800-38D,
     /// section 8.3). A node in a large, busy cluster sends a few thousand messages per second, or about 2^30 per week.
-    static let lifetime: Int64 = 7 * 86_400
+    package static let lifetime: Int64 = 7 * 86_400
     /// The number of peers that an isolated node calls per round.
     private static let maximumCalls = 3
     private static let limit = Duration.seconds(3)
 
-    var cluster: ClusterOperations
-    var records: AccessRecords
+    package var cluster: ClusterOperations
+    package var records: AccessRecords
     /// The API port, which is the same on all nodes.
-    var port: Int
-    var logger: Logger
+    package var port: Int
+    package var logger: Logger
+
+    package init(cluster: ClusterOperations, records: AccessRecords, port: Int, logger: Logger) {
+        self.cluster = cluster
+        self.records = records
+        self.port = port
+        self.logger = logger
+    }
 
     /// Fetches the keys that this node missed, and rotates the key if that is due.
     ///
     /// - Parameter dateCheck: Records whether peers reject this node because its date is wrong.
-    func reconcile(dateCheck: Controller) async throws {
+    package func reconcile(dateCheck: Controller) async throws {
         await fetch(dateCheck: dateCheck)
         guard await isDue(now: WallClock.now()) else { return }
         try await change()
@@ -38,7 +45,7 @@ struct GossipKeys: Sendable {
     /// Installs a new key on all reachable nodes, and removes the old keys.
     ///
     /// - Parameter removed: A node that must not get the new key.
-    func change(without removed: String? = nil) async throws {
+    package func change(without removed: String? = nil) async throws {
         let nodes = await cluster.nodes().filter { $0.id != removed }
         var random = RandomSource.system
         let new = GossipKey(using: &random)

@@ -1,7 +1,7 @@
 import FoundationEssentials
 import StellarAPI
-import StellarGossip
-import StellarRPC
+package import StellarGossip
+package import StellarRPC
 import SwiftProtobuf
 
 /// Authenticates gossip alive messages. A node signs its name, host and metadata with its own key.
@@ -9,21 +9,26 @@ import SwiftProtobuf
 /// The signature is the last field of the metadata, which a plain memberlist forwards without parsing. The public keys
 /// are in the store. The incarnation number is not signed, so a refutation needs no new signature, and an old proof
 /// stays valid for the metadata that it covers.
-enum KeyProof {
+package enum KeyProof {
     /// The size of the protobuf field's tag and length.
     private static let headerBytes = 3
     /// The maximum number of metadata bytes that a proof uses.
-    static let maximumBytes = headerBytes + KeyPair.maximumSignatureBytes
+    package static let maximumBytes = headerBytes + KeyPair.maximumSignatureBytes
 
     /// Returns the metadata with its proof appended.
-    static func append(to metadata: [UInt8], of node: String, at host: WireAddress, key: KeyPair) throws -> [UInt8] {
+    package static func append(
+        to metadata: [UInt8],
+        of node: String,
+        at host: WireAddress,
+        key: KeyPair
+    ) throws -> [UInt8] {
         let signature = try key.signature(of: message(node, host, metadata[...]))
         return metadata + (try ElementPeer.with { $0.proof = Data(signature) }.serializedBytes() as [UInt8])
     }
 
     /// - Parameter keys: The node's public keys from the store. If there are none, because either node is new, the
     ///   claim is accepted. The node still needs a certificate for every API call.
-    static func accepts(_ claim: Alive, keys: [[UInt8]]) -> Bool {
+    package static func accepts(_ claim: Alive, keys: [[UInt8]]) -> Bool {
         guard !keys.isEmpty else { return true }
         guard let proof = try? ElementPeer(serializedBytes: claim.metadata).proof, !proof.isEmpty else { return false }
         let signed = message(claim.node, claim.address, claim.metadata.dropLast(headerBytes + proof.count))

@@ -1,10 +1,11 @@
 import StellarCore
 import StellarNet
-import StellarRPC
+package import StellarRPC
 import StellarState
+package import StellarSystem
 
 /// Decides which callers the admission window applies to: hosts on directly connected networks.
-enum NearbyHosts {
+package enum NearbyHosts {
     /// Whether a caller is on a subnet of the interface that it connected to, and is not a container. A caller with a
     /// node's address never is, because it could be any user or container on that node.
     ///
@@ -12,7 +13,7 @@ enum NearbyHosts {
     ///   - own: This host's addresses.
     ///   - bridge: The bridge of this daemon's containers.
     ///   - nodes: The `HOST:PORT` of each running node.
-    static func contain(
+    package static func contain(
         _ caller: Caller,
         of own: [AddressDetection.Candidate],
         excluding bridge: String,
@@ -36,7 +37,7 @@ enum NearbyHosts {
     }
 
     /// Whether the host of `HOST:PORT` is an RFC 1918 or loopback address.
-    static func isPrivate(_ end: String) -> Bool {
+    package static func isPrivate(_ end: String) -> Bool {
         address(end)?.isPrivate ?? false
     }
 

@@ -1,23 +1,23 @@
-import SystemPackage
 import Glibc
-import Logging
-import StellarAPI
-import StellarGossip
-import StellarRPC
-import StellarSystem
+package import Logging
+package import StellarAPI
+package import StellarGossip
+package import StellarRPC
+package import StellarSystem
 import Synchronization
+import SystemPackage
 
 /// This node's certificate and key, and the cluster's CA, as stored in `DataDir/pki`.
-struct NodeIdentity: Sendable {
+package struct NodeIdentity: Sendable {
     /// The node's name, role and cluster id.
-    let own: AccessIdentity
+    package let own: AccessIdentity
     /// Whether this node created the cluster during this start.
-    var isFounder = false
+    package var isFounder = false
     /// Whether the identity was created for an existing database, such as a restored one.
-    var hasEarlierState = false
+    package var hasEarlierState = false
     /// The SHA-256 hash of the node's public key, in hexadecimal.
-    let fingerprint: String
-    let clock = CertificateClock()
+    package let fingerprint: String
+    package let clock = CertificateClock()
     private let directory: String
     private let current: Current
 
@@ -32,7 +32,7 @@ struct NodeIdentity: Sendable {
 
     /// - Returns: nil if the directory does not exist.
     /// - Throws: ``StartError``, naming the file.
-    init?(in directory: String) throws {
+    package init?(in directory: String) throws {
         guard access(directory, F_OK) == 0 else { return nil }
         let certificate = Certificate(pem: try Self.read(Self.certificate, in: directory))
         guard let certificate, let own = certificate.uris.lazy.compactMap(AccessIdentity.init).first else {
@@ -61,7 +61,7 @@ struct NodeIdentity: Sendable {
     }
 
     /// The cluster's CA. It is read on every access, because it can change while the daemon runs.
-    var authority: CertificateAuthority {
+    package var authority: CertificateAuthority {
         get throws {
             guard let authority = CertificateAuthority(file: try Self.read(Self.authority, in: directory)) else {
                 throw StartError(
@@ -74,10 +74,10 @@ struct NodeIdentity: Sendable {
     }
 
     /// The expiry time of the node's certificate, in seconds since 1970.
-    var expiry: Int64 { current.expiry.withLock { $0 } }
+    package var expiry: Int64 { current.expiry.withLock { $0 } }
 
     /// The node's key pair, which never changes.
-    var keyPair: KeyPair {
+    package var keyPair: KeyPair {
         get throws {
             guard let key = KeyPair(pem: try Self.read(Self.key, in: directory)) else {
                 throw StartError("\(directory)/\(Self.key) is not a valid private key", status: .badConfiguration)
@@ -89,7 +89,7 @@ struct NodeIdentity: Sendable {
     /// Replaces the CA. Servers and clients reload the files when they connect (``RPCTLSConfiguration``).
     ///
     /// - Parameter renews: Whether to also issue a new certificate for this node.
-    func change(to authority: CertificateAuthority, renews: Bool) throws {
+    package func change(to authority: CertificateAuthority, renews: Bool) throws {
         try current.expiry.withLock { expiry in
             // Both CAs are accepted at this point, so the certificate can be written first.
             if renews { expiry = try renew(by: authority, now: clock.now) }
@@ -98,7 +98,7 @@ struct NodeIdentity: Sendable {
     }
 
     /// Signs a new certificate for the same key, if one is due.
-    func renewIfDue(now: CertificateTime, _ logger: Logger) throws {
+    package func renewIfDue(now: CertificateTime, _ logger: Logger) throws {
         try current.expiry.withLock { expiry in
             guard now.isDue(expiry) else { return }
             let hasExpired = expiry < now.median
@@ -116,7 +116,8 @@ struct NodeIdentity: Sendable {
     }
 
     /// Creates the CA of a new cluster, and this node's certificate.
-    static func found(node: String, in directory: String, random: RandomSource = .system) throws -> NodeIdentity {
+    package static func found(node: String, in directory: String, random: RandomSource = .system) throws -> NodeIdentity
+    {
         var random = random
         let cluster = Base32.text(random.bytes(6))
         let (authority, key) = (try CertificateAuthority.make(cluster: cluster), try KeyPair())
@@ -126,7 +127,7 @@ struct NodeIdentity: Sendable {
     }
 
     /// Writes all identity files atomically.
-    static func save(
+    package static func save(
         certificate: String,
         key: String,
         _ authority: CertificateAuthority,
@@ -152,7 +153,7 @@ struct NodeIdentity: Sendable {
 
     /// The server's TLS settings. Clients without a certificate or without TLS are let through for
     /// ``ClusterAuthorizer`` to check.
-    var server: RPCTLSConfiguration.Server {
+    package var server: RPCTLSConfiguration.Server {
         var server = RPCTLSConfiguration.Server(
             identity: files,
             clientCertificates: .request(roots),
@@ -163,7 +164,7 @@ struct NodeIdentity: Sendable {
     }
 
     /// The TLS settings for calls to other nodes. ``NodeClients`` appends the node's name to the server URI.
-    var client: RPCTLSConfiguration.Client {
+    package var client: RPCTLSConfiguration.Client {
         let nodes = AccessIdentity.prefix(cluster: own.cluster, .node)
         var client = RPCTLSConfiguration.Client(trustRoots: roots, serverURI: nodes, identity: files)
         client.clock = earliestClock
@@ -174,7 +175,7 @@ struct NodeIdentity: Sendable {
 extension NodeIdentity {
     /// The key that generated secrets are derived from. It comes from the CA's key, which every node has from the moment it
     /// joins. Unlike a gossip key, that is never shown to users or written into a configuration file.
-    var secretSeed: GossipKey? {
+    package var secretSeed: GossipKey? {
         get throws { GossipKey(Digest.sha256(Array(try authority.key.filter { !$0.isWhitespace }.utf8))) }
     }
 }

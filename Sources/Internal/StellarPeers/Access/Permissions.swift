@@ -1,26 +1,31 @@
 import FoundationEssentials
-import StellarAPI
-import StellarCore
-import StellarRPC
-import StellarState
+package import StellarAPI
+package import StellarCore
+package import StellarRPC
+package import StellarState
 import StellarSystem
 import SwiftProtobuf
 
 /// Enforces the role rules that go beyond method access (``MethodAccess``): which data a caller sees, and which
 /// settings it may use in an app.
-struct Permissions: Sendable {
+package struct Permissions: Sendable {
     /// nil in an open cluster, where everyone may do everything.
     var roles: (@Sendable (Caller) -> AccessRole)?
-    var policy = PrivilegePolicy()
+    package var policy = PrivilegePolicy()
 
-    var isOpen: Bool { roles == nil }
+    package init(roles: (@Sendable (Caller) -> AccessRole)? = nil, policy: PrivilegePolicy = PrivilegePolicy()) {
+        self.roles = roles
+        self.policy = policy
+    }
+
+    package var isOpen: Bool { roles == nil }
 
     private func role(_ caller: Caller) -> AccessRole { roles?(caller) ?? caller.identity?.role ?? .node }
 
     /// Returns an app without the fields that the caller may not see.
-    func shown(_ app: ApplicationApp, to caller: Caller) -> ApplicationApp { shown([app], to: caller)[0] }
+    package func shown(_ app: ApplicationApp, to caller: Caller) -> ApplicationApp { shown([app], to: caller)[0] }
 
-    func shown(_ apps: [ApplicationApp], to caller: Caller) -> [ApplicationApp] {
+    package func shown(_ apps: [ApplicationApp], to caller: Caller) -> [ApplicationApp] {
         let isTrusted = role(caller).includes(.deploy)
         return apps.map { app in
             guard caller.covers(Selection(app: app.name)) else { return app.withoutSecrets.withoutOutput }
@@ -29,17 +34,17 @@ struct Permissions: Sendable {
     }
 
     /// Returns a container without the fields that the caller may not see.
-    func shown(_ container: RuntimeContainer, to caller: Caller) -> RuntimeContainer {
+    package func shown(_ container: RuntimeContainer, to caller: Caller) -> RuntimeContainer {
         shown([container], to: caller)[0]
     }
 
-    func shown(_ containers: [RuntimeContainer], to caller: Caller) -> [RuntimeContainer] {
+    package func shown(_ containers: [RuntimeContainer], to caller: Caller) -> [RuntimeContainer] {
         let isTrusted = role(caller).includes(.deploy)
         return containers.map { isTrusted && caller.covers(Selection($0.id)) ? $0 : $0.withoutSecrets }
     }
 
     /// An app's versions as a caller may see them. The role `view` does not get the names of secret settings either.
-    func shown(_ versions: [ApplicationVersion], to caller: Caller) -> [ApplicationVersion] {
+    package func shown(_ versions: [ApplicationVersion], to caller: Caller) -> [ApplicationVersion] {
         guard !role(caller).includes(.deploy) else { return versions }
         return versions.map {
             var version = $0
@@ -65,13 +70,17 @@ struct Permissions: Sendable {
     }
 
     /// Runs `body` with ``Requester/current`` set to the client of a call.
-    func acting<Result>(for call: RPCServerCall, _ body: () async throws -> Result) async throws -> Result {
+    package func acting<Result>(for call: RPCServerCall, _ body: () async throws -> Result) async throws -> Result {
         try await Requester.$current.withValue(try requester(of: call), operation: body)
     }
 
     /// Checks that an app does not claim a host name under the wildcard host of an app that the caller cannot access,
     /// which would divert that app's requests. Host names that the app already serves are allowed.
-    func checkHosts(of app: App, among others: some Collection<DesiredApp>, by caller: Caller) throws(StellarError) {
+    package func checkHosts(
+        of app: App,
+        among others: some Collection<DesiredApp>,
+        by caller: Caller
+    ) throws(StellarError) {
         func hosts(_ app: App) -> [String] { app.services.flatMap(\.endpoints).compactMap { $0.host?.lowercased() } }
         let served = Set(others.first { $0.app.name == app.name }?.specs.flatMap(hosts) ?? [])
         let holders = ProxyRoutes(others.filter { !caller.covers(Selection(app: $0.app.name)) }).holders

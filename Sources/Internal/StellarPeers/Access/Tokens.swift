@@ -1,19 +1,22 @@
-import StellarCore
 import FoundationEssentials
-import StellarAPI
+package import StellarAPI
+import StellarCore
 import StellarState
 import SwiftProtobuf
 
 /// Creates, lists and revokes join tokens and login tokens.
-struct Tokens: Sendable {
+package struct Tokens: Sendable {
     private static let defaultLifetime = Duration.seconds(86_400)
     /// Enough for a script that installs many nodes.
     private static let maximumUses: UInt32 = 1000
 
-    var identity: NodeIdentity
-    var records: AccessRecords
+    package var identity: NodeIdentity
+    package var records: AccessRecords
 
-    func create(_ request: AccessCreateTokenRequest, by caller: String) async throws -> AccessCreateTokenResponse {
+    package func create(
+        _ request: AccessCreateTokenRequest,
+        by caller: String
+    ) async throws -> AccessCreateTokenResponse {
         let lifetime = request.hasLifetime ? request.lifetime.duration : Self.defaultLifetime
         guard lifetime > .zero else { throw StellarError(.invalidArgument, "the lifetime must be greater than 0") }
         guard request.uses <= Self.maximumUses else {
@@ -34,13 +37,13 @@ struct Tokens: Sendable {
         return .with { ($0.text, $0.token) = (made.text, token.shown) }
     }
 
-    func revoke(_ id: String) async throws {
+    package func revoke(_ id: String) async throws {
         guard records.token(id) != nil else { throw StellarError(.notFound, "token \(id) not found") }
         try await records.setToken(id, nil)
     }
 
     /// Returns the tokens that have not expired.
-    func list() -> [AccessToken] {
+    package func list() -> [AccessToken] {
         let now = WallClock.now()
         return records.allTokens().filter { $0.expiry.seconds > now }.map(\.shown)
     }

@@ -1,14 +1,14 @@
 import StellarCore
 
 /// Compares this node's wall clock with the clocks of the other nodes. Each node reports only its own clock problems.
-enum ClockCheck {
+package enum ClockCheck {
     /// The allowed skew. It covers both the drift between synchronized clocks and the delay of a clock report.
-    static let tolerance = Duration.seconds(5)
+    package static let tolerance = Duration.seconds(5)
 
     /// Describes a problem with this node's clock, or returns nil if there is none.
     ///
     /// - Parameter offsets: How far each node's clock is ahead of this node's, keyed by node name.
-    static func problem(_ offsets: [String: Duration]) -> String? {
+    package static func problem(_ offsets: [String: Duration]) -> String? {
         let advice = "; synchronize the clocks (see: timedatectl)"
         // With only two clocks, there is no way to tell which one is right.
         if offsets.count == 1, let (name, offset) = offsets.first {
@@ -27,7 +27,7 @@ enum ClockCheck {
     /// - Parameters:
     ///   - lead: How far the timestamps are ahead.
     ///   - absent: The nodes that the correction is waiting for.
-    static func problem(lead: Duration, absent: [String] = []) -> String? {
+    package static func problem(lead: Duration, absent: [String] = []) -> String? {
         guard lead > tolerance else { return nil }
         let ahead =
             "the store's timestamps are \(RelativeTime.format(lead)) in the future because a node's clock was ahead; "

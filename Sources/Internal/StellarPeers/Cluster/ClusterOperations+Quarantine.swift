@@ -1,5 +1,5 @@
-import StellarAPI
-import StellarCore
+package import StellarAPI
+package import StellarCore
 import StellarRPC
 import StellarState
 import StellarStore
@@ -11,10 +11,10 @@ import SwiftProtobuf
 /// To accept a write, one node that holds it writes it again. The new write replicates as usual and supersedes the
 /// quarantined one. To drop a write, each node removes it.
 extension ClusterOperations {
-    func quarantineHere() -> [ClusterQuarantined] { store.snapshot().quarantined.map(\.message) }
+    package func quarantineHere() -> [ClusterQuarantined] { store.snapshot().quarantined.map(\.message) }
 
     /// Lists the quarantined writes of all nodes without duplicates, sorted by bucket, key and time.
-    func quarantine() async -> (writes: [ClusterQuarantined], outcomes: [NodeOutcome]) {
+    package func quarantine() async -> (writes: [ClusterQuarantined], outcomes: [NodeOutcome]) {
         let shares = await everywhere(here: { quarantineHere() }, there: { try await $0.quarantine() })
         var writes: [String: ClusterQuarantined] = [:]
         for share in shares {
@@ -24,7 +24,7 @@ extension ClusterOperations {
     }
 
     /// - Parameter ids: The ids of the writes. Ids that this node does not hold are ignored.
-    func changeQuarantineHere(_ change: QuarantineChange, _ ids: [String]) async throws {
+    package func changeQuarantineHere(_ change: QuarantineChange, _ ids: [String]) async throws {
         let entries = store.snapshot().quarantined.map(\.entry).filter { ids.contains($0.id) }
         switch change {
         case .accept: _ = try await store.accept(entries)
@@ -33,7 +33,7 @@ extension ClusterOperations {
     }
 
     /// - Parameter names: Write ids, or keys that have exactly one quarantined write.
-    func changeQuarantine(
+    package func changeQuarantine(
         _ change: QuarantineChange,
         _ names: [String]
     ) async throws -> (writes: [ClusterQuarantined], outcomes: [NodeOutcome]) {
@@ -112,12 +112,12 @@ extension ClusterOperations {
 }
 
 /// The action to take on a quarantined write.
-enum QuarantineChange: Sendable, Hashable {
+package enum QuarantineChange: Sendable, Hashable {
     case accept
     case drop
 
     /// - Throws: `StellarError`, `invalidArgument` for any other value.
-    init(_ message: ClusterChangeQuarantineRequest.Change) throws(StellarError) {
+    package init(_ message: ClusterChangeQuarantineRequest.Change) throws(StellarError) {
         switch message {
         case .accept: self = .accept
         case .drop: self = .drop
@@ -141,7 +141,7 @@ extension StoreEntry {
 }
 
 extension StoreQuarantined {
-    var message: ClusterQuarantined {
+    package var message: ClusterQuarantined {
         var message = ClusterQuarantined()
         message.id = entry.id
         (message.bucket, message.key) = (entry.key.bucket, entry.key.key)
@@ -155,7 +155,7 @@ extension StoreQuarantined {
 }
 
 extension StoreQuarantineReason {
-    var explanation: String {
+    package var explanation: String {
         switch self {
         case .farFuture: "its timestamp is after the year 2100"
         case .perhapsDeleted:

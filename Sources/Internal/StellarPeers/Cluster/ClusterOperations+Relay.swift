@@ -1,15 +1,15 @@
+package import StellarAPI
 import StellarCore
-import StellarAPI
-import StellarRPC
-import StellarRPCProtobuf
+package import StellarRPC
+package import StellarRPCProtobuf
 import StellarState
-import SwiftProtobuf
+package import SwiftProtobuf
 
 extension ClusterOperations {
     /// Returns a client for another node's API. Its calls have no deadline and carry ``Requester/current``.
     ///
     /// - Throws: `StellarError` if the node is unknown or unreachable.
-    func client(of name: String) async throws -> StellarClient {
+    package func client(of name: String) async throws -> APIClient {
         guard let node = await nodes().first(where: { $0.id == name }) else {
             throw StellarError(.notFound, "node \(name) not found")
         }
@@ -23,7 +23,7 @@ extension ClusterOperations {
     ///
     /// - Parameter first: The request to send in place of the one that was already read.
     /// - Throws: `StellarError` if the node is unknown or unreachable, or the error that the node returns.
-    func relay<Request: Message, Response: Message>(
+    package func relay<Request: Message, Response: Message>(
         _ method: RPCMethod,
         to name: String,
         _ first: Request,

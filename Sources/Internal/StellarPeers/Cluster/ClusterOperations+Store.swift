@@ -1,16 +1,16 @@
-import StellarAPI
+package import StellarAPI
 import StellarState
-import StellarStore
+package import StellarStore
 import SwiftProtobuf
 
 /// The replication status of the store on each node.
 extension ClusterOperations {
     /// The default timeout of ``converge(limit:)``.
-    static let convergeLimit = Duration.seconds(10)
+    package static let convergeLimit = Duration.seconds(10)
     /// The maximum timeout, so that a call does not wait out a network partition that lasts for hours.
     static let maximumConvergeLimit = Duration.seconds(600)
 
-    func storeHere() -> ClusterStoreStatus {
+    package func storeHere() -> ClusterStoreStatus {
         let snapshot = store.snapshot()
         var status = ClusterStoreStatus()
         status.seen = snapshot.vector.all.map { origin, stamp in
@@ -27,7 +27,7 @@ extension ClusterOperations {
     }
 
     /// Returns each node's store status and how far it lags behind the others. An unreachable node has no store status.
-    func status(now: Int64) async -> [ClusterNodeStatus] {
+    package func status(now: Int64) async -> [ClusterNodeStatus] {
         let shares = await everywhere(here: { storeHere() }, there: { try await $0.storeStatus() })
         var found = shares.map { share in
             var item = ClusterNodeStatus()
@@ -55,7 +55,7 @@ extension ClusterOperations {
     }
 
     /// Waits until the live nodes have received all writes that this node has made so far.
-    func converge(limit: Duration) async -> [StoreConvergence] {
+    package func converge(limit: Duration) async -> [StoreConvergence] {
         await store.waitConverged(store.ownStamp, within: min(limit, Self.maximumConvergeLimit))
     }
 }

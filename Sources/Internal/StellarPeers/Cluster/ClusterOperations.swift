@@ -1,43 +1,61 @@
-import StellarAPI
-import StellarCore
+package import StellarAPI
+package import StellarCore
 import StellarGossip
 import StellarRPC
-import StellarState
-import StellarStore
-import StellarSystem
+package import StellarState
+package import StellarStore
+package import StellarSystem
 import SwiftProtobuf
 
 /// Runs operations across the cluster: locally on this node and by RPC on the others, with a result for each node.
-struct ClusterOperations: Sendable {
-    var own: Node
-    var gossip: any GossipPort
-    var keyring: KeyringKeeper
-    var store: ReplicatedStore
-    var clients: NodeClients
-    var clock = HostClock.system
+package struct ClusterOperations: Sendable {
+    package var own: Node
+    package var gossip: any GossipPort
+    package var keyring: KeyringKeeper
+    package var store: ReplicatedStore
+    package var clients: NodeClients
+    package var clock = HostClock.system
     /// The timeout for each node's response.
-    var limit = NodeClients.responseLimit
+    package var limit = NodeClients.responseLimit
+
+    package init(
+        own: Node,
+        gossip: any GossipPort,
+        keyring: KeyringKeeper,
+        store: ReplicatedStore,
+        clients: NodeClients,
+        clock: HostClock = HostClock.system,
+        limit: Duration = NodeClients.responseLimit
+    ) {
+        self.own = own
+        self.gossip = gossip
+        self.keyring = keyring
+        self.store = store
+        self.clients = clients
+        self.clock = clock
+        self.limit = limit
+    }
 
     /// All nodes, this one first.
-    func nodes() async -> [NodeView] { NodeView.all(await gossip.members(), own: own) }
+    package func nodes() async -> [NodeView] { NodeView.all(await gossip.members(), own: own) }
 
     /// Runs `here` on this node, and `there` concurrently on all other reachable nodes.
     ///
     /// - Parameter nodes: The nodes to include, or nil for all nodes.
     /// - Returns: One result per node, in the same order.
-    func everywhere<Value: Sendable>(
+    package func everywhere<Value: Sendable>(
         _ nodes: [NodeView]? = nil,
         here: () async throws -> Value,
-        there: @escaping @Sendable (StellarClient.PeerNode) async throws -> Value
+        there: @escaping @Sendable (APIClient.PeerNode) async throws -> Value
     ) async -> [NodeResult<Value>] {
         await everywhere(nodes, here: here, withClient: { try await there($0.peerNode) })
     }
 
     /// Runs an operation on several nodes, with access to all of their services.
-    func everywhere<Value: Sendable>(
+    package func everywhere<Value: Sendable>(
         _ nodes: [NodeView]? = nil,
         here: () async throws -> Value,
-        withClient call: @escaping @Sendable (StellarClient) async throws -> Value
+        withClient call: @escaping @Sendable (APIClient) async throws -> Value
     ) async -> [NodeResult<Value>] {
         let all = if let nodes { nodes } else { await self.nodes() }
         async let called = clients.call(all.filter(\.isReachable), limit: limit, call)
@@ -61,7 +79,7 @@ struct ClusterOperations: Sendable {
         case unknown
     }
 
-    func forgetHere(_ name: String) async throws {
+    package func forgetHere(_ name: String) async throws {
         guard name != own.id else {
             throw StellarError(
                 .failedPrecondition,
@@ -76,7 +94,7 @@ struct ClusterOperations: Sendable {
         store.forget(name)
     }
 
-    func forget(_ name: String) async throws -> [NodeOutcome] {
+    package func forget(_ name: String) async throws -> [NodeOutcome] {
         guard !name.isEmpty else { throw StellarError(.invalidArgument, "specify the node to forget") }
         let others = await nodes().filter { $0.id != name }
         // If the node is alive here, or is this one, no node forgets it.
@@ -117,11 +135,11 @@ struct ClusterOperations: Sendable {
 
     // MARK: Keys
 
-    func keysHere() async -> [KeyRotation.Key] {
+    package func keysHere() async -> [KeyRotation.Key] {
         await keyring.keys.map { KeyRotation.Key(fingerprint: $0.fingerprint, size: $0.bytes.count) }
     }
 
-    func keys(of nodes: [NodeView]? = nil) async -> (rings: [KeyRotation.Ring], outcomes: [NodeOutcome]) {
+    package func keys(of nodes: [NodeView]? = nil) async -> (rings: [KeyRotation.Ring], outcomes: [NodeOutcome]) {
         let shares = await everywhere(nodes) {
             await keysHere()
         } there: {
@@ -134,14 +152,14 @@ struct ClusterOperations: Sendable {
     }
 
     /// - Returns: The key's fingerprint.
-    func changeKeyHere(_ change: GossipKeyChange) async throws -> String {
+    package func changeKeyHere(_ change: GossipKeyChange) async throws -> String {
         try await keyring.change(change.change, change.key, fingerprint: change.fingerprint)
     }
 
     /// Changes the keyrings of all reachable nodes, unless that would disconnect one of them.
     ///
     /// - Parameter nodes: The nodes to change, or nil for all nodes.
-    func changeKey(
+    package func changeKey(
         _ change: GossipKeyChange,
         of nodes: [NodeView]? = nil
     ) async throws -> (fingerprint: String, outcomes: [NodeOutcome]) {
@@ -155,7 +173,7 @@ struct ClusterOperations: Sendable {
     // MARK: Round trips
 
     /// Returns the round-trip times that each node measured, keyed by the name of the other node.
-    func roundTrips() async -> [NodeResult<[String: Duration]>] {
+    package func roundTrips() async -> [NodeResult<[String: Duration]>] {
         await everywhere {
             await gossip.roundTrips()
         } there: {

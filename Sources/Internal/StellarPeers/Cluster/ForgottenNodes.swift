@@ -1,30 +1,40 @@
-import Logging
+package import Logging
 import StellarGossip
-import StellarState
+package import StellarState
 import StellarStore
-import StellarSystem
+package import StellarSystem
 
 /// Forgets the nodes that the others forgot while this one was unreachable.
 ///
 /// `sctl cluster forget` deletes the node's status from the replicated store, so every node learns of it, even one that
 /// was down at the time. A member that never reported a status, such as a Serf agent or a forged member, is forgotten
 /// automatically after it has been down for an hour.
-struct ForgottenNodes: Sendable {
-    static let period = Duration.seconds(15)
+package struct ForgottenNodes: Sendable {
+    package static let period = Duration.seconds(15)
     /// How long a member without a status stays visible, so that an operator can investigate it.
     static let limitWithoutStatus = Duration.seconds(3600)
 
-    var store: any StorePort
-    var gossip: any GossipPort
+    package var store: any StorePort
+    package var gossip: any GossipPort
     /// Forgets a node locally.
-    var forget: @Sendable (String) async throws -> Void
+    package var forget: @Sendable (String) async throws -> Void
 
-    func run(clock: HostClock, logger: Logger) async {
+    package init(
+        store: any StorePort,
+        gossip: any GossipPort,
+        forget: @escaping @Sendable (String) async throws -> Void
+    ) {
+        self.store = store
+        self.gossip = gossip
+        self.forget = forget
+    }
+
+    package func run(clock: HostClock, logger: Logger) async {
         let controller = Controller(failure: "cannot forget nodes", interval: Self.period, clock: clock, logger: logger)
         await controller.run(on: [store.changes(in: Tables.nodeInfo), gossip.changes()]) { await check() }
     }
 
-    func check() async {
+    package func check() async {
         let members = await gossip.members()
         // Another node may have mentioned the name after this node had forgotten it.
         for name in store.absentMembers where !members.contains(where: { $0.name == name }) {

@@ -1,25 +1,25 @@
-import StellarCore
-import FoundationEssentials
-import StellarAPI
-import StellarGossip
-import StellarState
+package import FoundationEssentials
+package import StellarAPI
+package import StellarCore
+package import StellarGossip
+package import StellarState
 import SwiftProtobuf
 
 /// A requested change to one gossip key.
-struct GossipKeyChange: Sendable, Hashable {
-    var change: KeyChange
+package struct GossipKeyChange: Sendable, Hashable {
+    package var change: KeyChange
     /// nil if the key is identified only by its fingerprint.
-    var key: GossipKey?
-    var fingerprint: String
+    package var key: GossipKey?
+    package var fingerprint: String
 
-    init(_ change: KeyChange, _ key: GossipKey) {
+    package init(_ change: KeyChange, _ key: GossipKey) {
         (self.change, self.key, fingerprint) = (change, key, key.fingerprint)
     }
 
-    init(removing fingerprint: String) { (change, key, self.fingerprint) = (.remove, nil, fingerprint) }
+    package init(removing fingerprint: String) { (change, key, self.fingerprint) = (.remove, nil, fingerprint) }
 
     /// - Throws: `StellarError`, `invalidArgument`.
-    init(_ message: ClusterChangeKeysRequest.Change, key: Data, fingerprint: String) throws(StellarError) {
+    package init(_ message: ClusterChangeKeysRequest.Change, key: Data, fingerprint: String) throws(StellarError) {
         switch message {
         case .add: change = .add
         case .use: change = .use
@@ -41,7 +41,7 @@ struct GossipKeyChange: Sendable, Hashable {
     }
 
     /// The request that applies this change on another node.
-    var request: PeerNodeChangeKeysRequest {
+    package var request: PeerNodeChangeKeysRequest {
         .with {
             switch change {
             case .add: $0.change = .add

@@ -1,24 +1,30 @@
-import SystemPackage
 import Glibc
 import StellarAPI
-import StellarGossip
+package import StellarGossip
 import StellarSystem
+import SystemPackage
 
 /// Loads the gossip keys when the daemon starts.
-enum GossipKeySource {
+package enum GossipKeySource {
     /// The loaded keys, with an optional warning.
-    struct Found: Sendable, Hashable {
-        var keyring: Keyring?
+    package struct Found: Sendable, Hashable {
+        package var keyring: Keyring?
         /// Whether the keyring still has to be saved to the file.
-        var isNew = false
-        var warning: String?
+        package var isNew = false
+        package var warning: String?
+
+        package init(keyring: Keyring? = nil, isNew: Bool = false, warning: String? = nil) {
+            self.keyring = keyring
+            self.isNew = isNew
+            self.warning = warning
+        }
     }
 
     /// Loads the keyring from the file, or creates one from the configured key. The caller saves a new keyring only
     /// after the daemon has bound its ports, so that a failed start leaves nothing behind.
     ///
     /// The file takes precedence, because the keys may have been rotated since the configuration was written.
-    static func load(_ configured: String, file: KeyringFile) throws -> Found {
+    package static func load(_ configured: String, file: KeyringFile) throws -> Found {
         let given = try configured.isEmpty ? nil : key(configured)
         if let keyring = try file.load() {
             guard let given, !keyring.keys.contains(given) else { return Found(keyring: keyring) }

@@ -4,7 +4,7 @@ import NIOPosix
 import StellarState
 
 /// The result of a TCP connection attempt, which shows whether a machine or a replica is still up without its daemon.
-enum HostPresence: Sendable {
+package enum HostPresence: Sendable {
     case accepted
     /// The machine is up, but nothing listens on the port.
     case refused
@@ -16,7 +16,7 @@ enum HostPresence: Sendable {
     /// Opens a connection and closes it again.
     ///
     /// - Parameter address: An IP address and a port, as `host:port`.
-    static func probe(_ address: String) async -> HostPresence {
+    package static func probe(_ address: String) async -> HostPresence {
         guard let place = HostPort(address), let socket = try? SocketAddress(ipAddress: place.host, port: place.port)
         else { return .noResponse }
         for timeout in timeouts where !Task.isCancelled {

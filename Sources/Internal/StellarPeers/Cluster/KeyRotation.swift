@@ -1,23 +1,28 @@
+package import StellarAPI
 import StellarCore
-import StellarAPI
 import StellarState
 
 /// Compares the keyrings of all nodes, to list the keys and to check whether a change is safe.
-enum KeyRotation {
+package enum KeyRotation {
     /// One node's keys, with the primary key first. Empty if the node does not encrypt gossip.
-    struct Ring: Sendable, Hashable {
-        var node: String
-        var keys: [Key]
+    package struct Ring: Sendable, Hashable {
+        package var node: String
+        package var keys: [Key]
     }
 
-    struct Key: Sendable, Hashable {
-        var fingerprint: String
+    package struct Key: Sendable, Hashable {
+        package var fingerprint: String
         /// In bytes.
-        var size: Int
+        package var size: Int
+
+        package init(fingerprint: String, size: Int) {
+            self.fingerprint = fingerprint
+            self.size = size
+        }
     }
 
     /// Lists each key once, sorted by the number of nodes on which it is the primary key.
-    static func table(_ rings: [Ring]) -> [ClusterKey] {
+    package static func table(_ rings: [Ring]) -> [ClusterKey] {
         var keys: [String: ClusterKey] = [:]
         for ring in rings.sorted(by: { $0.node < $1.node }) {
             for (index, key) in ring.keys.enumerated() {

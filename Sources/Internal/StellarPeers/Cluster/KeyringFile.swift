@@ -1,21 +1,25 @@
-import SystemPackage
 import Glibc
 import StellarAPI
 import StellarCore
-import StellarGossip
+package import StellarGossip
 import StellarRPC
 import StellarSystem
+import SystemPackage
 
 /// The keyring file: a JSON list of base64 keys with the primary key first, as in Serf. Only root can read it.
-struct KeyringFile: Sendable {
-    var path: String
+package struct KeyringFile: Sendable {
+    package var path: String
+
+    package init(path: String) {
+        self.path = path
+    }
 
     /// Far more than ``KeyringKeeper/maximumKeys`` keys need.
     private static let maximumBytes = 64 << 10
 
     /// - Returns: nil if the file does not exist.
     /// - Throws: ``StartError``, which never includes the file's contents.
-    func load() throws -> Keyring? {
+    package func load() throws -> Keyring? {
         guard access(path, F_OK) == 0 else { return nil }
         try Disk.requireSecret(path)
         guard let text = ProcFile.read(path, limit: Self.maximumBytes) else {
@@ -51,7 +55,7 @@ struct KeyringFile: Sendable {
     }
 
     /// Saves the keyring atomically and durably.
-    func save(_ keyring: Keyring) throws {
+    package func save(_ keyring: Keyring) throws {
         let list = JSONNode(.array(keyring.keys.map { JSONNode(.string(GossipKeyText.base64($0.bytes))) }))
         try Disk.replace(path, with: list.text(indented: true), mode: 0o600, isDurable: true)
     }
@@ -60,7 +64,7 @@ struct KeyringFile: Sendable {
 extension GossipKey {
     /// An identifier that is safe to display: the first 8 bytes of the key's SHA-256 hash, in hexadecimal. Keys are
     /// random, so it does not help an attacker to guess one.
-    var fingerprint: String {
+    package var fingerprint: String {
         Digest.sha256(bytes).prefix(8).hexadecimal
     }
 }

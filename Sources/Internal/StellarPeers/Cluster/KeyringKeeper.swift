@@ -1,12 +1,12 @@
-import StellarCore
 import NIOPosix
-import StellarGossip
-import StellarState
+import StellarCore
+package import StellarGossip
+package import StellarState
 import StellarSystem
 
 /// Manages this node's gossip keys. Changes are saved before they take effect, so that a crash cannot lose a key that
 /// other nodes use.
-actor KeyringKeeper {
+package actor KeyringKeeper {
     /// The limit is low because an undecryptable packet is tried with every key. A rotation needs only two.
     static let maximumKeys = 16
 
@@ -15,20 +15,20 @@ actor KeyringKeeper {
     private let gossip: any GossipPort
     private let turn = AsyncLock()
 
-    init(_ keyring: Keyring?, file: KeyringFile, gossip: any GossipPort) {
+    package init(_ keyring: Keyring?, file: KeyringFile, gossip: any GossipPort) {
         self.keyring = keyring
         self.file = file
         self.gossip = gossip
     }
 
     /// The keys, with the primary key first. Empty if gossip is not encrypted.
-    var keys: [GossipKey] { keyring?.keys ?? [] }
+    package var keys: [GossipKey] { keyring?.keys ?? [] }
 
     /// Adds, activates or removes a key. Repeating a change has no effect.
     ///
     /// - Parameter key: The key, or nil to look up an installed key by `fingerprint`.
     /// - Returns: The key's fingerprint.
-    func change(_ change: KeyChange, _ key: GossipKey?, fingerprint: String) async throws -> String {
+    package func change(_ change: KeyChange, _ key: GossipKey?, fingerprint: String) async throws -> String {
         try await turn.withLock { try await self.changeInTurn(change, key, fingerprint) }
     }
 

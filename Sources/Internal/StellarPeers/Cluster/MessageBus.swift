@@ -1,4 +1,5 @@
-import StellarAPI
+import FoundationEssentials
+package import StellarAPI
 import StellarCore
 import StellarState
 import StellarSystem
@@ -6,11 +7,11 @@ import SwiftProtobuf
 import Synchronization
 
 /// A cluster-wide publish/subscribe bus. Messages are not stored, so only current subscribers receive them.
-final class MessageBus: Sendable {
-    typealias Messages = AsyncThrowingStream<EventsMessage, any Error>
+package final class MessageBus: Sendable {
+    package typealias Messages = AsyncThrowingStream<EventsMessage, any Error>
 
     /// The maximum message size. Messages are meant for notifications, not for bulk data.
-    static let maximumBytes = 16 << 10
+    package static let maximumBytes = 16 << 10
     /// The queue length per subscriber (4 MiB at most). A subscriber that falls further behind is disconnected with an
     /// error.
     static let maximumWaiting = 256
@@ -29,12 +30,12 @@ final class MessageBus: Sendable {
     private let outgoing: AsyncStream<EventsMessage>
     private let send: AsyncStream<EventsMessage>.Continuation
 
-    init() {
+    package init() {
         (outgoing, send) = AsyncStream.makeStream(bufferingPolicy: .bufferingOldest(Self.maximumWaiting))
     }
 
     /// - Throws: `StellarError` if the subject is invalid or there are too many subscribers.
-    func subscribe(to text: String) throws -> Messages {
+    package func subscribe(to text: String) throws -> Messages {
         guard let pattern = Subject(text) else { throw Self.wrong(text) }
         let (messages, continuation) = Messages.makeStream(bufferingPolicy: .bufferingOldest(Self.maximumWaiting))
         let number = try subscribers.withLock { subscribers in
@@ -56,7 +57,7 @@ final class MessageBus: Sendable {
     }
 
     /// Delivers a message to local subscribers immediately, and queues it for the other nodes.
-    func publish(_ message: EventsMessage) throws {
+    package func publish(_ message: EventsMessage) throws {
         guard let subject = Subject(message.subject), !subject.isPattern else { throw Self.wrong(message.subject) }
         guard try message.serializedData().count <= Self.maximumBytes else {
             throw StellarError(
@@ -74,7 +75,7 @@ final class MessageBus: Sendable {
     }
 
     /// Passes a message to the subscribers of this node.
-    func deliver(_ message: EventsMessage) {
+    package func deliver(_ message: EventsMessage) {
         guard let subject = Subject(message.subject) else { return }
         let continuations = subscribers.withLock {
             $0.all.values.filter { $0.pattern.matches(subject) }.map(\.messages)
@@ -88,7 +89,7 @@ final class MessageBus: Sendable {
     }
 
     /// Passes this node's messages to the others, until the task is cancelled. A node that cannot be reached misses them.
-    func run(_ cluster: ClusterOperations) async {
+    package func run(_ cluster: ClusterOperations) async {
         var silent: [String: ContinuousClock.Instant] = [:]
         for await message in outgoing {
             silent = silent.filter { $0.value > cluster.clock.now }
@@ -110,7 +111,7 @@ final class MessageBus: Sendable {
 
 extension MessageBus {
     /// Publishes an app event in the format of the original Stellar.
-    func announce(app name: String, _ action: String) {
+    package func announce(app name: String, _ action: String) {
         announce(
             "stellar.services.application.v1",
             "UpdateEvent",
@@ -121,7 +122,7 @@ extension MessageBus {
     /// Publishes a DNS record event in the format of the original Stellar.
     ///
     /// - Parameter records: The records in their stored form, or nil if they were deleted.
-    func announce(records: [UInt8]?, of name: String, type: Int) {
+    package func announce(records: [UInt8]?, of name: String, type: Int) {
         let subject = "stellar.services.nameserver.v1"
         guard let records else {
             return announce(subject, "DeleteEvent", [("Type", .number("\(type)")), ("Name", .string(name))])

@@ -1,12 +1,12 @@
-import Logging
-import StellarAPI
+package import Logging
+package import StellarAPI
 import StellarCore
-import StellarRPC
-import StellarState
-import StellarSystem
+package import StellarRPC
+package import StellarState
+package import StellarSystem
 
 /// A pool of connections to the APIs of other nodes. A connection is opened on first use and closed when it is idle.
-actor NodeClients {
+package actor NodeClients {
     /// Users tend to run several commands in a row, and a connection costs each side only tens of kilobytes.
     static let idleLimit = Duration.seconds(60)
 
@@ -39,7 +39,7 @@ actor NodeClients {
     private let logger: Logger
 
     /// - Parameter tls: The TLS settings, or nil for plaintext. The node's name is appended to the server URI.
-    init(
+    package init(
         tls: RPCTLSConfiguration.Client?,
         isRemoved: @escaping @Sendable (String) -> Bool,
         isRevoked: TLSEngine.Revocation? = nil,
@@ -59,7 +59,7 @@ actor NodeClients {
     ///   - address: `host:port`. Other address forms are rejected, because the value comes from the network.
     ///   - node: The node's name, which its certificate must match in a secured cluster.
     ///   - limit: The timeout for each call, or nil for none.
-    func client(_ address: String, of node: String, limit: Duration?) throws -> StellarClient {
+    package func client(_ address: String, of node: String, limit: Duration?) throws -> APIClient {
         guard let endpoint = HostPort(address) else {
             throw StellarError(
                 .unavailable,
@@ -86,11 +86,11 @@ actor NodeClients {
             )
         entries[place] = Entry(client: entry.client, lastUse: clock.now)
         if janitor == nil { janitor = Task { [weak self] in await self?.tidy() } }
-        return StellarClient(entry.client, options: RPCCallOptions(timeout: limit))
+        return APIClient(entry.client, options: RPCCallOptions(timeout: limit))
     }
 
     /// Returns a client for a node's API at its advertised address.
-    func client(_ node: NodeView, limit: Duration?) throws -> StellarClient {
+    package func client(_ node: NodeView, limit: Duration?) throws -> APIClient {
         try client(node.address, of: node.id, limit: limit)
     }
 
@@ -103,7 +103,7 @@ actor NodeClients {
     }
 
     /// Records a timeout and closes the connection, whose host may be gone. The next call reconnects.
-    func drop(_ node: NodeView) {
+    package func drop(_ node: NodeView) {
         let place = Place(address: node.address, node: node.id)
         silences = silences.filter { clock.now - $0.value < Self.silenceMemory }
         silences[place] = clock.now
@@ -114,7 +114,7 @@ actor NodeClients {
     private static let silenceMemory = Duration.seconds(10)
 
     /// Whether a call to the node timed out recently.
-    func wasSilent(_ node: NodeView) -> Bool {
+    package func wasSilent(_ node: NodeView) -> Bool {
         silences[Place(address: node.address, node: node.id)].map { clock.now - $0 < Self.silenceMemory } ?? false
     }
 
@@ -123,7 +123,7 @@ actor NodeClients {
         Task { await entry.client.close() }
     }
 
-    func close() async {
+    package func close() async {
         janitor?.cancel()
         let clients = entries.values.map(\.client)
         entries = [:]
@@ -143,15 +143,15 @@ actor NodeClients {
 extension NodeClients {
     /// The default timeout. Nodes respond from memory in milliseconds, a round trip around the world takes a third of a
     /// second, and a user is waiting at the prompt.
-    static let responseLimit = Duration.seconds(3)
+    package static let responseLimit = Duration.seconds(3)
 
     /// Calls several nodes concurrently, with a timeout for each call.
     ///
     /// - Returns: One result per node, in the same order.
-    nonisolated func call<Response: Sendable>(
+    package nonisolated func call<Response: Sendable>(
         _ nodes: [NodeView],
         limit: Duration,
-        _ body: @escaping @Sendable (StellarClient) async throws -> Response
+        _ body: @escaping @Sendable (APIClient) async throws -> Response
     ) async -> [(node: NodeView, result: Result<Response, RPCError>)] {
         let results = await withTaskGroup(of: (Int, Result<Response, RPCError>).self) { group in
             for (index, node) in nodes.enumerated() {
@@ -163,7 +163,7 @@ extension NodeClients {
     }
 
     /// Returns the ids of the nodes that answer a small request in time. An error from the node counts as an answer.
-    nonisolated func responding(_ nodes: [NodeView], limit: Duration) async -> Set<String> {
+    package nonisolated func responding(_ nodes: [NodeView], limit: Duration) async -> Set<String> {
         let found = await call(nodes, limit: limit) { try await $0.peerApps.newest(PeerAppNewestRequest()) }
         let silent: [RPCCode] = [.deadlineExceeded, .unavailable]
         return Set(
@@ -177,7 +177,7 @@ extension NodeClients {
     private nonisolated func call<Response: Sendable>(
         _ node: NodeView,
         limit: Duration,
-        _ body: @Sendable (StellarClient) async throws -> Response
+        _ body: @Sendable (APIClient) async throws -> Response
     ) async -> Result<Response, RPCError> {
         do {
             return .success(try await body(try await client(node, limit: limit)))

@@ -1,23 +1,30 @@
 import StellarAPI
-import StellarAgent
-import StellarCore
+package import StellarAgent
+package import StellarCore
 import StellarRPC
 import StellarState
-import StellarSystem
+package import StellarSystem
 import SwiftProtobuf
 
 /// Requests leases from the other nodes through their APIs.
-struct NodeLeases: LeasePort {
+package struct NodeLeases: LeasePort {
     /// The timeout is short because nodes respond from memory, and one slow node delays the renewal of all leases.
     private static let limit = Duration.seconds(1)
 
-    var cluster: ClusterOperations
+    package var cluster: ClusterOperations
     /// Dedicated connections, because a timeout in any other call closes the shared connection.
-    var clients: NodeClients
+    package var clients: NodeClients
 
-    func livePeers() async -> [String] { await cluster.nodes().filter { !$0.isSelf && $0.status == .alive }.map(\.id) }
+    package init(cluster: ClusterOperations, clients: NodeClients) {
+        self.cluster = cluster
+        self.clients = clients
+    }
 
-    func claim(_ claims: [LeaseClaim], sent: MonotonicTime) async -> [String: [ContainerID: String]] {
+    package func livePeers() async -> [String] {
+        await cluster.nodes().filter { !$0.isSelf && $0.status == .alive }.map(\.id)
+    }
+
+    package func claim(_ claims: [LeaseClaim], sent: MonotonicTime) async -> [String: [ContainerID: String]] {
         let request = PeerNodeLeaseRequest(claims, by: cluster.own.id, sent: sent)
         let others = await cluster.nodes().filter(\.isReachable)
         let responses = await clients.call(others, limit: Self.limit) { try await $0.peerNode.lease(request) }
@@ -43,7 +50,7 @@ extension PeerNodeLeaseRequest {
     }
 
     /// - Throws: `StellarError`, `invalidArgument` for an invalid node name or replica id.
-    func decoded() throws -> [LeaseClaim] {
+    package func decoded() throws -> [LeaseClaim] {
         guard !node.isEmpty, !node.contains(where: \.isNewline) else {
             throw StellarError(.invalidArgument, "invalid node name \"\(node.prefix(80))\"")
         }

@@ -1,25 +1,25 @@
-import StellarRPC
-import StellarState
+package import StellarRPC
+package import StellarState
 
 /// One node's result of a cluster-wide operation.
-struct NodeResult<Value: Sendable>: Sendable {
-    var node: NodeView
+package struct NodeResult<Value: Sendable>: Sendable {
+    package var node: NodeView
     /// The result, or nil if the node could not be called. Local errors are converted to `RPCError` too.
-    var result: Result<Value, RPCError>?
+    package var result: Result<Value, RPCError>?
 
-    var value: Value? { try? result?.get() }
+    package var value: Value? { try? result?.get() }
 
-    var failure: RPCError? {
+    package var failure: RPCError? {
         if case .failure(let error) = result { error } else { nil }
     }
 
     /// The node, marked as unreachable if the call failed.
-    var observed: NodeView { failure.map { node.unanswered($0.message) } ?? node }
+    package var observed: NodeView { failure.map { node.unanswered($0.message) } ?? node }
 }
 
 /// The outcome of a cluster-wide change on one node.
-struct NodeOutcome: Sendable, Hashable {
-    enum State: Sendable, Hashable {
+package struct NodeOutcome: Sendable, Hashable {
+    package enum State: Sendable, Hashable {
         case done
         /// The call failed, with this reason.
         case failed(String)
@@ -30,8 +30,8 @@ struct NodeOutcome: Sendable, Hashable {
         case lost
     }
 
-    var node: String
-    var state: State
+    package var node: String
+    package var state: State
 }
 
 extension NodeResult {
@@ -57,7 +57,7 @@ extension Array {
 
 extension Array {
     /// Describes the first node that has no result, or returns nil if all nodes succeeded.
-    func firstFailure<Value>() -> String? where Element == NodeResult<Value> {
+    package func firstFailure<Value>() -> String? where Element == NodeResult<Value> {
         first { $0.node.belongs && $0.value == nil }.map { share in
             "\(share.node.id): \(share.failure?.message ?? share.node.standing)"
         }

@@ -1,28 +1,34 @@
-import Logging
+package import Logging
 import NIOCore
 import StellarAPI
 import StellarRPC
-import StellarState
-import StellarSystem
+package import StellarState
+package import StellarSystem
 
 /// Detects a crashed peer daemon immediately, by watching for a broken connection.
 ///
 /// Each node keeps a call open to the next two nodes in name order, so every node has two watchers. A broken connection
 /// is only a hint, which makes gossip probe the node early. A daemon that shuts down cleanly ends the call without an
 /// error.
-struct PeerWatcher: Sendable {
+package struct PeerWatcher: Sendable {
     /// Two watchers, in case one fails together with the watched node.
-    static let count = 2
+    package static let count = 2
     /// Gossip has no event for suspect nodes, so the choice of nodes is also reviewed this often.
     private static let period = Duration.seconds(5)
     private static let reconnectDelay = Duration.seconds(1)
 
-    var gossip: any GossipPort
+    package var gossip: any GossipPort
     /// Dedicated connections for these calls.
-    var clients: NodeClients
-    var clock = HostClock.system
+    package var clients: NodeClients
+    package var clock = HostClock.system
 
-    func run(logger: Logger) async {
+    package init(gossip: any GossipPort, clients: NodeClients, clock: HostClock = HostClock.system) {
+        self.gossip = gossip
+        self.clients = clients
+        self.clock = clock
+    }
+
+    package func run(logger: Logger) async {
         let watched = WatchedNodes()
         let calls = JobQueue()
         let controller = Controller(

@@ -1,11 +1,11 @@
 import StellarAPI
-import StellarCore
+package import StellarCore
 import StellarRPC
 import StellarState
 
 extension RPCError {
     /// Converts any daemon error to a gRPC status.
-    init(of error: any Error) {
+    package init(of error: any Error) {
         if let error = error as? RPCError {
             self = error
         } else if let errors = error as? AppFileErrors {
@@ -14,5 +14,11 @@ extension RPCError {
             let cause = StellarError(of: error)
             self.init(RPCCode(rawValue: cause.code.rawValue), cause.message)
         }
+    }
+}
+
+extension RPCError: StellarErrorConvertible {
+    package var stellarError: StellarError {
+        StellarError(StellarError.Code(rawValue: code.rawValue) ?? .unknown, message)
     }
 }

@@ -1,10 +1,10 @@
-import Logging
-import StellarCore
+package import Logging
+package import StellarCore
 import StellarNet
 import StellarRPC
-import StellarState
+package import StellarState
 import StellarStore
-import StellarSystem
+package import StellarSystem
 
 /// Keeps the ``ServiceDirectory`` up to date with the replicas of other nodes.
 ///
@@ -12,25 +12,43 @@ import StellarSystem
 /// - If the machine does not respond, its replicas are removed and connections to them are rejected.
 /// - If it responds, its replicas stay for a grace period. After that their status is too old to trust, and a replica stays
 ///   only while its service has no replica on a working node and it still accepts connections.
-struct RemoteNames: Sendable {
+package struct RemoteNames: Sendable {
     /// The grace period for a crashed daemon whose machine still responds. A supervisor restarts it within seconds.
     static let crashGrace = Duration.seconds(10)
     /// How often to probe the machines of nodes that are down.
     static let probePeriod = Duration.seconds(1)
     /// How often to refresh while all nodes are up, which restores replicas whose shutdown was never confirmed.
-    static let period = Duration.seconds(5)
+    package static let period = Duration.seconds(5)
 
-    var own: String
-    var store: any StorePort
-    var directory: ServiceDirectory
-    var gossip: any GossipPort
-    var cache: LiveAppCache
+    package var own: String
+    package var store: any StorePort
+    package var directory: ServiceDirectory
+    package var gossip: any GossipPort
+    package var cache: LiveAppCache
     /// Receives the subnets of all nodes whose machines do not respond.
-    var setUnreachable: @Sendable ([IPv4Subnet]) async -> Void
+    package var setUnreachable: @Sendable ([IPv4Subnet]) async -> Void
     /// Tries to connect to `host:port`.
-    var probe: @Sendable (String) async -> HostPresence
+    package var probe: @Sendable (String) async -> HostPresence
 
-    func run(clock: HostClock, logger: Logger) async {
+    package init(
+        own: String,
+        store: any StorePort,
+        directory: ServiceDirectory,
+        gossip: any GossipPort,
+        cache: LiveAppCache,
+        setUnreachable: @escaping @Sendable ([IPv4Subnet]) async -> Void,
+        probe: @escaping @Sendable (String) async -> HostPresence
+    ) {
+        self.own = own
+        self.store = store
+        self.directory = directory
+        self.gossip = gossip
+        self.cache = cache
+        self.setUnreachable = setUnreachable
+        self.probe = probe
+    }
+
+    package func run(clock: HostClock, logger: Logger) async {
         let news = store.changes(in: Tables.replicas)
         directory.reloadAll()
         await withDiscardingTaskGroup { group in
@@ -64,7 +82,7 @@ struct RemoteNames: Sendable {
 
     /// - Returns: Whether any node is down.
     @discardableResult
-    func refresh() async -> Bool {
+    package func refresh() async -> Bool {
         let down = await downMembers()
         let claims = down.isEmpty ? [] : SubnetTable(store.subnetClaims).standing
         let silent = await Self.select(from: down) { member in
@@ -118,7 +136,7 @@ struct RemoteNames: Sendable {
     }
 
     /// The nodes whose daemons have been down for longer than the grace period.
-    static func unavailable(_ members: [ClusterMember]) -> Set<String> {
+    package static func unavailable(_ members: [ClusterMember]) -> Set<String> {
         Set(
             members.filter { member in
                 guard !member.isSelf else { return false }

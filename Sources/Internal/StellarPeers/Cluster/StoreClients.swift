@@ -1,28 +1,34 @@
-import StellarCore
+import FoundationEssentials
 import StellarAPI
+import StellarCore
 import StellarRPC
 import StellarRPCProtobuf
 package import StellarState
-import StellarStore
+package import StellarStore
 import SwiftProtobuf
 
 /// ``StoreTransport`` over gRPC.
-struct StoreClients: StoreTransport {
+package struct StoreClients: StoreTransport {
     /// The timeout for a whole exchange. A stalled exchange is cancelled much earlier.
     static let exchangeLimit = Duration.seconds(600)
 
-    var cluster: ClusterOperations
+    package var cluster: ClusterOperations
     /// Dedicated connections, because a timeout in any other call closes the shared connection.
-    var clients: NodeClients
+    package var clients: NodeClients
 
-    func others() async -> [StorePeer] {
+    package init(cluster: ClusterOperations, clients: NodeClients) {
+        self.cluster = cluster
+        self.clients = clients
+    }
+
+    package func others() async -> [StorePeer] {
         // A member that announces no API, such as Serf's agent, has no store.
         await cluster.nodes().filter { !$0.isSelf && !$0.address.isEmpty }.map { node in
             StorePeer(name: node.id, state: StorePeer.State(node.status))
         }
     }
 
-    func exchange<Outcome: Sendable>(
+    package func exchange<Outcome: Sendable>(
         with name: String,
         _ body: @Sendable (StoreChannel) async throws -> Outcome
     ) async throws -> Outcome {
@@ -55,7 +61,7 @@ struct StoreClients: StoreTransport {
         }
     }
 
-    func seen(
+    package func seen(
         _ origin: String,
         by names: [String],
         limit: Duration
@@ -87,7 +93,7 @@ extension StorePeer.State {
 }
 
 extension PeerExchangeFrame {
-    init(_ bytes: [UInt8]) {
+    package init(_ bytes: [UInt8]) {
         self.init()
         content = .init(bytes)
     }
@@ -95,7 +101,7 @@ extension PeerExchangeFrame {
 
 extension RPCResponses<PeerExchangeFrame> {
     /// Returns the next frame, or nil at the end. Iterators are stateless, so each call can create its own.
-    func nextFrame() async throws -> [UInt8]? {
+    package func nextFrame() async throws -> [UInt8]? {
         var iterator = makeAsyncIterator()
         return try await iterator.next().map { Array($0.content) }
     }

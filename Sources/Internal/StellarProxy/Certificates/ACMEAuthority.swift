@@ -1,17 +1,24 @@
 import Glibc
-import StellarCore
+package import StellarCore
 import StellarSystem
 
 /// The ACME certificate authority that Caddy orders certificates from (RFC 8555).
-struct ACMEAuthority: Sendable, Hashable {
+package struct ACMEAuthority: Sendable, Hashable {
     /// The ACME directory URL; empty for Let's Encrypt.
-    var directory = ""
+    package var directory = ""
     /// The path of a PEM file with the roots for verifying the CA's server; empty to use the host's trust store.
     var roots = ""
     /// The account's contact address; may be empty.
     var email = ""
     /// The external account binding, as `KEYID:KEY` or the path of a file that contains it.
     var account = ""
+
+    package init(directory: String = "", roots: String = "", email: String = "", account: String = "") {
+        self.directory = directory
+        self.roots = roots
+        self.email = email
+        self.account = account
+    }
 
     private static let rootsFile = "acme-roots.pem"
 
@@ -29,7 +36,7 @@ struct ACMEAuthority: Sendable, Hashable {
     }
 
     /// The issuer for Caddy's configuration. TLS-ALPN is disabled, because other nodes can answer only HTTP challenges.
-    var issuer: JSONNode {
+    package var issuer: JSONNode {
         let challenges: JSONNode = .dictionary([("tls-alpn", .dictionary([("disabled", .flag(true))]))])
         var members: [(String, JSONNode)] = [("module", .text("acme")), ("challenges", challenges)]
         if !directory.isEmpty { members.append(("ca", .text(directory))) }
@@ -66,7 +73,7 @@ struct ACMEAuthority: Sendable, Hashable {
     }
 
     /// A description of the first invalid setting; nil if all are valid.
-    var problem: String? {
+    package var problem: String? {
         if !roots.isEmpty, access(roots, R_OK) != 0 { return "ProxyACMERoots: cannot read \(roots)" }
         if !account.isEmpty, binding == nil { return "ProxyACMEAccount: expected the form KEYID:KEY" }
         return nil

@@ -4,9 +4,9 @@ import StellarState
 import StellarSystem
 
 /// The directory in which Caddy keeps certificates, keys and accounts. It is accessed with the permissions of Caddy's user.
-struct CaddyStorage: Sendable {
+package struct CaddyStorage: Sendable {
     /// `<DataDir>/proxy/storage`.
-    var directory: String
+    package var directory: String
 
     /// Whether the storage contains the CA for private names. Caddy creates one at startup if it is missing.
     var hasAuthority: Bool { SharedStoragePath(SharedStoragePath.authority).flatMap(date) != nil }
@@ -31,7 +31,7 @@ struct CaddyStorage: Sendable {
         return found
     }
 
-    func names(_ path: String) -> [String] {
+    package func names(_ path: String) -> [String] {
         (try? DirectoryOwner.access(directory) { try Disk.names(in: "\($0)/\(path)") }) ?? []
     }
 
@@ -76,9 +76,9 @@ struct CaddyStorage: Sendable {
     }
 
     /// The maximum file size. A certificate chain takes a few kilobytes.
-    static let maximumBytes = 64 << 10
+    package static let maximumBytes = 64 << 10
 
-    func read(_ place: SharedStoragePath) -> SharedFiles? {
+    package func read(_ place: SharedStoragePath) -> SharedFiles? {
         guard let files = files(of: place), let written = date(of: place) else { return nil }
         var texts: [String: String] = [:]
         for file in files {
@@ -89,7 +89,7 @@ struct CaddyStorage: Sendable {
     }
 
     /// Replaces the files of a place, so that Caddy never sees a mix of old and new files.
-    func write(_ files: SharedFiles, to place: SharedStoragePath) throws {
+    package func write(_ files: SharedFiles, to place: SharedStoragePath) throws {
         guard files.texts.keys.allSatisfy(SharedStoragePath.isName) else { return }
         try modify { try Self.write(files, to: place, in: $0) }
     }
@@ -118,7 +118,7 @@ struct CaddyStorage: Sendable {
     }
 
     /// Removes an ACME challenge file.
-    func remove(_ place: SharedStoragePath) { try? modify { unlink("\($0)/\(place.path)") } }
+    package func remove(_ place: SharedStoragePath) { try? modify { unlink("\($0)/\(place.path)") } }
 
     /// Removes the certificates that this node's previous CA signed.
     func removeOwnCertificates() {

@@ -1,26 +1,27 @@
-import StellarCore
-import StellarRPC
-import StellarState
+package import StellarCore
+package import StellarRPC
+package import StellarState
+import StellarSystem
 
 /// The state of an HTTPS host name's certificate, read from Caddy's files.
-struct HostCertificate: Sendable, Hashable {
+package struct HostCertificate: Sendable, Hashable {
     /// The name that a client requested. A wildcard host can have several.
-    var host: String
+    package var host: String
     /// nil if it has no certificate yet.
-    var file: CertificateFile?
+    package var file: CertificateFile?
     /// The error from the latest order; nil if it did not fail.
-    var problem: String?
+    package var problem: String?
 
     /// The certificate's validity period, in seconds since 1970. It is nil for the cluster's own CA, whose certificates
     /// last for hours and are renewed only when a client connects.
-    var monitoredPeriod: ClosedRange<Int64>? {
+    package var monitoredPeriod: ClosedRange<Int64>? {
         guard let file, !file.issuer.hasPrefix("CN=Stellar") else { return nil }
         return min(file.start, file.expiry)...file.expiry
     }
 
     /// Describes a host name that has no certificate because its order failed. Names under a wildcard are ignored,
     /// because any client can request them.
-    static func problem(_ routes: ProxyRoutes, in directory: String) -> String? {
+    package static func problem(_ routes: ProxyRoutes, in directory: String) -> String? {
         let secure = routes.secure
         // Usually no order has failed, so no certificate needs to be read.
         guard !secure.isDisjoint(with: failures(in: "\(directory)/logs").keys) else { return nil }
@@ -34,7 +35,7 @@ struct HostCertificate: Sendable, Hashable {
     /// - Parameters:
     ///   - unusable: why a user's certificate cannot be used.
     ///   - directory: `<DataDir>/proxy`.
-    static func list(
+    package static func list(
         _ routes: ProxyRoutes,
         unusable: [Endpoint.HTTP.Certificate: String] = [:],
         in directory: String

@@ -1,10 +1,10 @@
+package import Logging
 import StellarCore
-import Logging
-import StellarGossip
+package import StellarGossip
 import StellarRPC
-import StellarState
+package import StellarState
 import StellarStore
-import StellarSystem
+package import StellarSystem
 
 /// Replicates Caddy's storage through the store, so that all proxies behave as if they shared one storage.
 ///
@@ -15,7 +15,7 @@ import StellarSystem
 /// Every node can then serve every host name and answer ACME challenges for other nodes' orders, and a new node has all
 /// certificates before its first request. The files are encrypted with a key derived from the gossip key. Without a
 /// gossip key, each node manages its own certificates.
-actor SharedCertificates {
+package actor SharedCertificates {
     private let storage: CaddyStorage
     private let store: any StorePort
     private let keys: @Sendable () async -> [GossipKey]
@@ -43,7 +43,7 @@ actor SharedCertificates {
     /// The generation of the CA for private names; empty until the first rotation.
     private var generation = ""
 
-    init(
+    package init(
         storage: CaddyStorage,
         store: any StorePort,
         keys: @escaping @Sendable () async -> [GossipKey],
@@ -57,7 +57,7 @@ actor SharedCertificates {
     }
 
     /// The changes to the shared certificates, including this node's own.
-    nonisolated func news() -> [TableFeed] {
+    package nonisolated func news() -> [TableFeed] {
         [store.changes(in: Tables.proxyFiles), store.changes(in: Tables.proxyGeneration)]
     }
 
@@ -66,7 +66,7 @@ actor SharedCertificates {
     /// Synchronizes Caddy's storage with the store, in both directions.
     ///
     /// - Returns: Whether the CA for private names has changed, in which case Caddy must restart.
-    func synchronize(only kind: SharedStoragePath.Kind? = nil) async -> Bool {
+    package func synchronize(only kind: SharedStoragePath.Kind? = nil) async -> Bool {
         await turn.withLock {
             do {
                 return try await self.synchronizeInTurn(only: kind)
@@ -134,7 +134,7 @@ actor SharedCertificates {
     }
 
     /// Makes all nodes discard the CA for private names. Their proxies restart and agree on a new one.
-    static func replaceAuthority(in store: any StorePort) async throws {
+    package static func replaceAuthority(in store: any StorePort) async throws {
         var random = RandomSource.system
         try await store.write([Tables.proxyGeneration.put(random.bytes(16).hexadecimal, at: .only)])
     }
@@ -179,7 +179,7 @@ actor SharedCertificates {
     // MARK: Orders
 
     /// Tells the other nodes whether this node can order certificates and answer their ACME challenges.
-    func announce(_ readiness: ProxyReadiness?) async {
+    package func announce(_ readiness: ProxyReadiness?) async {
         // The next pass tries again.
         try? await store.update(store.node, in: Tables.nodeProxy, to: readiness)
     }
@@ -202,7 +202,7 @@ actor SharedCertificates {
     private static let authorityLimit = Duration.seconds(10)
 
     /// Fetches the shared files before Caddy starts. In a new cluster, one node creates the CA for private names.
-    func prepare() async {
+    package func prepare() async {
         // Any order in progress was lost when the previous Caddy process exited.
         retry()
         _ = await synchronize()
@@ -221,7 +221,7 @@ actor SharedCertificates {
     /// - Parameters:
     ///   - hosts: The public host names that use HTTPS.
     ///   - authority: The public CA's directory name in the storage.
-    func plan(_ hosts: Set<String>, authority: String) async {
+    package func plan(_ hosts: Set<String>, authority: String) async {
         guard !(await keys().isEmpty) else { return }
         let nodes = hosts.isEmpty ? [] : await ableNodes()
         let now = WallClock.now()
@@ -252,7 +252,7 @@ actor SharedCertificates {
     /// Triggers this node's orders by connecting to Caddy as a TLS client for each host name.
     ///
     /// - Parameter port: Caddy's HTTPS port.
-    func order(port: UInt16) async {
+    package func order(port: UInt16) async {
         for host in due where !locked.contains(host) {
             if let hello = try? ClientHello.bytes(for: host) {
                 // Caddy may not be accepting connections yet.

@@ -2,16 +2,16 @@ import StellarState
 
 /// A set of files from Caddy's storage that all nodes share. They are only useful together, so they are stored as one
 /// value.
-struct SharedFiles: StoredValue {
+package struct SharedFiles: StoredValue {
     /// The latest modification time, in nanoseconds since 1970.
     var written: Int64
     /// The file contents, keyed by file name.
-    var texts: [String: String]
+    package var texts: [String: String]
 }
 
 /// The location of a set of shared files in Caddy's storage. CertMagic's directory layout determines their kind.
-struct SharedStoragePath: Sendable, Hashable, Comparable {
-    enum Kind: Sendable, Hashable {
+package struct SharedStoragePath: Sendable, Hashable, Comparable {
+    package enum Kind: Sendable, Hashable {
         /// The root certificate and key of the CA for private names.
         case authority
         /// The account with a public CA (RFC 8555, section 7.1.2).
@@ -24,12 +24,12 @@ struct SharedStoragePath: Sendable, Hashable, Comparable {
         case added
     }
 
-    let kind: Kind
+    package let kind: Kind
     /// The relative path, which is also the store key:
     /// `certificates/acme-v02.api.letsencrypt.org-directory/www.example.org`.
-    let path: String
+    package let path: String
 
-    static let authority = "pki/authorities/local"
+    package static let authority = "pki/authorities/local"
 
     /// - Returns: nil if the path is not shared between nodes, or would escape the storage.
     init?(_ path: String) {
@@ -52,7 +52,7 @@ struct SharedStoragePath: Sendable, Hashable, Comparable {
         !part.isEmpty && !part.hasPrefix(".") && part.utf8.count <= 255 && !part.utf8.contains { $0 == 0 || $0 == 0x2f }
     }
 
-    static func < (left: Self, right: Self) -> Bool { left.path < right.path }
+    package static func < (left: Self, right: Self) -> Bool { left.path < right.path }
 
     /// The number of nanoseconds until the files expire; nil if they never do. Public certificates are valid for at
     /// most 398 days.

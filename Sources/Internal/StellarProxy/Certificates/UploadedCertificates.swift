@@ -2,6 +2,7 @@ import Glibc
 import StellarCore
 import StellarRPC
 import StellarState
+import StellarSystem
 
 /// Certificates uploaded by users. Each is stored with its key as one file in Caddy's storage, and
 /// ``SharedCertificates`` replicates it to all nodes.

@@ -68,7 +68,12 @@ package struct AppSecrets {
     /// Gives a secret a new version, unless it already has this value.
     ///
     /// - Parameter now: seconds since 1970.
-    package mutating func set(_ name: String, to bytes: [UInt8], now: Int64, random: inout RandomSource) throws(StellarError) {
+    package mutating func set(
+        _ name: String,
+        to bytes: [UInt8],
+        now: Int64,
+        random: inout RandomSource
+    ) throws(StellarError) {
         guard value(of: name, version: versions[name])?.bytes != bytes else { return }
         try add(name, version: Self.text(random.bytes(8)), SecretValue(bytes: bytes, createdAt: now))
     }
@@ -174,7 +179,8 @@ extension AppSecrets {
     ///
     /// - Parameter isRollback: if true, a deleted secret is not generated again.
     /// - Throws: if a service uses a secret that has no value.
-    package mutating func pin(_ spec: App, isRollback: Bool, input: SecretInput, now: Int64) throws(StellarError) -> App {
+    package mutating func pin(_ spec: App, isRollback: Bool, input: SecretInput, now: Int64) throws(StellarError) -> App
+    {
         var random = input.random
         for (name, bytes) in input.values.sorted(by: { $0.key < $1.key }) {
             try set(name, to: bytes, now: now, random: &random)
@@ -182,7 +188,10 @@ extension AppSecrets {
         for (name, source) in spec.secrets.sorted(by: { $0.key < $1.key }) {
             guard source == .generate else {
                 let advice = "deploy the file with sctl, or send the value in the request's \"secrets\""
-                throw StellarError(.invalidArgument, "secrets.\(name): only sctl can read a file or a variable; \(advice)")
+                throw StellarError(
+                    .invalidArgument,
+                    "secrets.\(name): only sctl can read a file or a variable; \(advice)"
+                )
             }
             // A pinned value that is missing here may still arrive, and must not be replaced.
             guard !isRollback, versions[name] == nil, desired?.app.secretVersions[name] == nil else { continue }

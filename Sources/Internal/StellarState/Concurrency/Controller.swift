@@ -1,5 +1,5 @@
-import StellarCore
 package import Logging
+import StellarCore
 package import StellarSystem
 import Synchronization
 

@@ -1,4 +1,3 @@
-package import StellarStorage
 package import StellarStore
 package import StellarSystem
 

@@ -1,4 +1,4 @@
-import StellarCore
+package import StellarCore
 
 /// The error thrown when a call to a node's agent gets no response. The node receives the app's desired state through store
 /// replication once it is reachable again.

@@ -1,5 +1,4 @@
-import StellarCore
-import StellarStorage
+package import StellarCore
 import StellarStore
 
 /// An error that can convert itself to a `StellarError`. The daemon conforms error types from modules that StellarState does not

@@ -1,7 +1,6 @@
 package import StellarCore
 import StellarNet
-package import StellarStorage
-import StellarStore
+package import StellarStore
 import StellarSystem
 import Synchronization
 

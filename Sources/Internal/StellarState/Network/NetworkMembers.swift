@@ -1,7 +1,6 @@
 package import Logging
 import StellarCore
 package import StellarNet
-import StellarStorage
 import StellarStore
 package import StellarSystem
 

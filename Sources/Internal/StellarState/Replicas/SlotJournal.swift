@@ -1,5 +1,5 @@
 package import StellarCore
-package import StellarStorage
+package import StellarStore
 
 /// Records unfinished replica operations in this node's local database, for crash recovery.
 package struct SlotJournal: Sendable {

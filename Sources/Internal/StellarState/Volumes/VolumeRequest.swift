@@ -74,7 +74,9 @@ package struct VolumeRequest: StoredValue {
                 && transfer.copies.allSatisfy { $0.role == .copy && $0.handover.isEmpty }
         case .create, .delete, .promote, .reset, .copy, .move, .accept: break
         }
-        guard isValid, Set(named.map(\.app)).count == 1 else { throw StellarError(.invalidArgument, "invalid volume request") }
+        guard isValid, Set(named.map(\.app)).count == 1 else {
+            throw StellarError(.invalidArgument, "invalid volume request")
+        }
         return volumes[0].app
     }
 }

@@ -1,6 +1,6 @@
-import SystemPackage
 import Glibc
 import StellarSystem
+import SystemPackage
 
 /// The AES-256 keys that encrypt one database and its backups.
 ///

@@ -1,6 +1,6 @@
-import SystemPackage
 import Glibc
 import Synchronization
+import SystemPackage
 
 /// A serial executor with a dedicated thread, for blocking calls.
 ///

@@ -1,5 +1,4 @@
 import Logging
-import StellarStorage
 import StellarSystem
 import Synchronization
 

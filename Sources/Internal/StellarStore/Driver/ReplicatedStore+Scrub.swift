@@ -1,5 +1,4 @@
 import Logging
-import StellarStorage
 import StellarSystem
 
 /// Finds and repairs damaged entries on disk while the copy in memory is still intact.

@@ -1,5 +1,4 @@
 package import Logging
-package import StellarStorage
 package import StellarSystem
 import Synchronization
 

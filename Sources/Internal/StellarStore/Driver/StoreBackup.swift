@@ -1,4 +1,3 @@
-package import StellarStorage
 import StellarSystem
 
 /// An encrypted copy of the store's live entries, opaque to clients.

@@ -1,4 +1,3 @@
-import StellarStorage
 import Synchronization
 
 /// A queued input, and its result for the task that submitted it.

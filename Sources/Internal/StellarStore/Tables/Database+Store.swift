@@ -1,5 +1,3 @@
-package import StellarStorage
-
 extension Schema {
     /// This node's own tables, and those of the replicated store.
     package static let store = Schema.local.adding(Entries.tables)

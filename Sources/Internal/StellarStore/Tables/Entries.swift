@@ -1,5 +1,3 @@
-package import StellarStorage
-
 /// The replicated store's tables, inside a transaction.
 ///
 /// `entries` has one row per key, with the winning write; a delete has a NULL value. Conflicts are resolved by the

@@ -1,5 +1,3 @@
-import StellarStorage
-
 // Converts the machine's state to and from SQLite rows.
 
 extension StoreImage {

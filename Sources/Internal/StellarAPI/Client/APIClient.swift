@@ -10,7 +10,7 @@ import SwiftProtobuf
 ///
 /// A failed call throws `RPCError` with the daemon's status code and message. If the daemon is unreachable, the code is
 /// `RPCCode.unavailable`.
-public struct StellarClient: Sendable {
+public struct APIClient: Sendable {
     /// The underlying connection. The code that created it is responsible for closing it.
     public let rpc: RPCClient
     /// The options that are applied to every call.

@@ -3,10 +3,10 @@ import StellarRPC
 public import StellarRPCProtobuf
 import SwiftProtobuf
 
-// Every RPC has a generated method that takes its request and returns its response (Generated/StellarClient+Services.swift).
+// Every RPC has a generated method that takes its request and returns its response (Generated/APIClient+Services.swift).
 // These optional shortcuts build a request from plain values, or unwrap a response.
 
-extension StellarClient.Access {
+extension APIClient.Access {
     /// Returns the certificate of the cluster's CA, in PEM format.
     public func authority() async throws -> String { try await authority(.init()).certificate }
 
@@ -49,7 +49,7 @@ extension StellarClient.Access {
     public func revoke(_ name: String) async throws { try await revoke(.with { $0.name = name }) }
 }
 
-extension StellarClient.Application {
+extension APIClient.Application {
     /// A callback that receives each progress update of a command.
     public typealias Progress = (ApplicationCreateProgress) async throws -> Void
 
@@ -121,7 +121,7 @@ extension StellarClient.Application {
     }
 }
 
-extension StellarClient.Cluster {
+extension APIClient.Cluster {
     /// Lists the containers on all reachable nodes that match any of the containerd filters, or all without filters.
     public func containers(filters: [String] = []) async throws -> ClusterContainersResponse {
         try await containers(.with { $0.filters = filters })
@@ -163,7 +163,7 @@ extension StellarClient.Cluster {
     }
 }
 
-extension StellarClient.Datastore {
+extension APIClient.Datastore {
     /// Creates a bucket, unless it exists.
     public func createBucket(_ bucket: String) async throws { try await createBucket(.with { $0.bucket = bucket }) }
 
@@ -194,7 +194,7 @@ extension StellarClient.Datastore {
     public func restore(_ data: Data) async throws { try await restore(.with { $0.data = data }) }
 }
 
-extension StellarClient.Events {
+extension APIClient.Events {
     /// Passes each new event to `body` until the task is cancelled.
     ///
     /// In `subject`, `*` matches one word, and a trailing `>` matches all remaining words.
@@ -203,12 +203,12 @@ extension StellarClient.Events {
     }
 }
 
-extension StellarClient.Health {
+extension APIClient.Health {
     /// Returns the health of the called node.
     public func health() async throws -> HealthNodeHealth { try await health(.init()).health }
 }
 
-extension StellarClient.Nameserver {
+extension APIClient.Nameserver {
     /// Returns the records of one name.
     public func lookup(_ name: String) async throws -> [NameserverRecord] {
         try await lookup(.with { $0.query = name }).records
@@ -233,7 +233,7 @@ extension StellarClient.Nameserver {
     }
 }
 
-extension StellarClient.Network {
+extension APIClient.Network {
     /// Returns a node's subnet in CIDR notation, and claims one if the node has none.
     public func allocateSubnet(node: String) async throws -> String {
         try await allocateSubnet(.with { $0.node = node }).subnetCidr
@@ -280,7 +280,7 @@ extension StellarClient.Network {
     public func routes() async throws -> [NetworkRoute] { try await routes(.init()).routes }
 }
 
-extension StellarClient.Node {
+extension APIClient.Node {
     /// Lists the called node's containers that match any of the containerd filters, or all without filters.
     public func containers(filters: [String] = []) async throws -> [RuntimeContainer] {
         try await containers(.with { $0.filters = filters }).containers
@@ -313,7 +313,7 @@ extension StellarClient.Node {
     public func deleteImage(_ reference: String) async throws { try await deleteImage(.with { $0.id = reference }) }
 }
 
-extension StellarClient.PeerNode {
+extension APIClient.PeerNode {
     package func images() async throws -> [RuntimeImage] { try await images(.init()).images }
     package func keys() async throws -> [PeerNodeKeysResponse.Key] { try await keys(.init()).keys }
     package func roundTrips() async throws -> [ClusterRoundTrip] { try await roundTrips(.init()).roundTrips }
@@ -336,7 +336,7 @@ extension StellarClient.PeerNode {
     }
 }
 
-extension StellarClient.Proxy {
+extension APIClient.Proxy {
     /// Gives all nodes a certificate chain and private key for a host. A nil `pem` deletes the certificate.
     public func setCertificate(_ pem: String?, for host: String) async throws {
         var request = ProxySetCertificateRequest()
@@ -362,7 +362,7 @@ extension StellarClient.Proxy {
     }
 }
 
-extension StellarClient.Replicas {
+extension APIClient.Replicas {
     /// Returns the current resource usage of the named replicas, or of all replicas.
     public func usage(of names: [String] = []) async throws -> ReplicaUsageResponse {
         try await usage(.with { $0.names = names })
@@ -391,7 +391,7 @@ extension StellarClient.Replicas {
     }
 }
 
-extension StellarClient.Scheduler {
+extension APIClient.Scheduler {
     /// Returns a node for each replica. A node can occur several times.
     public func schedule(_ service: RuntimeService, on nodes: [ClusterNode]) async throws -> [ClusterNode] {
         try await schedule(.with { ($0.service, $0.availableNodes) = (service, nodes) }).nodes
@@ -399,7 +399,7 @@ extension StellarClient.Scheduler {
 }
 
 // A `name` is a volume such as `shop.data`, or an app, service or replica that has one volume.
-extension StellarClient.Volumes {
+extension APIClient.Volumes {
     /// Lists the volumes of all nodes.
     public func list() async throws -> VolumeListResponse { try await list(.init()) }
 

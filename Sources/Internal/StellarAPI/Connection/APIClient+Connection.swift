@@ -3,10 +3,10 @@ public import NIOCore
 public import NIOPosix
 public import StellarRPC
 
-extension StellarClient {
+extension APIClient {
     /// Connects to a cluster, runs `body` with a client, and then closes the connection.
     ///
-    ///     let apps = try await StellarClient.connected(to: .standard()) { try await $0.application.list() }
+    ///     let apps = try await APIClient.connected(to: .standard()) { try await $0.application.list() }
     ///
     /// If the endpoint lists several nodes, the first reachable one is used. For an `ssh://` endpoint, this method
     /// starts `ssh` to open a tunnel. `body` runs at most once, and is not retried on another node.
@@ -29,7 +29,7 @@ extension StellarClient {
         options: RPCCallOptions = .init(),
         eventLoopGroup: any EventLoopGroup = MultiThreadedEventLoopGroup.singleton,
         logger: Logger = Logger(label: "stellar.client", factory: { _ in SwiftLogNoOpLogHandler() }),
-        _ body: (StellarClient) async throws -> Result
+        _ body: (APIClient) async throws -> Result
     ) async throws -> Result {
         // Returns nil if the node is unreachable and there are more nodes to try.
         func run(_ endpoint: StellarEndpoint, isLast: Bool) async throws -> Result? {
@@ -42,7 +42,7 @@ extension StellarClient {
                 eventLoopGroup: eventLoopGroup,
                 logger: logger
             )
-            let client = StellarClient(rpc, options: options)
+            let client = APIClient(rpc, options: options)
             do {
                 // Check reachability separately, because body must not run again on another node.
                 let isReachable = isLast ? true : try await client.isReachable(at: endpoint)

@@ -1,18 +1,5 @@
 package import StellarCore
-
-/// A listening TCP socket in a container.
-package struct Listener: Sendable, Hashable, CustomStringConvertible {
-    /// The local address, such as `127.0.0.1` or `[::]`.
-    package var host: String
-    package var port: UInt16
-
-    package init(host: String, port: UInt16) {
-        self.host = host
-        self.port = port
-    }
-
-    package var description: String { "\(host):\(port)" }
-}
+package import StellarSystem
 
 extension ProbeResult {
     /// The most sockets that a message lists.
