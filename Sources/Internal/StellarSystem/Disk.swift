@@ -4,7 +4,7 @@ import SystemPackage
 
 /// Blocking file system helpers. Call them from a thread pool.
 package enum Disk {
-    package static func makeDirectory(_ path: String, mode: mode_t = 0o755) throws(StellarError) {
+    package static func makeDirectory(_ path: String, mode: UInt32 = 0o755) throws(StellarError) {
         var made = path.isAbsolutePath ? "" : "."
         for part in path.pathParts {
             made += "/\(part)"
@@ -15,7 +15,7 @@ package enum Disk {
     /// Replaces a file atomically: a reader sees either the old or the new content, even after a crash.
     ///
     /// - Parameter isDurable: Whether to sync the file to disk, so that the new content survives a power failure.
-    package static func replace(_ path: String, with text: String, mode: mode_t = 0o644, isDurable: Bool = false) throws
+    package static func replace(_ path: String, with text: String, mode: UInt32 = 0o644, isDurable: Bool = false) throws
     {
         do {
             try FileReplacement.replace(path, with: Array(text.utf8), mode: mode, isDurable: isDurable)

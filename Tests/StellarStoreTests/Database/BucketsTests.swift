@@ -4,7 +4,7 @@ import Testing
 @Suite(.timeLimit(.minutes(10)))
 struct BucketsTests {
     @Test func listsEntriesByPrefixInByteOrder() async throws {
-        let directory = try TemporaryDirectory()
+        let directory = try DatabaseDirectory()
         let database = try await Database.open(path: directory.path + "/test.db", schema: .local)
         let keys = [
             "ips.b.1", "ips.a.10", "ips.a.2", "ips.a.1", "ips", "ips.a.é", "routes.x", "IPS.a.1", "ips.a.\u{10FFFF}",
@@ -22,7 +22,7 @@ struct BucketsTests {
     }
 
     @Test func setOverwritesAndRemoveIsIdempotent() async throws {
-        let directory = try TemporaryDirectory()
+        let directory = try DatabaseDirectory()
         let database = try await Database.open(path: directory.path + "/test.db", schema: .local)
         try await database.write { connection in
             let buckets = Buckets(connection)
@@ -39,7 +39,7 @@ struct BucketsTests {
     }
 
     @Test func journalKeepsOneEntryPerSubjectUntilItIsFinished() async throws {
-        let directory = try TemporaryDirectory()
+        let directory = try DatabaseDirectory()
         let database = try await Database.open(path: directory.path + "/test.db", schema: .local)
         try await database.write { connection in
             let journal = Journal(connection)

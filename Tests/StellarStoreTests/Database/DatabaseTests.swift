@@ -3,7 +3,7 @@ import StellarStore
 import Testing
 
 /// A directory for one test, removed with everything in it at its end.
-struct TemporaryDirectory: ~Copyable {
+struct DatabaseDirectory: ~Copyable {
     let path: String
 
     init() throws {
@@ -21,7 +21,7 @@ struct TemporaryDirectory: ~Copyable {
 @Suite(.timeLimit(.minutes(10)))
 struct DatabaseTests {
     @Test func valuesSurviveClosingAndOpening() async throws {
-        let directory = try TemporaryDirectory()
+        let directory = try DatabaseDirectory()
         let path = directory.path + "/test.db"
         let first = try await Database.open(path: path, schema: .local)
         try await first.write { try Buckets($0).set("key", in: "bucket", to: [0, 1, 255]) }
@@ -35,7 +35,7 @@ struct DatabaseTests {
     }
 
     @Test func acknowledgedWriteSurvivesCrash() async throws {
-        let directory = try TemporaryDirectory()
+        let directory = try DatabaseDirectory()
         let path = directory.path + "/test.db"
         let database = try await Database.open(path: path, schema: .local)
         for number in 0..<20 { try await database.write { try Buckets($0).set("\(number)", in: "b", to: []) } }
@@ -50,7 +50,7 @@ struct DatabaseTests {
     }
 
     @Test func durableWritesAreFlushedBeforeTheyAreAcknowledged() async throws {
-        let directory = try TemporaryDirectory()
+        let directory = try DatabaseDirectory()
         let database = try await Database.open(path: directory.path + "/test.db", schema: .local)
         func level(_ durability: Database.Durability) async throws -> [[StorageValue]] {
             try await database.write(durability: durability) { try $0.rows("PRAGMA synchronous") }
@@ -64,7 +64,7 @@ struct DatabaseTests {
     }
 
     @Test func databaseFilesAreReadableOnlyByOwner() async throws {
-        let directory = try TemporaryDirectory()
+        let directory = try DatabaseDirectory()
         let database = try await Database.open(path: directory.path + "/test.db", schema: .local)
         try await database.write { try Buckets($0).set("key", in: "bucket", to: [1]) }
         for name in ["test.db", "test.db-wal", "test.db-shm"] {
@@ -77,7 +77,7 @@ struct DatabaseTests {
 
     @Test func throwingTransactionIsRolledBack() async throws {
         struct Stop: Error {}
-        let directory = try TemporaryDirectory()
+        let directory = try DatabaseDirectory()
         let database = try await Database.open(path: directory.path + "/test.db", schema: .local)
         await #expect(throws: Stop.self) {
             try await database.write { connection in
@@ -94,7 +94,7 @@ struct DatabaseTests {
     }
 
     @Test func lazyWritesAreVisibleImmediatelyAndOrdered() async throws {
-        let directory = try TemporaryDirectory()
+        let directory = try DatabaseDirectory()
         let database = try await Database.open(path: directory.path + "/test.db", schema: .local)
         try await database.write(durability: .lazy) { try Buckets($0).set("a", in: "b", to: [1]) }
         #expect(try await database.read { try Buckets($0).value("a", in: "b") } == [1])
@@ -104,7 +104,7 @@ struct DatabaseTests {
     }
 
     @Test func concurrentWritesAreSerialized() async throws {
-        let directory = try TemporaryDirectory()
+        let directory = try DatabaseDirectory()
         let database = try await Database.open(path: directory.path + "/test.db", schema: .local)
         try await withThrowingTaskGroup { group in
             for _ in 0..<50 {
@@ -122,7 +122,7 @@ struct DatabaseTests {
     }
 
     @Test func closedDatabaseThrows() async throws {
-        let directory = try TemporaryDirectory()
+        let directory = try DatabaseDirectory()
         let database = try await Database.open(path: directory.path + "/test.db", schema: .local)
         await database.close()
         let error = await #expect(throws: StorageError.self) { try await database.read { _ in } }
@@ -130,7 +130,7 @@ struct DatabaseTests {
     }
 
     @Test func rejectsInvalidFileWithoutChangingIt() async throws {
-        let directory = try TemporaryDirectory()
+        let directory = try DatabaseDirectory()
         let path = directory.path + "/test.db"
         let content = Array("this is not a database at all, but long enough to look like one".utf8)
         try write(content, to: path)
@@ -152,7 +152,7 @@ struct DatabaseTests {
     @Test(arguments: [0, 1, 3] as [UInt8]) func rejectsOlderFormatWithoutChangingIt(
         headerFormat: UInt8
     ) async throws {
-        let directory = try TemporaryDirectory()
+        let directory = try DatabaseDirectory()
         let source = directory.path + "/test.db"
         let database = try await Database.open(path: source, schema: .local)
         try await database.write { connection in
@@ -177,7 +177,7 @@ struct DatabaseTests {
     }
 
     @Test func rejectsNewerDatabaseFormat() async throws {
-        let directory = try TemporaryDirectory()
+        let directory = try DatabaseDirectory()
         let path = directory.path + "/test.db"
         let database = try await Database.open(path: path, schema: .local)
         try await database.write { try $0.execute("PRAGMA user_version=99") }
