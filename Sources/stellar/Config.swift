@@ -29,7 +29,11 @@ struct Config: ParsableCommand {
     @Option(help: "The containerd namespace. (env: CONTAINERD_NAMESPACE; default: default)")
     var namespace: String?
 
+    /// For `make reference`.
+    @Flag(help: .private) var reference = false
+
     func run() throws {
+        if reference { return print(ConfigurationFile.reference.joined(separator: "\n")) }
         print(
             DefaultConfiguration.text(nodeID: nodeID, interface: nic, peers: peer, namespace: namespace),
             terminator: ""

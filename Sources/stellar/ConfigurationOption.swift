@@ -18,10 +18,10 @@ struct ConfigurationOption: ParsableArguments {
     func load() throws -> DaemonConfiguration {
         do {
             if config == nil, let server = Self.runningServer() {
-                return try DefaultConfiguration.load(file: server.config, flags: server.flags)
+                return try DefaultConfiguration.load(file: server.config, flags: server.flags.arguments)
             }
             let file = config ?? (access(Self.standardFile, R_OK) == 0 ? Self.standardFile : nil)
-            return try DefaultConfiguration.load(file: file, flags: ServerFlags())
+            return try DefaultConfiguration.load(file: file, flags: [:])
         } catch {
             StandardErrorLog.fatal("\(error)")
             throw ExitCode(DaemonExitStatus(of: error).rawValue)

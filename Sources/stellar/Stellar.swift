@@ -3,6 +3,7 @@ import CStellarCrash
 import StellarAPI
 import StellarDaemon
 import StellarNet
+import StellarNode
 
 /// The root command of the `stellar` binary.
 @main

@@ -18,11 +18,27 @@ import Testing
         var configuration = defaults()
         configuration.nodeLabels = ["zone": "a", "disk": "ssd"]
         configuration.peers = ["10.0.1.34:7946"]
-        configuration.proxyHealthcheckInterval = .milliseconds(1500)
         configuration.cniTimeout = .seconds(90)
         configuration.nameserverClients = ["192.168.0.0/16"]
         (configuration.clusterName, configuration.gossipKey) = ("east", "/etc/stellar/key")
-        #expect(try apply(ConfigurationFile.text(configuration)) == configuration)
+        let text = ConfigurationFile.text(configuration)
+        #expect(try ConfigurationFile.text(apply(text)) == text)
+        #expect(try apply(text).nodeLabels == configuration.nodeLabels && apply(text).cniTimeout == .seconds(90))
+    }
+
+    @Test func flagsAndKeysSetTheSameValues() throws {
+        var configuration = try apply(#"{"NodeLabels": {"a": "1"}, "EventsAddress": "x"}"#)
+        try configuration.apply([
+            "registry-hosts-dir": ["/a", "/b"], "label": ["b=2"], "metadata-access": [], "vxlan-id": ["7"],
+        ])
+        let file =
+            #"{"RegistryHostsDirs": ["/a", "/b"], "NodeLabels": {"a": "1", "b": "2"}, "MetadataAccess": true, "VXLANID": 7}"#
+        #expect(try ConfigurationFile.text(configuration) == ConfigurationFile.text(apply(file)))
+        let error = #expect(throws: ConfigurationError.self) {
+            try configuration.apply(["proxy-http-port": ["70000"], "bind-port": ["x"], "label": ["a"], "overlay": [""]])
+        }
+        #expect(error?.problems.count == 4)
+        #expect(ServerFlag.all.count(where: \.isVisible) <= 20)
     }
 
     @Test func membersAreInTheOrderOfTheOriginalWithItsDefaults() {
@@ -33,12 +49,12 @@ import Testing
         #expect(lines[3] == "    \"GRPCAddress\": \"10.0.1.33:9000\",")
         #expect(lines.contains("    \"Subnet\": \"172.16.0.0/12\","))
         // The new members follow those of the original.
-        let last = lines.firstIndex(of: "    \"ProxyHealthcheckInterval\": \"5s\",")
+        let last = lines.firstIndex(of: "    \"Subnet\": \"172.16.0.0/12\",")
         #expect(last.map { lines[$0 + 1] } == "    \"TLSServerClientCA\": \"\",")
     }
 
     @Test func namesMatchInAnyCaseAndEveryMemberIsOptional() throws {
-        #expect(try apply("{}") == defaults())
+        #expect(try ConfigurationFile.text(apply("{}")) == ConfigurationFile.text(defaults()))
         #expect(try apply(#"{"nodeid": "x", "BRIDGE": "br9", "Peers": null}"#).bridge == "br9")
     }
 
@@ -48,7 +64,7 @@ import Testing
         (#"{"Peers": ["a", 3]}"#, "f: Peers[1]: expected a string, found a number (3)"),
         (#"{"NodeLabels": {"a": true}}"#, "f: NodeLabels.a: expected a string, found true"),
         (#"{"ProxyHTTPPort": 70000}"#, "f: ProxyHTTPPort: 70000 is not a port (1-65535)"),
-        (#"{"ConnectionType": "wifi"}"#, #"f: ConnectionType: unknown connection type "wifi"; use local, lan or wan"#),
+        (#"{"ConnectionType": "wifi"}"#, #"f: ConnectionType: unknown value "wifi"; use local, lan or wan"#),
         (
             #"{"ProxyHealthcheckInterval": "5"}"#,
             #"f: ProxyHealthcheckInterval: "5" is not a duration such as 5s or 1m30s"#
@@ -70,15 +86,20 @@ import Testing
 
     @Test func flagsOfTheReadmeAreApplied() throws {
         var configuration = defaults()
-        var flags = ServerFlags()
-        (flags.bindAddress, flags.advertiseAddress) = ("10.0.1.40", "10.0.1.41")
+        var flags = ServerFlag.Arguments()
+        flags["bind-addr"] = ["10.0.1.40"]
+        flags["advertise-addr"] = ["10.0.1.41"]
         try configuration.apply(flags)
         #expect(configuration.clusterAddress == "10.0.1.40:7946")
         #expect(configuration.advertiseAddress == "10.0.1.41:7946")
         #expect(configuration.grpcAddress == "10.0.1.40:9000")
         #expect(configuration.nodeID == "host")
-        (flags.agentAddress, flags.agentPort, flags.bindPort) = ("::1", 9100, 7000)
-        (flags.peers, flags.clusterName, flags.gossipKey) = (["ctr-01", "10.0.1.42:7000"], "east", "key")
+        flags["agent-addr"] = ["::1"]
+        flags["agent-port"] = ["9100"]
+        flags["bind-port"] = ["7000"]
+        flags["peer"] = ["ctr-01", "10.0.1.42:7000"]
+        flags["cluster-name"] = ["east"]
+        flags["gossip-key"] = ["key"]
         try configuration.apply(flags)
         #expect(configuration.grpcAddress == "[::1]:9100")
         #expect(configuration.clusterAddress == "10.0.1.40:7000")
@@ -90,8 +111,8 @@ import Testing
 
     @Test func listeningOnAllAddressesAnnouncesTheDetectedOne() throws {
         var configuration = defaults()
-        var flags = ServerFlags()
-        flags.bindAddress = "0.0.0.0"
+        var flags = ServerFlag.Arguments()
+        flags["bind-addr"] = ["0.0.0.0"]
         try configuration.apply(flags)
         #expect(configuration.clusterAddress == "0.0.0.0:7946")
         #expect(configuration.advertiseAddress == "10.0.1.33:7946")
@@ -102,8 +123,10 @@ import Testing
 
     @Test func behindANATTheExternalAddressIsAnnounced() throws {
         var configuration = defaults()
-        var flags = ServerFlags()
-        (flags.bindAddress, flags.advertiseAddress, flags.advertisePort) = ("192.168.0.2", "198.51.100.7", 17946)
+        var flags = ServerFlag.Arguments()
+        flags["bind-addr"] = ["192.168.0.2"]
+        flags["advertise-addr"] = ["198.51.100.7"]
+        flags["advertise-port"] = ["17946"]
         try configuration.apply(flags)
         #expect(configuration.advertiseAddress == "198.51.100.7:17946")
         #expect(configuration.announcedAddress == "198.51.100.7:9000")

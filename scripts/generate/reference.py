@@ -173,33 +173,8 @@ def app_file(_):
 
 
 def configuration(binaries):
-    daemon = binaries / "stellar"
-    directory = "Sources/Internal/StellarDaemon/Configuration"
-    settings = {}
-    for comment, name in declarations(read(f"{directory}/DaemonConfiguration.swift"), r"package var (\w+)"):
-        meaning, *items = re.split(r" - (Flag|Default): ", comment)
-        settings[name] = {"Meaning": meaning, **dict(zip(items[::2], items[1::2]))}
-    members = {
-        strings(key)[0]: re.match(r"\.(\w+)\(\\?\.(\w+)", value).groups()
-        for _, (key, value), _ in calls(read(f"{directory}/ConfigurationMember.swift"), "ConfigurationMember")
-    }
-    types = {"bool": "boolean", "strings": "list", "choice": "string", "port": "number"}
-
-    rows = []
-    for key, value in json.loads(help_pages.run(daemon, "config")).items():
-        require(key in members, f"{key} is not in ConfigurationMember.all")
-        kind, name = members[key]
-        setting = settings.pop(name, {})
-        require(setting.get("Meaning"), f"{key} needs a doc comment on DaemonConfiguration.{name}")
-        default = "none" if value in ("", [], None) else code([value if isinstance(value, str) else json.dumps(value)])
-        rows.append([f"`{key}`", types.get(kind, kind), setting.get("Flag", ""), setting.get("Default", default), setting["Meaning"]])
-    rows.sort(key=lambda row: row[0].lower())
-    rows += [["(flag only)", "", s["Flag"], s.get("Default", "none"), s["Meaning"]] for s in settings.values() if "Flag" in s]
-
-    usage = help_pages.run(daemon, "--help") + help_pages.run(daemon, "server", "--help")
-    flags = set(re.findall(r"^  (?:-\w, )?(--[a-z-]+)", usage, re.MULTILINE)) - {"--config", "--help", "--version"}
-    unmatched = flags ^ {flag for row in rows for flag in re.findall(r"--[a-z-]+", row[2])}
-    require(not unmatched, f"stellar server and the Flag items of DaemonConfiguration differ in {', '.join(sorted(unmatched))}")
+    lines = help_pages.run(binaries / "stellar", "config", "--reference").splitlines()
+    rows = sorted((line.split("\t") for line in lines), key=lambda row: row[0].lower())
     return {"keys": table(["Key", "Type", "Flag", "Default", "Description"], rows)}
 
 

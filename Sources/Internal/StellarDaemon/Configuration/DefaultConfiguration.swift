@@ -1,6 +1,7 @@
 import Glibc
+import StellarAPI
+import StellarPlatform
 import StellarSystem
-import SystemPackage
 
 /// Builds this host's configuration from the defaults, the file and the flags.
 package enum DefaultConfiguration {
@@ -8,10 +9,12 @@ package enum DefaultConfiguration {
     ///
     /// - Parameter interface: The network interface whose address to use, or nil to detect one.
     package static func text(nodeID: String?, interface: String?, peers: [String], namespace: String?) -> String {
-        var configuration = defaults(interface: interface ?? environment("STELLAR_CONFIG_NIC"))
-        if let id = nodeID ?? environment("STELLAR_CONFIG_NODE_ID") { configuration.nodeID = id }
-        if let namespace = namespace ?? environment("CONTAINERD_NAMESPACE") { configuration.namespace = namespace }
-        let given = environment("STELLAR_CONFIG_PEERS")?.split(separator: ",").map(String.init) ?? []
+        var configuration = defaults(interface: interface ?? environmentVariable("STELLAR_CONFIG_NIC"))
+        if let id = nodeID ?? environmentVariable("STELLAR_CONFIG_NODE_ID") { configuration.nodeID = id }
+        if let namespace = namespace ?? environmentVariable("CONTAINERD_NAMESPACE") {
+            configuration.namespace = namespace
+        }
+        let given = environmentVariable("STELLAR_CONFIG_PEERS")?.split(separator: ",").map(String.init) ?? []
         configuration.peers = peers.isEmpty ? given : peers
         return ConfigurationFile.text(configuration)
     }
@@ -20,15 +23,18 @@ package enum DefaultConfiguration {
     ///
     /// In the original Stellar, `-c` first meant containerd's socket and later the configuration file. A value that
     /// names a regular file is treated as the configuration file.
-    package static func load(file: String?, flags: ServerFlags) throws(ConfigurationError) -> DaemonConfiguration {
+    package static func load(
+        file: String?,
+        flags: ServerFlag.Arguments
+    ) throws(ConfigurationError) -> DaemonConfiguration {
         var (file, flags) = (file, flags)
-        if file == nil, let path = flags.containerdAddress, isRegularFile(path) {
+        if file == nil, let path = flags["containerd-addr"]?.last, isRegularFile(path) {
             file = path
-            flags.containerdAddress = nil
+            flags["containerd-addr"] = nil
         }
         var configuration = defaults(interface: nil)
-        if let namespace = environment("CONTAINERD_NAMESPACE") { configuration.namespace = namespace }
-        if let token = environment("STELLAR_JOIN") { configuration.joinToken = token }
+        if let namespace = environmentVariable("CONTAINERD_NAMESPACE") { configuration.namespace = namespace }
+        if let token = environmentVariable("STELLAR_JOIN") { configuration.joinToken = token }
         if let file { try ConfigurationFile.apply(try read(file), name: file, to: &configuration) }
         try configuration.apply(flags)
         return configuration
@@ -39,31 +45,16 @@ package enum DefaultConfiguration {
         return DaemonConfiguration(hostName: AddressDetection.hostName(), address: configured)
     }
 
-    private static func environment(_ name: String) -> String? {
-        getenv(name).map { String(cString: $0) }.flatMap { $0.isEmpty ? nil : $0 }
-    }
-
     private static func isRegularFile(_ path: String) -> Bool {
         var status = stat()
         return stat(path, &status) == 0 && status.st_mode & S_IFMT == S_IFREG
     }
 
     private static func read(_ path: String) throws(ConfigurationError) -> [UInt8] {
-        let descriptor = open(path, O_RDONLY | O_CLOEXEC)
-        guard descriptor >= 0 else {
-            throw ConfigurationError(["cannot read \(path): \(Errno(rawValue: errno))"])
+        do {
+            return try FileBytes.read(path, limit: ConfigurationFile.maximumBytes)
+        } catch {
+            throw ConfigurationError(["cannot read \(path): \(error)"])
         }
-        defer { close(descriptor) }
-        var bytes: [UInt8] = []
-        var buffer = [UInt8](repeating: 0, count: 65_536)
-        while bytes.count <= ConfigurationFile.maximumBytes {
-            let count = Glibc.read(descriptor, &buffer, buffer.count)
-            guard count >= 0 else {
-                throw ConfigurationError(["cannot read \(path): \(Errno(rawValue: errno))"])
-            }
-            if count == 0 { break }
-            bytes += buffer[..<count]
-        }
-        return bytes
     }
 }

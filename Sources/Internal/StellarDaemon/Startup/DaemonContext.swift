@@ -53,5 +53,5 @@ struct DaemonContext: Sendable {
 
 extension DaemonConfiguration {
     /// nil if the HTTP gateway is off.
-    var gatewayPort: UInt16? { HostPort(gatewayAddress).map { UInt16(clamping: $0.port) } }
+    var gatewayPort: UInt16? { HostPort(self.gatewayAddress).map { UInt16(clamping: $0.port) } }
 }

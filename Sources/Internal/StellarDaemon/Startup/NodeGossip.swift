@@ -235,8 +235,9 @@ extension MemberStatus {
 extension DaemonConfiguration {
     /// - Throws: ``StartError`` for an invalid setting that ``validate()`` did not catch.
     fileprivate func gossip(keyring: Keyring?) throws -> GossipNodeConfiguration {
-        var gossip = GossipNodeConfiguration(name: nodeID)
-        guard let bind = GossipEndpoint(clusterAddress), let advertise = GossipEndpoint(advertiseAddress) else {
+        var gossip = GossipNodeConfiguration(name: self.nodeID)
+        guard let bind = GossipEndpoint(self.clusterAddress), let advertise = GossipEndpoint(self.advertiseAddress)
+        else {
             throw StartError(
                 "ClusterAddress and AdvertiseAddress must both have the form ADDRESS:PORT",
                 status: .badConfiguration
@@ -244,12 +245,12 @@ extension DaemonConfiguration {
         }
         (gossip.bind, gossip.advertise) = (bind, advertise)
         gossip.gossip =
-            switch connectionType {
+            switch self.connectionType {
             case .local: .local
             case .lan: .lan
             case .wan: .wan
             }
-        (gossip.label, gossip.keyring, gossip.peers) = (clusterName, keyring, peers)
+        (gossip.label, gossip.keyring, gossip.peers) = (self.clusterName, keyring, self.peers)
         return gossip
     }
 }

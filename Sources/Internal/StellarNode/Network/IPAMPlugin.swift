@@ -12,34 +12,22 @@ import SwiftProtobuf
 /// The CNI plugin that asks the daemon for a container's address. `stellar` acts as it under the name `stellar-cni-ipam`.
 ///
 /// It runs for every container that starts or is removed, so it uses one thread and one connection.
-enum IPAMPlugin {
+package enum IPAMPlugin {
     /// The input size limit. A real network configuration is about 1 KB at most.
     private static let maximumInputBytes = 1 << 20
     /// The timeout for each call. The daemon normally responds in milliseconds.
     private static let deadline = Duration.seconds(5)
 
     private static func standardInput() throws -> [UInt8] {
-        var bytes: [UInt8] = []
-        var chunk = [UInt8](repeating: 0, count: 4096)
-        while true {
-            let count = read(STDIN_FILENO, &chunk, chunk.count)
-            if count < 0 && errno == EINTR { continue }
-            guard count >= 0 else { throw IPAMPluginFailure("cannot read standard input") }
-            if count == 0 { return bytes }
-            bytes += chunk.prefix(count)
-            guard bytes.count <= maximumInputBytes else {
-                throw IPAMPluginFailure("the network configuration is longer than \(maximumInputBytes) bytes")
-            }
+        do {
+            return try FileBytes.readAll(STDIN_FILENO, limit: maximumInputBytes)
+        } catch {
+            throw IPAMPluginFailure("cannot read the network configuration: \(error)")
         }
     }
 
     private static func write(_ text: String, to descriptor: Int32) {
-        var rest = Array(text.utf8)[...]
-        while !rest.isEmpty {
-            let count = rest.withUnsafeBytes { Glibc.write(descriptor, $0.baseAddress, $0.count) }
-            guard count > 0 else { return }
-            rest = rest.dropFirst(count)
-        }
+        _ = try? FileBytes.write(Array(text.utf8), to: descriptor)
     }
 
     /// Connects to the daemon through its socket if that exists, and otherwise over TCP.
@@ -194,7 +182,7 @@ enum IPAMPlugin {
     }
 
     /// Handles the request in the environment and on standard input, and exits.
-    static func run() {
+    package static func run() {
         MainThread.run {
             let (text, status) = await outcome {
                 let environment = ProcessInfo.processInfo.environment

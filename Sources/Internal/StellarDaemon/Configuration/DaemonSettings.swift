@@ -1,0 +1,416 @@
+import StellarPeers
+import StellarState
+
+/// Declares each setting of the daemon. The configuration file, the flags of `stellar server`, the properties of
+/// ``DaemonConfiguration`` and `Docs/Reference/Configuration.md` all follow from these declarations.
+package struct DaemonSettings: Sendable {
+    static let shared = DaemonSettings()
+    /// All settings, in the order in which `stellar config` prints them.
+    static let all = Mirror(reflecting: shared).children.compactMap { $0.value as? any AnySetting }
+    /// Keys that the original Stellar's files contain, and that have no effect.
+    static let ignoredKeys = ["eventsaddress", "eventsclusteraddress", "eventshttpaddress"]
+    static let ports = 1...65_535
+
+    let nodeID: Setting<String> = Setting(
+        "NodeID",
+        default: { $0.hostName },
+        describedAs: "the host name",
+        flag: .visible("node-name", short: "n", value: "name"),
+        help: """
+            The node's name in the cluster. Do not change it: the node's subnet and containers are recorded under \
+            it.
+            """
+    )
+    let nodeLabels = Setting(
+        "NodeLabels",
+        default: [String: String](),
+        flag: .visible("label", value: "key=value"),
+        help: "Labels that a service's `placement_preference` can select the node by."
+    )
+    let grpcAddress: Setting<String> = Setting(
+        "GRPCAddress",
+        default: { "\($0.hostAddress):\(DaemonConfiguration.defaultPort)" },
+        describedAs: "the detected address, port 9000",
+        help: """
+            The `HOST:PORT` that the gRPC API listens on. Without `--agent-addr`, `--bind-addr` sets the host. \
+            `--agent-addr` and `--agent-port` set its parts.
+            """
+    )
+    let tlsServerCertificate = Setting(
+        "TLSServerCertificate",
+        default: "",
+        flag: .hidden("tls-cert"),
+        help: "A PEM file with your own certificate for the API, followed by its intermediate certificates."
+    )
+    let tlsServerKey = Setting(
+        "TLSServerKey",
+        default: "",
+        flag: .hidden("tls-key"),
+        help: """
+            A PEM file with the unencrypted private key of `TLSServerCertificate`. It must not be world-readable.
+            """
+    )
+    let tlsClientCertificate = Setting(
+        "TLSClientCertificate",
+        default: "",
+        help: """
+            A PEM file for calls to other nodes. With `TLSClientKey`, it is this node's client certificate. Without \
+            a key, it contains the CAs that verify the other nodes.
+            """
+    )
+    let tlsClientKey = Setting(
+        "TLSClientKey",
+        default: "",
+        help: "A PEM file with the private key of `TLSClientCertificate`."
+    )
+    let tlsInsecureSkipVerify = Setting(
+        "TLSInsecureSkipVerify",
+        default: false,
+        help: "Whether to accept any certificate in calls to other nodes."
+    )
+    let containerdAddress = Setting(
+        "ContainerdAddr",
+        default: "/run/containerd/containerd.sock",
+        flag: .visible("containerd-addr", short: "c", value: "path"),
+        help: "The path of containerd's Unix socket."
+    )
+    let namespace = Setting(
+        "Namespace",
+        default: "default",
+        flag: .hidden("namespace"),
+        help: """
+            The containerd namespace. The daemon manages every container in it that has Stellar's labels. The \
+            environment variable `CONTAINERD_NAMESPACE` changes the default.
+            """
+    )
+    let dataDirectory = Setting(
+        "DataDir",
+        default: "/var/lib/stellar",
+        flag: .visible("data-dir", short: "d", value: "path"),
+        help: "The directory for data that must survive a reboot."
+    )
+    let stateDirectory = Setting(
+        "StateDir",
+        default: "/run/stellar",
+        flag: .hidden("state-dir", short: "s"),
+        help: "The directory for runtime files, such as the API's socket. Its contents must not survive a reboot."
+    )
+    let bridge = Setting(
+        "Bridge",
+        default: "stellar0",
+        flag: .hidden("bridge"),
+        help: "The name of the network bridge that the daemon creates for containers, at most 15 bytes."
+    )
+    let upstreamDNSAddress = Setting(
+        "UpstreamDNSAddr",
+        default: "",
+        describedAs: "the host's DNS servers, or `1.1.1.1:53` if it has none",
+        flag: .hidden("upstream-dns-addr"),
+        help: "The DNS servers for names outside the cluster, as a comma-separated list of `HOST[:PORT]`."
+    )
+    let nameserverClients = Setting(
+        "NameserverClients",
+        default: [String](),
+        flag: .hidden("dns-client"),
+        help: "The IPv4 CIDR ranges that may query the nameserver, in addition to the host and its containers."
+    )
+    let proxyHTTPPort = Setting(
+        "ProxyHTTPPort",
+        default: 80,
+        range: ports,
+        flag: .visible("proxy-http-port", value: "port"),
+        help: "The proxy's HTTP port. It is open only while an app has an `http` endpoint."
+    )
+    let proxyHTTPSPort = Setting(
+        "ProxyHTTPSPort",
+        default: 443,
+        range: ports,
+        flag: .visible("proxy-https-port", value: "port"),
+        help: "The proxy's HTTPS port."
+    )
+    let proxyTrustedRanges = Setting(
+        "ProxyTrustedRanges",
+        default: [String](),
+        flag: .hidden("proxy-trusted-range"),
+        help: """
+            The CIDR ranges, IPv4 or IPv6, of CDNs and load balancers whose forwarding headers the proxy trusts.
+            """
+    )
+    let proxyTLSEmail = Setting(
+        "ProxyTLSEmail",
+        default: "",
+        flag: .visible("proxy-tls-email", value: "email"),
+        help: "The email address of the ACME account that orders HTTPS certificates."
+    )
+    let proxyACMEDirectory = Setting(
+        "ProxyACMEDirectory",
+        default: "",
+        describedAs: "Let's Encrypt",
+        flag: .hidden("proxy-acme-directory"),
+        help: "The `https://` URL of the ACME directory to order certificates from (RFC 8555, section 7.1.1)."
+    )
+    let proxyACMERoots = Setting(
+        "ProxyACMERoots",
+        default: "",
+        describedAs: "the host's root certificates",
+        flag: .hidden("proxy-acme-roots"),
+        help: "A PEM file of root certificates that verify the ACME server."
+    )
+    let proxyACMEAccount = Setting(
+        "ProxyACMEAccount",
+        default: "",
+        flag: .hidden("proxy-acme-account"),
+        help: """
+            The external account binding, if the ACME server requires one (RFC 8555, section 7.3.4): `KEYID:KEY`, or \
+            the path of a file that contains it.
+            """
+    )
+    let gatewayAddress: Setting<String> = Setting(
+        "GatewayAddress",
+        default: { HostPort(host: HostPort($0.grpcAddress)?.host ?? "127.0.0.1", port: 9001).description },
+        describedAs: "the host of `GRPCAddress`, port 9001",
+        help: """
+            The `HOST:PORT` that the HTTP API listens on. An empty string turns the listener off; `sctl dashboard` \
+            and a published dashboard still work.
+            """
+    )
+    let cniBinPaths = Setting(
+        "CNIBinPaths",
+        default: [String](),
+        describedAs: "`/opt/containerd/bin`, `/opt/cni/bin`, `/usr/lib/cni`",
+        flag: .hidden("cni-bin-path"),
+        help: "The directories to search for CNI plugins, in order."
+    )
+    let allowedRuntimes = Setting(
+        "AllowedRuntimes",
+        default: [String](),
+        flag: .hidden("allowed-runtime"),
+        help: """
+            The paths that apps may use as their `runtime`. Other paths are refused, because a path could run any \
+            binary on the host. Runtimes that are given by name need no permission.
+            """
+    )
+    let allowedMounts = Setting(
+        "AllowedMounts",
+        default: [String](),
+        flag: .hidden("allowed-mount"),
+        help: """
+            The host directories that the `deploy` role may bind-mount. Their subdirectories are not included. Do \
+            not list one directory inside another: an app could replace the inner one with a symbolic link.
+            """
+    )
+    let containerAccess = Setting(
+        "ContainerAccess",
+        default: false,
+        flag: .hidden("container-access"),
+        help: """
+            Whether containers may reach the API and gossip ports of nodes. They still need a login, unless the \
+            cluster is insecure.
+            """
+    )
+    let metadataAccess = Setting(
+        "MetadataAccess",
+        default: false,
+        flag: .hidden("metadata-access"),
+        help: """
+            Whether containers may reach link-local addresses (169.254.0.0/16). These include the cloud's metadata \
+            service and the credentials that it serves.
+            """
+    )
+    let adminGroup = Setting(
+        "AdminGroup",
+        default: "",
+        flag: .visible("admin-group", value: "group"),
+        help: """
+            A group on the host whose members get the `admin` role and can use `sctl` without `sudo`. As with \
+            Docker's group, they can become root.
+            """
+    )
+    let domain = Setting(
+        "Domain",
+        default: "",
+        flag: .hidden("domain"),
+        help: """
+            An additional DNS domain for services, besides `stellar`. With `apps.example.com`, the name \
+            `shop.redis.apps.example.com` also resolves. Use the same value on all nodes.
+            """
+    )
+    let foreignRecords = Setting(
+        "ForeignRecords",
+        default: false,
+        flag: .hidden("foreign-records"),
+        help: """
+            Whether `sctl nameserver create` accepts names in external domains, such as `db.example.com`. Containers \
+            then get those records instead of the public ones.
+            """
+    )
+    let cniTimeout = Setting(
+        "CNITimeout",
+        default: Duration.seconds(20),
+        flag: .hidden("cni-timeout"),
+        help: "The timeout for one run of a CNI plugin."
+    )
+    let connectionType = Setting(
+        "ConnectionType",
+        default: DaemonConfiguration.ConnectionType.local,
+        flag: .visible("connection-type", short: "t", value: "profile"),
+        help: """
+            The gossip timing profile: `local`, `lan` or `wan`, from the shortest timeouts to the longest. Use the \
+            same value on all nodes.
+            """
+    )
+    let clusterAddress: Setting<String> = Setting(
+        "ClusterAddress",
+        default: { "\($0.hostAddress):\(DaemonConfiguration.defaultGossipPort)" },
+        describedAs: "the detected address, port 7946",
+        help: """
+            The `IP:PORT` that gossip listens on, with TCP and UDP. `--bind-addr` and `--bind-port` set its parts.
+            """
+    )
+    let advertiseAddress: Setting<String> = Setting(
+        "AdvertiseAddress",
+        default: { "\($0.hostAddress):\(DaemonConfiguration.defaultGossipPort)" },
+        describedAs: "the detected address, port 7946",
+        help: """
+            The `IP:PORT` at which other nodes reach this node's gossip. Behind NAT, use the external address and \
+            port. `--bind-addr` and `--bind-port` also set it, but `ClusterAddress` in the file does not. \
+            `--advertise-addr` and `--advertise-port` set its parts.
+            """
+    )
+    /// Whether to log debug messages. Overrides `LogLevel`.
+    package let debug = Setting("Debug", default: false, help: nil)
+    let peers = Setting(
+        "Peers",
+        default: [String](),
+        flag: .visible("peer", value: "address"),
+        help: """
+            The nodes to join, as `HOST[:PORT]`. The daemon retries indefinitely, and resolves host names on each \
+            attempt. One or two nodes that are usually up are enough.
+            """
+    )
+    let subnet = Setting(
+        "Subnet",
+        default: "172.16.0.0/12",
+        flag: .visible("subnet", value: "cidr"),
+        help: """
+            The IPv4 range for containers. It is divided into 1024 subnets, one per node. Use the same value on all \
+            nodes. If you change it, the node gets a new subnet and its containers restart.
+            """
+    )
+    /// How long `sctl proxy list` waits for a replica to respond.
+    let proxyHealthcheckInterval = Setting(
+        "ProxyHealthcheckInterval",
+        default: Duration.seconds(5),
+        flag: .hidden("proxy-healthcheck-interval"),
+        help: nil
+    )
+    let tlsServerClientCA = Setting(
+        "TLSServerClientCA",
+        default: "",
+        flag: .hidden("tls-client-ca"),
+        help: """
+            A PEM file of CA certificates. If set, the API refuses clients without a certificate from one of these \
+            CAs.
+            """
+    )
+    let clusterName = Setting(
+        "ClusterName",
+        default: "",
+        flag: .hidden("cluster-name"),
+        help: "A name of at most 255 bytes. Nodes ignore gossip from nodes that have a different cluster name."
+    )
+    let gossipKey = Setting(
+        "GossipKey",
+        default: "",
+        flag: .hidden("gossip-key"),
+        help: """
+            The initial gossip encryption key: 16, 24 or 32 bytes in base64 or hexadecimal, or the path of a file \
+            that contains it. An existing `gossip-keys.json` in `DataDir` takes precedence.
+            """
+    )
+    let security = Setting(
+        "Security",
+        default: DaemonConfiguration.Security.cluster,
+        help: """
+            With `cluster`, the API requires a certificate from the cluster's CA. With `none`, which `--insecure` \
+            sets, anyone who can reach the API can use it. Applies when the node first starts. Use the same value on \
+            all nodes.
+            """
+    )
+    let admission = Setting(
+        "Admission",
+        default: AdmissionPolicy.window,
+        flag: .hidden("admission"),
+        help: """
+            How this node admits new nodes. `window` admits hosts on directly connected networks automatically while \
+            the admission window is open. `approve` requires `sctl cluster admit` or a join token. `token` requires \
+            a join token.
+            """
+    )
+    let joinToken = Setting(
+        "JoinToken",
+        default: "",
+        flag: .visible("join", value: "token"),
+        help: """
+            A token that lets this host join a cluster without approval, or the path of a file that contains it. The \
+            environment variable `STELLAR_JOIN` also sets it.
+            """
+    )
+    let overlay = Setting(
+        "Overlay",
+        default: DaemonConfiguration.OverlayKind.routes,
+        flag: .visible("overlay", value: "overlay"),
+        help: """
+            How containers on different nodes reach each other: `routes` for hosts on the same link, `vxlan` for \
+            hosts on any network, or `wireguard`, which also encrypts the traffic. Use the same value on all nodes.
+            """
+    )
+    let vxlanPort = Setting(
+        "VXLANPort",
+        default: 4789,
+        range: ports,
+        flag: .hidden("vxlan-port"),
+        help: """
+            The UDP port of the `vxlan` overlay (RFC 7348). It must be the same on all nodes, and open between them.
+            """
+    )
+    let vxlanID = Setting(
+        "VXLANID",
+        default: 0x53544c,
+        range: 1...0xff_ffff,
+        flag: .hidden("vxlan-id"),
+        help: """
+            The VXLAN network identifier, from 1 to 16777215. Use the same value on all nodes. The default is "STL" \
+            in ASCII, which is unlikely to conflict with other software.
+            """
+    )
+    let wireguardPort = Setting(
+        "WireGuardPort",
+        default: 51820,
+        range: ports,
+        flag: .hidden("wireguard-port"),
+        help: "This node's UDP port for the `wireguard` overlay. It must be open between the nodes."
+    )
+    let logLevel = Setting(
+        "LogLevel",
+        default: DaemonConfiguration.LogLevel.info,
+        flag: .visible("log-level", value: "level"),
+        help: "The lowest level to log: `debug`, `info`, `notice`, `warning` or `error`."
+    )
+    let logFormat = Setting(
+        "LogFormat",
+        default: DaemonConfiguration.LogFormat.text,
+        flag: .hidden("log-format"),
+        help: """
+            The log format: `text`, or `json` for one object per line with `time`, `level`, `part`, `message` and \
+            the message's metadata.
+            """
+    )
+    let registryHostsDirectories = Setting(
+        "RegistryHostsDirs",
+        default: [String](),
+        describedAs: "`/etc/containerd/certs.d`",
+        flag: .hidden("registry-hosts-dir"),
+        help: "The directories that configure registry mirrors and certificates, in containerd's `certs.d` layout."
+    )
+}
