@@ -98,7 +98,11 @@ func tests(_ name: String, _ dependencies: [Target.Dependency], exclude: [String
 
 let publicLibraries = [
     library("StellarCore", []),
-    library("StellarCompose", ["CYAML", "StellarCore"]),
+    library(
+        "StellarClient",
+        ["StellarAPI", "StellarCompose", "StellarCore", "StellarPlatform", "StellarRPC", logging, protobuf]
+    ),
+    library("StellarCompose", ["COpenSSL", "CYAML", "StellarCore", "StellarPlatform", swiftSystem]),
     library(
         "StellarGossip",
         ["COpenSSL", "CZlib", "StellarLimits", "StellarSystem", deque, logging, nioCore, nioPosix, swiftSystem]
@@ -121,8 +125,8 @@ let executables = [
     executable(
         "stellar",
         [
-            "CStellarCrash", "StellarAPI", "StellarCore", "StellarDaemon", "StellarNet", "StellarNode", "StellarProxy",
-            "StellarRPC", "StellarRPCProtobuf", "StellarSystem", argumentParser, logging, nioPosix, protobuf,
+            "CStellarCrash", "StellarAPI", "StellarDaemon", "StellarNet", "StellarNode", "StellarProxy",
+            "StellarSystem", argumentParser, logging,
         ]
     ),
     executable("sctl", ["StellarCLI"]),
@@ -138,8 +142,8 @@ let internalLibraries = [
         "StellarCLI",
         in: internals,
         [
-            "CStellarPackaging", "StellarAPI", "StellarCompose", "StellarCore", "StellarPlatform", "StellarRPC",
-            "StellarRPCProtobuf", argumentParser, logging, nioCore, nioPosix, protobuf, swiftSystem,
+            "CStellarPackaging", "StellarAPI", "StellarClient", "StellarCompose", "StellarCore", "StellarPlatform",
+            "StellarRPC", "StellarRPCProtobuf", argumentParser, logging, nioCore, nioPosix, protobuf, swiftSystem,
         ]
     ),
     library(
@@ -147,9 +151,9 @@ let internalLibraries = [
         in: internals,
         [
             "StellarAPI", "StellarAgent", "StellarCore", "StellarGateway", "StellarGossip", "StellarLogs",
-            "StellarMonitoring", "StellarNet", "StellarNode", "StellarOrchestrator", "StellarPeers", "StellarProxy",
-            "StellarRPC", "StellarRPCProtobuf", "StellarRuntime", "StellarState", "StellarStore", "StellarSystem",
-            lifecycle, logging, nioCore, nioPosix, protobuf, signals, swiftSystem,
+            "StellarMonitoring", "StellarNet", "StellarNode", "StellarOrchestrator", "StellarPeers", "StellarPlatform",
+            "StellarProxy", "StellarRPC", "StellarRPCProtobuf", "StellarRuntime", "StellarState", "StellarStore",
+            "StellarSystem", lifecycle, logging, nioCore, nioPosix, protobuf, signals, swiftSystem,
         ]
     ),
     library(
@@ -182,8 +186,8 @@ let internalLibraries = [
         in: internals,
         [
             "StellarAPI", "StellarAgent", "StellarCore", "StellarLogs", "StellarNet", "StellarOrchestrator",
-            "StellarPeers", "StellarRPC", "StellarRPCProtobuf", "StellarRuntime", "StellarState", "StellarStore",
-            "StellarSystem", logging, nioCore, nioPosix, protobuf,
+            "StellarPeers", "StellarPlatform", "StellarRPC", "StellarRPCProtobuf", "StellarRuntime", "StellarState",
+            "StellarStore", "StellarSystem", logging, nioCore, nioPosix, protobuf,
         ]
     ),
     library(
@@ -220,7 +224,7 @@ let internalLibraries = [
     ),
     library("StellarRPCProtobuf", in: internals, ["StellarRPC", nioCore, protobuf]),
     library("StellarSystem", in: internals, ["COpenSSL", "CStellarLinux", "StellarCore", subprocess, swiftSystem]),
-    library("StellarPlatform", in: internals, []),
+    library("StellarPlatform", in: internals, [swiftSystem]),
     library("StellarLimits", in: internals, [nioCore]),
     // A logger process runs for each container, so this target has no dependencies.
     library("StellarLogs", in: internals, []),
@@ -310,15 +314,15 @@ let testTargets = [
     tests(
         "SctlTests",
         [
-            "StellarAPI", "StellarCLI", "StellarCompose", "StellarCore", "StellarRPC", "StellarRPCProtobuf",
-            "StellarTestKit", "sctl", argumentParser, protobuf,
+            "StellarAPI", "StellarCLI", "StellarCompose", "StellarCore", "StellarPlatform", "StellarRPC",
+            "StellarRPCProtobuf", "StellarTestKit", "sctl", argumentParser, protobuf,
         ]
     ),
     tests(
         "IntegrationTests",
         [
-            "StellarAPI", "StellarCore", "StellarRPC", "StellarRPCProtobuf", "StellarStore", "StellarTestKit",
-            "stellar", "sctl", "stellar-lab", "stellar-log", nioCore, protobuf,
+            "StellarAPI", "StellarClient", "StellarCompose", "StellarCore", "StellarRPC", "StellarRPCProtobuf",
+            "StellarStore", "StellarTestKit", "stellar", "sctl", "stellar-lab", "stellar-log", nioCore, protobuf,
         ],
         exclude: ["probes", "webapp"]
     ),

@@ -15,6 +15,8 @@ let package = Package(
     name: "Embedding",
     dependencies: [.package(name: "stellar", path: "../..")],
     targets: [
+        example("DeployProject", using: "StellarClient", "StellarCompose", "StellarCore"),
+        example("LoadCompose", using: "StellarCompose", "StellarCore"),
         example("Embedding", using: "StellarCore"),
         example("AppInCode", using: "StellarCore"),
     ]

@@ -1,3 +1,4 @@
+import StellarCore
 import StellarRPC
 import Testing
 
@@ -31,7 +32,7 @@ struct StellarEndpointTests {
 
     @Test("Invalid addresses are refused", arguments: ["", "unix://", "h:99999", ":9000:9000"])
     func refused(_ text: String) {
-        #expect(throws: StellarEndpointError.self) { try endpoint(text) }
+        #expect(throws: StellarError.self) { try endpoint(text) }
     }
 
     @Test("Without files it is plaintext")
@@ -63,7 +64,7 @@ struct StellarEndpointTests {
     @Test("A CA file works with a client certificate, which requires its key")
     func authority() throws {
         #expect(try endpoint(cert: "c", key: "k", ca: "ca").tls?.trustRoots == .file("ca"))
-        #expect(throws: StellarEndpointError.self) { try endpoint(cert: "c", ca: "ca") }
-        #expect(throws: StellarEndpointError.self) { try endpoint(key: "k") }
+        #expect(throws: StellarError.self) { try endpoint(cert: "c", ca: "ca") }
+        #expect(throws: StellarError.self) { try endpoint(key: "k") }
     }
 }

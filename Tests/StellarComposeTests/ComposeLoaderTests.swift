@@ -3,24 +3,24 @@ import StellarCore
 import Testing
 
 @Suite struct ComposeLoaderTests {
-    private func load(_ yaml: String, others: [String: String] = [:]) -> ComposeProject {
+    private func load(_ yaml: String, others: [String: String] = [:]) -> ComposeModel {
         LoaderFixture(testDescription: "", files: others.merging(["compose.yaml": yaml]) { $1 }).load()
     }
 
-    private func messages(of project: ComposeProject, _ severity: Diagnostic.Severity = .error) -> [String] {
+    private func messages(of project: ComposeModel, _ severity: Diagnostic.Severity = .error) -> [String] {
         project.diagnostics.filter { $0.severity == severity }.map { diagnostic in
             [diagnostic.offset.map(project.sources.position) ?? "", diagnostic.path, diagnostic.message]
                 .filter { !$0.isEmpty }.joined(separator: ": ")
         }
     }
 
-    private func expect(_ project: ComposeProject, toEqual yaml: String) throws {
+    private func expect(_ project: ComposeModel, toEqual yaml: String) throws {
         let expected = try YAMLReader.read(Array(yaml.utf8), maximumSize: .max)
         #expect(messages(of: project) == [])
         #expect(differences(actual: project.root.leaves(), expected: expected.leaves()) == [])
     }
 
-    private func expect(_ project: ComposeProject, toFailWith starts: [String]) {
+    private func expect(_ project: ComposeModel, toFailWith starts: [String]) {
         let actual = messages(of: project)
         #expect(actual.count == starts.count && zip(actual, starts).allSatisfy { $0.hasPrefix($1) }, "\(actual)")
     }

@@ -107,7 +107,7 @@ private struct DiskFiles: ProjectFiles {
 
 /// Brings the loader's result and Compose's into the same form.
 private struct Comparison {
-    let project: ComposeProject
+    let project: ComposeModel
     let oracle: JSONNode
 
     var problems: [String] {

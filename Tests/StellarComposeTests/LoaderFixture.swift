@@ -14,7 +14,7 @@ struct LoaderFixture: Sendable, CustomTestStringConvertible {
     /// The loaded document, as YAML.
     var expected = ""
 
-    func load(in directory: String, from files: any ProjectFiles) -> ComposeProject {
+    func load(in directory: String, from files: any ProjectFiles) -> ComposeModel {
         var loader = ComposeLoader(workingDirectory: directory, environment: variables, files: files)
         loader.paths = paths
         loader.envFiles = envFiles
@@ -23,7 +23,7 @@ struct LoaderFixture: Sendable, CustomTestStringConvertible {
     }
 
     /// Loads the project from memory.
-    func load() -> ComposeProject {
+    func load() -> ComposeModel {
         let contents = Dictionary(uniqueKeysWithValues: files.map { ("/srv/shop/" + $0, $1) })
         return load(in: "/srv/shop", from: MemoryFiles(contents: contents))
     }

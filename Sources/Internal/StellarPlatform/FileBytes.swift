@@ -1,4 +1,3 @@
-import StellarPlatform
 import SystemPackage
 
 /// Blocking file and stream I/O for command-line tools.
@@ -26,7 +25,7 @@ package enum FileBytes {
         var bytes: [UInt8] = []
         var chunk = [UInt8](repeating: 0, count: 65_536)
         while true {
-            let count = StellarPlatform.read(descriptor, &chunk, chunk.count)
+            let count = Glibc.read(descriptor, &chunk, chunk.count)
             if count < 0 {
                 if errno == EINTR { continue }
                 throw ReadError(description: Errno(rawValue: errno).description)
@@ -45,7 +44,7 @@ package enum FileBytes {
         var written = 0
         while written < bytes.count {
             let count = bytes.withUnsafeBytes { buffer in
-                StellarPlatform.write(descriptor, buffer.baseAddress?.advanced(by: written), buffer.count - written)
+                Glibc.write(descriptor, buffer.baseAddress?.advanced(by: written), buffer.count - written)
             }
             if count < 0 {
                 if errno == EINTR { continue }

@@ -72,3 +72,9 @@ package func makeSpawnActions() -> SpawnActions {
     posix_spawn_file_actions_init(&actions)
     return actions
 }
+
+/// The directory with sctl's logins, and then the one that is used when `XDG_CONFIG_HOME` is not set.
+package var clientConfigurationDirectories: [String] {
+    [environmentVariable("XDG_CONFIG_HOME"), environmentVariable("HOME").map { "\($0)/.config" }].compactMap(\.self).map
+    { "\($0)/stellar" }
+}

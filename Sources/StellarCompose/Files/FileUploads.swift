@@ -1,19 +1,13 @@
-import StellarAPI
-import StellarCompose
+import COpenSSL
 import StellarCore
 import StellarPlatform
 import SystemPackage
 
 /// Reads the `source` of each entry of `files` in an app's document, and replaces it with the `digest` of its content.
 struct FileUploads {
-    struct Problem: Error {
-        var offset: Int
-        var message: String
-    }
-
     /// The content for the request's `files`.
     private(set) var uploads: [Data] = []
-    private(set) var errors: [Problem] = []
+    private(set) var errors: [Diagnostic] = []
 
     private let directory: String
     private let reader: ProjectReader
@@ -42,7 +36,7 @@ struct FileUploads {
             members[index].name = "digest"
             file.value = .object(members)
         } catch {
-            errors.append(Problem(offset: members[index].node.offset, message: error.message))
+            errors.append(Diagnostic(.error, "", at: members[index].node.offset, error.message))
         }
     }
 
@@ -51,7 +45,9 @@ struct FileUploads {
         if let digest = digests[path] { return digest }
         var reader = TreeReader(source: source, project: reader)
         let bytes = try reader.tree(at: path, shownAs: source).encoded
-        let digest = FileTree.digest(of: bytes)
+        var hash = [UInt8](repeating: 0, count: Int(SHA256_DIGEST_LENGTH))
+        SHA256(bytes, bytes.count, &hash)
+        let digest = "sha256:" + hash.map { ($0 < 16 ? "0" : "") + String($0, radix: 16) }.joined()
         if !digests.values.contains(digest) {
             guard uploads.reduce(bytes.count, { $0 + $1.count }) <= FileTree.maximumSizePerApp else {
                 throw .overLimit("with \(source), the app has more than \(FileTree.maximumSizePerApp / 1_000_000) MB")
@@ -139,13 +135,13 @@ private struct TreeReader {
 
 extension String {
     /// The path with its symbolic links resolved; nil if that fails, with the reason in `errno`.
-    var realPath: String? {
+    package var realPath: String? {
         guard let resolved = realpath(self, nil) else { return nil }
         defer { free(resolved) }
         return String(cString: resolved)
     }
 
-    func isPath(atOrBelow directory: String) -> Bool { pathParts.starts(with: directory.pathParts) }
+    package func isPath(atOrBelow directory: String) -> Bool { pathParts.starts(with: directory.pathParts) }
 }
 
 extension JSONNode {

@@ -1,5 +1,3 @@
-import StellarAPI
-import StellarCompose
 import StellarCore
 import StellarPlatform
 import Synchronization
@@ -9,9 +7,9 @@ import SystemPackage
 ///
 /// The path's symbolic links are resolved first. It must then be in the project's directory or Git repository, or the user must
 /// allow it. sctl's own directory, which holds the logins, is always refused.
-final class ProjectReader: ProjectFiles {
-    struct Problem: Error, CustomStringConvertible {
-        var description: String
+package final class ProjectReader: ProjectFiles {
+    package struct Problem: Error, CustomStringConvertible {
+        package var description: String
     }
 
     /// The content of the path `-`.
@@ -35,7 +33,7 @@ final class ProjectReader: ProjectFiles {
         self.confirm = confirm
     }
 
-    func enterProject(at directory: String) {
+    package func enterProject(at directory: String) {
         // With `-f /dev/stdin`, the directory is no project.
         guard let real = directory.realPath, !real.isKernelPath else { return }
         let parents = sequence(first: real) { $0 == "/" ? nil : LexicalPath.absolute("..", in: $0) }
@@ -50,19 +48,19 @@ final class ProjectReader: ProjectFiles {
     }
 
     /// Returns the real path of a file or directory, if the project may use it.
-    func resolve(_ path: String) throws(Problem) -> String {
+    package func resolve(_ path: String) throws(Problem) -> String {
         guard let real = path.realPath else {
             // A pipe, such as the shell's <(…), has no real path.
             let reason = Errno(rawValue: errno).description
             if typed.contains(path) { return path }
             throw Problem(description: reason)
         }
-        for own in SavedContext.possibleFolders.compactMap(\.realPath)
+        for own in clientConfigurationDirectories.compactMap(\.realPath)
         where real.isPath(atOrBelow: own) || own.isPath(atOrBelow: real) {
             throw Problem(description: "this would expose \(own), where sctl keeps your logins")
         }
         guard !allowed.withLock({ $0.contains { real.isPath(atOrBelow: $0) } }) else { return real }
-        let question = "The project uses \(real), which is not part of it. Allow it?".singleLine
+        let question = "The project uses \(real), which is not part of it. Allow it?"
         guard !declined.withLock({ $0.contains(real) }), confirm(question) else {
             declined.withLock { _ = $0.insert(real) }
             throw Problem(description: "it is outside the project; to use it, add --allow-path \(real.shellQuoted)")
@@ -71,11 +69,11 @@ final class ProjectReader: ProjectFiles {
         return real
     }
 
-    func read(_ path: String, limit: Int) throws -> [UInt8] {
+    package func read(_ path: String, limit: Int) throws -> [UInt8] {
         try path == "-" ? standardInput : FileBytes.read(resolve(path), limit: limit)
     }
 
-    func kind(of path: String) -> ProjectFileKind? {
+    package func kind(of path: String) -> ProjectFileKind? {
         var status = stat()
         guard stat(path, &status) == 0 else { return nil }
         guard status.st_mode & S_IFMT == S_IFDIR else { return status.st_mode & S_IFMT == S_IFREG ? .file : .other }

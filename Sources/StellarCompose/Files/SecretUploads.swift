@@ -1,4 +1,3 @@
-import StellarAPI
 import StellarCore
 import StellarPlatform
 
@@ -6,7 +5,7 @@ import StellarPlatform
 struct SecretUploads {
     /// The values for the request's `secrets`, by name.
     private(set) var uploads: [String: Data] = [:]
-    private(set) var errors: [FileUploads.Problem] = []
+    private(set) var errors: [Diagnostic] = []
 
     private let directory: String
     private let reader: ProjectReader
@@ -39,7 +38,9 @@ struct SecretUploads {
         do {
             uploads[secret.name] = Data(kind == "file" ? try content(ofFile: source) : try value(ofVariable: source))
         } catch {
-            errors.append(.init(offset: members[0].node.offset, message: "secret \(secret.name): \(error.description)"))
+            errors.append(
+                Diagnostic(.error, "", at: members[0].node.offset, "secret \(secret.name): \(error.description)")
+            )
         }
         return true
     }

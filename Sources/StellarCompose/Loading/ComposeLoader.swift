@@ -24,8 +24,8 @@ package struct ComposeLoader {
         self.files = files
     }
 
-    /// Loads the project. Problems are in its ``ComposeProject/diagnostics``; if a file is unusable, the root is null.
-    package func load() -> ComposeProject {
+    /// Loads the project. Problems are in its ``ComposeModel/diagnostics``; if a file is unusable, the root is null.
+    package func load() -> ComposeModel {
         let context = LoadContext(files: files, workingDirectory: workingDirectory)
         var project = load(context: context)
         context.reportUnsetVariables()
@@ -34,8 +34,8 @@ package struct ComposeLoader {
         return project
     }
 
-    private func load(context: LoadContext) -> ComposeProject {
-        var project = ComposeProject(name: "", directory: workingDirectory, root: JSONNode(.null))
+    private func load(context: LoadContext) -> ComposeModel {
+        var project = ComposeModel(name: "", directory: workingDirectory, root: JSONNode(.null))
         // A .env file can name the compose files, whose directory can have another .env file.
         let firstDirectory = directory(of: paths.map(absolute))
         let named = environment["COMPOSE_FILE", default: ""].split(separator: ":").map { absolute(String($0)) }

@@ -3,7 +3,7 @@ package import StellarCore
 /// A compose project after loading: its files are interpolated and merged, and short syntaxes are expanded.
 ///
 /// See the Compose Specification, https://compose-spec.io.
-package struct ComposeProject: Sendable {
+package struct ComposeModel: Sendable {
     /// The project name, normalized as Compose does it. It may contain underscores.
     package var name: String
     /// The absolute path of the project directory.
@@ -20,34 +20,6 @@ package struct ComposeProject: Sendable {
     package var sources = SourceMap()
     /// Errors and warnings from loading. A value that has an error is left out of ``root``.
     package var diagnostics: [Diagnostic] = []
-}
-
-/// A message about a place in a compose file.
-package struct Diagnostic: Error, Sendable, Hashable {
-    package enum Severity: Sendable, Hashable {
-        /// The project cannot be deployed.
-        case error
-        /// The project behaves differently than under Docker, and the user may need to act.
-        case warning
-        /// Says how something was translated.
-        case note
-        /// A key has no effect in a cluster, and needs no action. The message is just the key's name.
-        case ignored
-    }
-
-    package var severity: Severity
-    /// The path of the key, such as `services.web.ports`; empty for the whole file.
-    package var path: String
-    /// An offset in a ``SourceMap``; nil if the message is not about one place.
-    package var offset: Int?
-    package var message: String
-
-    package init(_ severity: Severity, _ path: String, at offset: Int?, _ message: String) {
-        self.severity = severity
-        self.path = path
-        self.offset = offset
-        self.message = message
-    }
 }
 
 /// The files of a project, laid end to end, so that a single offset identifies a file, a line and a column.
@@ -77,21 +49,23 @@ package struct SourceMap: Sendable {
         return rest.indices.lazy.filter { rest[$0] & 0xC0 != 0x80 }.dropFirst(max(column - 1, 0)).first ?? rest.endIndex
     }
 
-    /// A diagnostic as `file:line:column: path: message`. One without a position names the first file.
-    package func describe(_ diagnostic: Diagnostic) -> String {
-        let place = diagnostic.offset.map(position(of:)) ?? files.first?.name ?? ""
-        return [place, diagnostic.path, diagnostic.message].filter { !$0.isEmpty }.joined(separator: ": ")
-    }
-
-    /// The position of an offset, as `file:line:column`. Lines and columns count from 1.
-    package func position(of offset: Int) -> String {
-        guard let file = files.last(where: { $0.start <= offset }) else { return "" }
+    /// Fills in the file, line and column of a diagnostic. One without an offset names the first file.
+    package func locate(_ diagnostic: Diagnostic) -> Diagnostic {
+        var located = diagnostic
+        guard let file = files.last(where: { $0.start <= diagnostic.offset ?? 0 }) else { return located }
+        located.file = file.name
+        guard let offset = diagnostic.offset else { return located }
         let before = file.bytes.prefix(offset - file.start)
         let lineStart = before.lastIndex(of: UInt8(ascii: "\n")).map { $0 + 1 } ?? 0
-        let line = before.count { $0 == UInt8(ascii: "\n") } + 1
-        let column = before[lineStart...].count { $0 & 0xC0 != 0x80 } + 1
-        return "\(file.name):\(line):\(column)"
+        located.line = before.count { $0 == UInt8(ascii: "\n") } + 1
+        located.column = before[lineStart...].count { $0 & 0xC0 != 0x80 } + 1
+        return located
     }
+
+    package func describe(_ diagnostic: Diagnostic) -> String { locate(diagnostic).description }
+
+    /// The position of an offset, as `file:line:column`.
+    package func position(of offset: Int) -> String { describe(Diagnostic(.note, "", at: offset, "")) }
 }
 
 /// The file system, as the loader and the translator see it. All paths are absolute.

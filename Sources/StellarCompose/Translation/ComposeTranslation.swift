@@ -15,7 +15,7 @@ package struct ComposeTranslation: Sendable {
     ///
     /// - Parameter existingVolumes: the names of the volumes that the app has in the cluster. A directory that was deployed
     ///   as a volume remains one, even if it has content by now.
-    package init(_ project: ComposeProject, files: any ProjectFiles, existingVolumes: Set<String> = []) {
+    package init(_ project: ComposeModel, files: any ProjectFiles, existingVolumes: Set<String> = []) {
         var translator = ProjectTranslator(project, files: files, existingVolumes: existingVolumes)
         name = Name.suggestion(for: project.name)
         guard !project.root.isNull else {
@@ -60,7 +60,7 @@ struct ProjectTranslator {
     /// The service that each DNS name belongs to, by the name in lower case.
     var nameOwners: [String: String] = [:]
 
-    init(_ project: ComposeProject, files: any ProjectFiles, existingVolumes: Set<String>) {
+    init(_ project: ComposeModel, files: any ProjectFiles, existingVolumes: Set<String>) {
         let root = ComposeValue(node: project.root, offset: project.root.offset)
         self.root = root
         name = project.name

@@ -1,5 +1,6 @@
 import Glibc
 import StellarAPI
+import StellarPlatform
 import StellarRPC
 import StellarRPCProtobuf
 import StellarTestKit

@@ -4,6 +4,7 @@ import StellarTestKit
 import Testing
 
 @testable import StellarCLI
+@testable import StellarCompose
 
 @Suite struct FileUploadsTests {
     /// Runs `script` in a new project directory, and resolves an app that has these sources.

@@ -5,6 +5,7 @@ import StellarTestKit
 import Testing
 
 @testable import StellarCLI
+@testable import StellarCompose
 
 @Suite struct SecretVerbTests {
     @Test(arguments: [["shop.pw", "hunter2"], ["shop.pw=hunter2"]])

@@ -1,6 +1,7 @@
 public import Logging
 public import NIOCore
 public import NIOPosix
+import StellarCore
 public import StellarRPC
 
 extension APIClient {
@@ -21,18 +22,18 @@ extension APIClient {
     ///   - logger: The logger for connection events. By default, nothing is logged.
     ///   - body: A closure that uses the client. Do not use the client after the closure returns.
     /// - Returns: The value that `body` returns.
-    /// - Throws: ``StellarEndpointError`` if the SSH tunnel fails, `RPCError` if a call fails, or any error that `body`
+    /// - Throws: `StellarError` if the SSH tunnel fails, `RPCError` if a call fails, or any error that `body`
     ///   throws.
-    public static func connected<Result>(
+    public nonisolated(nonsending) static func connected<Result>(
         to endpoint: StellarEndpoint,
         configuration: RPCClientConfiguration = .init(),
         options: RPCCallOptions = .init(),
         eventLoopGroup: any EventLoopGroup = MultiThreadedEventLoopGroup.singleton,
         logger: Logger = Logger(label: "stellar.client", factory: { _ in SwiftLogNoOpLogHandler() }),
-        _ body: (APIClient) async throws -> Result
+        _ body: nonisolated(nonsending) (APIClient) async throws -> Result
     ) async throws -> Result {
         // Returns nil if the node is unreachable and there are more nodes to try.
-        func run(_ endpoint: StellarEndpoint, isLast: Bool) async throws -> Result? {
+        nonisolated(nonsending) func run(_ endpoint: StellarEndpoint, isLast: Bool) async throws -> Result? {
             var configuration = configuration
             configuration.tls = endpoint.tls
             let socket = endpoint.tls == nil ? SocketLink.socket(for: endpoint.address) : nil
@@ -54,14 +55,14 @@ extension APIClient {
                 throw error
             }
         }
-        func run(through host: SSHHost, isLast: Bool) async throws -> Result? {
+        nonisolated(nonsending) func run(through host: SSHHost, isLast: Bool) async throws -> Result? {
             let tunnel: SSHTunnel
-            do { tunnel = try await SSHTunnel.open(host) } catch is StellarEndpointError where !isLast { return nil }
+            do { tunnel = try await SSHTunnel.open(host) } catch is StellarError where !isLast { return nil }
             defer { tunnel.close() }
             do {
                 return try await run(endpoint.through(tunnel), isLast: isLast)
             } catch let error as RPCError where error.code == .unavailable && error.message.contains(tunnel.socket) {
-                throw StellarEndpointError(.unavailable, "no daemon responds at \(host)")
+                throw StellarError(.unavailable, "no daemon responds at \(host)")
             }
         }
         let known = endpoint.ssh.map { [$0] + endpoint.otherHosts } ?? []

@@ -1,3 +1,4 @@
+package import StellarCore
 import StellarPlatform
 import Synchronization
 import SystemPackage
@@ -41,11 +42,11 @@ package struct SSHHost: Sendable, Equatable, CustomStringConvertible {
     }
 
     /// Creates a private directory whose path is short enough for a Unix socket.
-    package static func makeControlDirectory() throws(StellarEndpointError) -> String {
+    package static func makeControlDirectory() throws(StellarError) -> String {
         var template = Array("/tmp/sctl-XXXXXX".utf8CString)
         guard mkdtemp(&template) != nil else {
-            throw StellarEndpointError(
-                .invalid,
+            throw StellarError(
+                .invalidArgument,
                 "cannot create a directory in /tmp: \(Errno(rawValue: errno))"
             )
         }
@@ -81,7 +82,7 @@ package final class SSHTunnel: @unchecked Sendable {  // why: the FILE is only p
         (self.host, self.folder, self.input) = (host, folder, input)
     }
 
-    /// - Throws: ``StellarEndpointError`` if ssh exits. ssh prints the reason to standard error.
+    /// - Throws: `StellarError` if ssh exits. ssh prints the reason to standard error.
     static func open(_ host: SSHHost) async throws -> SSHTunnel {
         if let tunnel = existing(to: host) { return tunnel }
         let folder = try SSHHost.makeControlDirectory()
@@ -93,7 +94,7 @@ package final class SSHTunnel: @unchecked Sendable {  // why: the FILE is only p
         let script = "trap : INT TERM HUP; \(command) > '\(folder)/ready'; rm -rf '\(folder)'"
         guard let input = popen(script, "w") else {
             rmdir(folder)
-            throw StellarEndpointError(.invalid, "cannot start ssh: \(Errno(rawValue: errno))")
+            throw StellarError(.invalidArgument, "cannot start ssh: \(Errno(rawValue: errno))")
         }
         // If another child process inherited the pipe, it would keep ssh running.
         _ = fcntl(fileno(input), F_SETFD, FD_CLOEXEC)
@@ -116,7 +117,7 @@ package final class SSHTunnel: @unchecked Sendable {  // why: the FILE is only p
 
     private func waitUntilReady() async throws {
         while (try? FileBytes.read("\(folder)/ready", limit: 4096))?.isEmpty ?? true {
-            guard !hasExited else { throw StellarEndpointError(.unavailable, "\(host) cannot be reached through ssh") }
+            guard !hasExited else { throw StellarError(.unavailable, "\(host) cannot be reached through ssh") }
             try await Task.sleep(for: Self.interval)
         }
     }

@@ -1,3 +1,4 @@
+package import StellarCore
 import StellarPlatform
 import SystemPackage
 
@@ -29,7 +30,7 @@ package struct SavedContext: Sendable {
         }
     }
 
-    package func endpoint() throws(StellarEndpointError) -> StellarEndpoint {
+    package func endpoint() throws(StellarError) -> StellarEndpoint {
         switch content {
         case .login(let login): return StellarEndpoint.of(login, path: path)
         case .address(let address):
@@ -40,7 +41,7 @@ package struct SavedContext: Sendable {
     }
 
     /// Records a node's SSH address, or forgets it if `host` is nil. The context must have been saved with an address.
-    package func setHost(_ host: SSHHost?, of node: String) throws(StellarEndpointError) {
+    package func setHost(_ host: SSHHost?, of node: String) throws(StellarError) {
         guard case .address(var address) = content, let folder = Self.folder else { return }
         var nodes = nodes.filter { $0.value != host }
         nodes[node] = host
@@ -52,16 +53,7 @@ package struct SavedContext: Sendable {
 
     // MARK: Files
 
-    /// The configuration directory, or `nil` if neither `XDG_CONFIG_HOME` nor `HOME` is set.
-    private static var folder: String? {
-        let home = environmentVariable("HOME").map { "\($0)/.config" }
-        return (environmentVariable("XDG_CONFIG_HOME") ?? home).map { "\($0)/stellar" }
-    }
-
-    /// The configuration directory, and the one that is used when `XDG_CONFIG_HOME` is not set.
-    package static var possibleFolders: [String] {
-        [folder, environmentVariable("HOME").map { "\($0)/.config/stellar" }].compactMap(\.self)
-    }
+    private static var folder: String? { clientConfigurationDirectories.first }
 
     private static func read(_ path: String, name: String) -> SavedContext? {
         guard let bytes = try? FileBytes.read(path, limit: LoginFile.maximumBytes) else { return nil }
@@ -91,11 +83,11 @@ package struct SavedContext: Sendable {
         return target.split(separator: "/").last.map(String.init)
     }
 
-    /// - Throws: ``StellarEndpointError`` if there is no context with this name.
-    package static func named(_ name: String) throws(StellarEndpointError) -> SavedContext {
+    /// - Throws: `StellarError` if there is no context with this name.
+    package static func named(_ name: String) throws(StellarError) -> SavedContext {
         try check(name)
         guard let folder, let context = read("\(folder)/contexts/\(name)", name: name) else {
-            throw StellarEndpointError(.notFound, "there is no context \(name) (see: sctl context list)")
+            throw StellarError(.notFound, "there is no context \(name) (see: sctl context list)")
         }
         return context
     }
@@ -107,26 +99,26 @@ package struct SavedContext: Sendable {
         return names.filter { !$0.hasPrefix(".") }.sorted().compactMap { read("\(folder)/contexts/\($0)", name: $0) }
     }
 
-    /// - Throws: ``StellarEndpointError`` if `name` is not a valid context name.
-    package static func check(_ name: String) throws(StellarEndpointError) {
+    /// - Throws: `StellarError` if `name` is not a valid context name.
+    package static func check(_ name: String) throws(StellarError) {
         guard !name.isEmpty, !name.hasPrefix("."), !name.contains("/"), name.utf8.count < 100 else {
-            throw StellarEndpointError(.invalid, "invalid context name \"\(name)\": use letters, digits and hyphens")
+            throw StellarError(.invalidArgument, "invalid context name \"\(name)\": use letters, digits and hyphens")
         }
     }
 
     /// Saves a login or an address under `name`, and makes it the current context.
-    package static func save(_ name: String, _ bytes: [UInt8]) throws(StellarEndpointError) {
+    package static func save(_ name: String, _ bytes: [UInt8]) throws(StellarError) {
         try check(name)
-        guard let folder else { throw StellarEndpointError(.invalid, "cannot save the context: HOME is not set") }
+        guard let folder else { throw StellarError(.invalidArgument, "cannot save the context: HOME is not set") }
         prepare(folder)
         try write(bytes, name, in: "\(folder)/contexts")
         try use(name)
     }
 
     /// Writes a temporary file that is needed while creating a context, and returns its path.
-    package static func temporaryFile(_ bytes: [UInt8], for name: String) throws(StellarEndpointError) -> String {
+    package static func temporaryFile(_ bytes: [UInt8], for name: String) throws(StellarError) -> String {
         try check(name)
-        guard let folder else { throw StellarEndpointError(.invalid, "cannot save the context: HOME is not set") }
+        guard let folder else { throw StellarError(.invalidArgument, "cannot save the context: HOME is not set") }
         prepare(folder)
         try write(bytes, ".\(name).pem", in: folder)
         return "\(folder)/.\(name).pem"
@@ -137,46 +129,46 @@ package struct SavedContext: Sendable {
         for count in 1...parts.count { mkdir("/" + parts.prefix(count).joined(separator: "/"), 0o700) }
     }
 
-    package static func save(_ name: String, address: String) throws(StellarEndpointError) {
+    package static func save(_ name: String, address: String) throws(StellarError) {
         _ = try StellarEndpoint(address)
         try save(name, Array("\(header)\n\(mark)\(address)\n".utf8))
     }
 
-    private static func write(_ bytes: [UInt8], _ name: String, in folder: String) throws(StellarEndpointError) {
+    private static func write(_ bytes: [UInt8], _ name: String, in folder: String) throws(StellarError) {
         // Context names cannot start with a dot, so the temporary file cannot collide with one.
         let (path, new) = ("\(folder)/\(name)", "\(folder)/.new")
         unlink(new)
         let descriptor = open(new, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0o600)
         guard descriptor >= 0 else {
-            throw StellarEndpointError(.invalid, "cannot write \(path): \(Errno(rawValue: errno))")
+            throw StellarError(.invalidArgument, "cannot write \(path): \(Errno(rawValue: errno))")
         }
         defer { close(descriptor) }
         do {
             _ = try FileBytes.write(bytes, to: descriptor)
         } catch {
-            throw StellarEndpointError(.invalid, "cannot write \(path): \(error)")
+            throw StellarError(.invalidArgument, "cannot write \(path): \(error)")
         }
         guard rename(new, path) == 0 else {
-            throw StellarEndpointError(.invalid, "cannot write \(path): \(Errno(rawValue: errno))")
+            throw StellarError(.invalidArgument, "cannot write \(path): \(Errno(rawValue: errno))")
         }
     }
 
-    package static func use(_ name: String) throws(StellarEndpointError) {
+    package static func use(_ name: String) throws(StellarError) {
         _ = try named(name)
         guard let folder else { return }
         prepare(folder)
         let new = "\(folder)/login.new"
         unlink(new)
         guard symlink("contexts/\(name)", new) == 0, rename(new, "\(folder)/login") == 0 else {
-            throw StellarEndpointError(.invalid, "cannot write \(folder)/login: \(Errno(rawValue: errno))")
+            throw StellarError(.invalidArgument, "cannot write \(folder)/login: \(Errno(rawValue: errno))")
         }
     }
 
     /// Deletes the context. If it was the current context, none is current afterwards.
-    package func remove() throws(StellarEndpointError) {
+    package func remove() throws(StellarError) {
         let isCurrent = Self.currentName == name || Self.currentName == nil
         guard unlink(path) == 0 else {
-            throw StellarEndpointError(.invalid, "cannot remove \(path): \(Errno(rawValue: errno))")
+            throw StellarError(.invalidArgument, "cannot remove \(path): \(Errno(rawValue: errno))")
         }
         if isCurrent, let folder = Self.folder {
             unlink("\(folder)/login")

@@ -1,3 +1,4 @@
+public import StellarCore
 import StellarPlatform
 package import StellarRPC
 
@@ -35,14 +36,14 @@ public struct StellarEndpoint: Sendable, Equatable, CustomStringConvertible {
     ///   - text: `HOST[:PORT]`, `unix:///PATH` or `ssh://[USER@]HOST[:PORT][/PATH/OF/SOCKET]`. The default port for
     ///     `HOST` is 9000.
     ///   - tls: The TLS settings. The default is plaintext.
-    /// - Throws: ``StellarEndpointError`` with the code `invalid` if the address is malformed, or if `tls` has only one
+    /// - Throws: `StellarError` with the code `invalid` if the address is malformed, or if `tls` has only one
     ///   of the client certificate and its key.
-    public init(_ text: String, tls: ClientTLS = ClientTLS()) throws(StellarEndpointError) {
+    public init(_ text: String, tls: ClientTLS = ClientTLS()) throws(StellarError) {
         ssh = SSHHost(text)
         let given = ssh.map { RPCAddress.unix(path: $0.socket) } ?? (text.hasPrefix("ssh:") ? nil : RPCAddress(text))
         guard let address = given ?? Self.withDefaultPort(text) else {
-            throw StellarEndpointError(
-                .invalid,
+            throw StellarError(
+                .invalidArgument,
                 "invalid address \"\(text)\": use HOST:PORT, unix:///PATH or ssh://USER@HOST"
             )
         }
@@ -52,11 +53,11 @@ public struct StellarEndpoint: Sendable, Equatable, CustomStringConvertible {
 
     private static func configuration(
         _ tls: ClientTLS
-    ) throws(StellarEndpointError) -> RPCTLSConfiguration.Client? {
+    ) throws(StellarError) -> RPCTLSConfiguration.Client? {
         do throws(ClientTLS.Problem) {
             return try tls.configuration()
         } catch {
-            throw StellarEndpointError(.invalid, "\(error)")
+            throw StellarError(.invalidArgument, "\(error)")
         }
     }
 
@@ -70,8 +71,8 @@ public struct StellarEndpoint: Sendable, Equatable, CustomStringConvertible {
     /// 4. The current context.
     /// 5. `127.0.0.1:9000`.
     ///
-    /// - Throws: ``StellarEndpointError`` if the named context does not exist, or the address is invalid.
-    public static func standard() throws(StellarEndpointError) -> StellarEndpoint {
+    /// - Throws: `StellarError` if the named context does not exist, or the address is invalid.
+    public static func standard() throws(StellarError) -> StellarEndpoint {
         if let name = environmentVariable("STELLAR_CONTEXT") { return try context(name) }
         if let address = environmentVariable("STELLAR_ADDR") ?? socket { return try known(address) }
         guard let context = SavedContext.current() else { return try StellarEndpoint(defaultAddress) }
@@ -83,7 +84,7 @@ public struct StellarEndpoint: Sendable, Equatable, CustomStringConvertible {
     package static func known(
         _ address: String,
         tls: ClientTLS = ClientTLS()
-    ) throws(StellarEndpointError) -> StellarEndpoint {
+    ) throws(StellarError) -> StellarEndpoint {
         let endpoint = try StellarEndpoint(address, tls: tls)
         guard !address.hasPrefix("unix:"), let context = SavedContext.current(),
             case .login(let login) = context.content
@@ -93,9 +94,9 @@ public struct StellarEndpoint: Sendable, Equatable, CustomStringConvertible {
 
     /// Returns the endpoint of a saved context, as listed by `sctl context list`.
     ///
-    /// - Throws: ``StellarEndpointError`` with the code `notFound` if there is no such context, or `invalid` if the
+    /// - Throws: `StellarError` with the code `notFound` if there is no such context, or `invalid` if the
     ///   name or the saved address is invalid.
-    public static func context(_ name: String) throws(StellarEndpointError) -> StellarEndpoint {
+    public static func context(_ name: String) throws(StellarError) -> StellarEndpoint {
         try SavedContext.named(name).endpoint()
     }
 
@@ -142,25 +143,4 @@ public struct StellarEndpoint: Sendable, Equatable, CustomStringConvertible {
     private static func withDefaultPort(_ host: String) -> RPCAddress? {
         host.isEmpty || host.contains("/") ? nil : RPCAddress("\(host):\(defaultPort)")
     }
-}
-
-/// An error in resolving or reaching a ``StellarEndpoint``.
-public struct StellarEndpointError: Error, Sendable, Hashable, CustomStringConvertible {
-    /// The category of an endpoint error.
-    public enum Code: Sendable, Hashable {
-        /// An address, a context name or the TLS settings are invalid, or a local operation such as writing a file
-        /// failed.
-        case invalid
-        /// The named context does not exist.
-        case notFound
-        /// The host is unreachable over SSH, or no daemon responds on it.
-        case unavailable
-    }
-
-    /// The category of the error.
-    public var code: Code
-    /// A message for users that describes the problem.
-    public var description: String
-
-    init(_ code: Code, _ description: String) { (self.code, self.description) = (code, description) }
 }

@@ -2,21 +2,6 @@ package import StellarCore
 
 // The states that the API sends as strings. A newer daemon may send other values, which clients display unchanged.
 
-/// The lifecycle state of a replica.
-package enum ReplicaState: String, Sendable {
-    case waiting, pulling, creating, starting, running, restarting, stopped, failed, deleting, removed
-}
-
-/// The progress of pulling an image or one of its layers.
-package enum PullState: String, Sendable {
-    case resolving, resolved, waiting, downloading, exists, downloaded, unpacking, done
-}
-
-/// The status of a node, as seen by the other nodes.
-package enum NodeStatus: String, Sendable {
-    case alive, suspect, dead, left, unreachable, unknown
-}
-
 /// Whether a write has been replicated to a node.
 package enum ConvergenceState: String, Sendable {
     case reached, behind, dead, unreachable

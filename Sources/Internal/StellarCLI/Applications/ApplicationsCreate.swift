@@ -1,5 +1,7 @@
 import ArgumentParser
 import StellarAPI
+import StellarClient
+import StellarCompose
 import StellarCore
 import StellarRPC
 import SwiftProtobuf
@@ -52,8 +54,8 @@ struct ApplicationsCreate: Verb {
     ///   replicas of a new app.
     func deploy(likeOriginal: Bool) async throws {
         // Validate all files before deploying any of them.
-        let requests = try await input.documents(console: console, volumes: volumeNames).map {
-            try $0.request(console: console, buildsImages: !noBuild, recordsOptions: !likeOriginal)
+        let requests = try await input.projects(console: console, volumes: volumeNames).map {
+            try $0.request(buildsImages: !noBuild, recordsOptions: !likeOriginal)
         }
         for (request, _) in requests where !likeOriginal { try await confirm(App(request: request)) }
         for (var request, builds) in requests {
@@ -96,8 +98,7 @@ struct ApplicationsCreate: Verb {
     }
 
     private func volumeNames(of app: String) async throws -> Set<String> {
-        let listed = try await withClient { try await $0.volumes.list(.with { $0.names = [app] }) }
-        return Set(listed.volumes.compactMap { VolumeID($0.id)?.name })
+        Set(try await withClient { try await $0.volumeSummaries(of: app) }.map(\.id.name))
     }
 
     private func create(_ request: ApplicationCreateRequest, printsResult: Bool) async throws {

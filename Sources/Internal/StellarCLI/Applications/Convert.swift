@@ -21,9 +21,9 @@ struct Convert: Verb {
     @OptionGroup var input: AppInput
 
     func run() async throws {
-        for document in try await input.documents(console: console, volumes: { _ in [] }) {
-            let app = try JSONReader.read(Array(document.validated().text.utf8), maximumSize: .max)
-            try document.checkUploads(console: console)
+        for project in try await input.projects(console: console, volumes: { _ in [] }) {
+            let app = try JSONReader.read(Array(project.document.validated().text.utf8), maximumSize: .max)
+            for warning in project.unreadableSecrets { console.note("warning: \(warning)".singleLine) }
             console.writeOut(globals.output == .json ? app.text(indented: true) : YAML.text(app))
         }
     }

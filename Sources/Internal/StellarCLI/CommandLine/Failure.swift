@@ -1,4 +1,6 @@
 import StellarAPI
+import StellarCompose
+import StellarCore
 import StellarRPC
 
 /// A command's error: the messages for stderr and the exit code.
@@ -32,7 +34,8 @@ struct Failure: Error, Equatable, JSONMessage {
     init(_ error: any Error, endpoint: StellarEndpoint?) {
         switch error {
         case let failure as Failure: self = failure
-        case let error as StellarEndpointError: self = .noEndpoint(error)
+        case let error as ComposeError: self.init(error.diagnostics.map(\.description), status: .badAppFile)
+        case let error as StellarError: self = .noEndpoint(error)
         case let error as RPCError where error.tls != nil: self = .insecure(error, endpoint)
         case let error as RPCError where error.isAboutTheConnection(to: endpoint):
             self = .unreachable(error.message, endpoint)
@@ -54,12 +57,12 @@ struct Failure: Error, Equatable, JSONMessage {
         return ["error": messages.map { prefix + $0 } + notes, "code": code, "exit_code": status.rawValue]
     }
 
-    private static func noEndpoint(_ error: StellarEndpointError) -> Failure {
+    private static func noEndpoint(_ error: StellarError) -> Failure {
         let status: SctlExit =
             switch error.code {
-            case .invalid: .failure
             case .notFound: .notFound
             case .unavailable: .unavailable
+            default: .failure
             }
         return Failure(error.description.singleLine, status: status)
     }

@@ -3,6 +3,7 @@ import Logging
 import NIOCore
 import NIOPosix
 import StellarAPI
+import StellarClient
 import StellarRPC
 
 /// A leaf command of `sctl`. It accepts the global options, and usually talks to one daemon.
@@ -24,10 +25,8 @@ extension Verb {
         limit: Duration? = Connection.answerLimit,
         _ body: (APIClient) async throws -> Result
     ) async throws -> Result {
-        var configuration = RPCClientConfiguration()
+        var configuration = ClusterClient.connectionSettings
         configuration.userAgent = "sctl/\(BuildInformation.version)"
-        configuration.connectTimeout = Connection.timeout
-        configuration.keepalive = Connection.keepalive
         return try await APIClient.connected(
             to: try endpoint ?? globals.endpoint(),
             configuration: configuration,
@@ -68,14 +67,7 @@ extension CommandConfiguration {
 
 /// Settings and resources that all connections to daemons share.
 enum Connection {
-    /// The connect timeout. It is short because a user is waiting, and connecting normally takes under a second.
-    fileprivate static let timeout = Duration.seconds(5)
-
-    /// The default call timeout: long enough for a busy daemon, but a hung daemon cannot block a script forever.
-    static let answerLimit = Duration.seconds(30)
-
-    /// Detects a dead daemon or a broken connection during a long call.
-    fileprivate static let keepalive = RPCKeepalive(interval: .seconds(30), timeout: .seconds(20))
+    static let answerLimit = ClusterClient.queryTimeout
 
     /// The event loop of `MainThread`. If there is none, as in tests, a spare one that lasts until the process exits.
     fileprivate static var eventLoop: any EventLoop { MainThread.eventLoop ?? spare.next() }

@@ -1,19 +1,12 @@
 import StellarAPI
+import StellarClient
 import StellarCore
 import StellarPlatform
 
 /// Formats log records for `sctl logs`. It joins partial records into lines and prefixes each line with its replica.
 struct LogPrinter {
-    /// The number of bytes after which an unterminated line is printed anyway.
-    private static let longestLine = 1 << 20
     /// Colours that are readable on dark and light backgrounds (ECMA-48 cyan, yellow, green, magenta and blue).
     private static let colours = [36, 33, 32, 35, 34]
-
-    private struct Source: Hashable {
-        var replica: String
-        var node: String
-        var isError: Bool
-    }
 
     var isJSON = false
     var showsNames = true
@@ -24,8 +17,7 @@ struct LogPrinter {
     /// If set, lines are buffered, and ``flush()`` returns only this many of the last ones.
     var last: Int?
 
-    /// The incomplete line from each source.
-    private var parts: [Source: (last: ReplicaLogRecord, text: [UInt8])] = [:]
+    private var joiner = LogLineJoiner()
     private var kept: [[UInt8]] = []
     private var width = 0
     private var order: [String] = []
@@ -43,13 +35,8 @@ struct LogPrinter {
 
     mutating func lines(_ records: [ReplicaLogRecord]) -> [UInt8] {
         var text: [UInt8] = []
-        for record in records {
-            let source = Source(replica: record.replica, node: record.node, isError: record.error)
-            let line = (parts.removeValue(forKey: source)?.text ?? []) + record.text
-            if record.partial, line.count < Self.longestLine {
-                parts[source] = (record, line)
-                continue
-            }
+        for record in joiner.add(records) {
+            let line = Array(record.text)
             if let pattern, String(decoding: line, as: UTF8.self).firstMatch(of: pattern) == nil { continue }
             let shown = shown(record, line)
             if let last {
@@ -71,16 +58,11 @@ struct LogPrinter {
 
     /// Returns all remaining output, including unterminated lines.
     mutating func finish() -> [UInt8] {
-        let ends = parts.values.map(\.last).sorted { $0.replica < $1.replica }.map { last in
-            var end = last
-            (end.text, end.partial) = (.init(), false)
-            return end
-        }
-        return lines(ends) + flush()
+        lines(joiner.finish()) + flush()
     }
 
     private mutating func shown(_ record: ReplicaLogRecord, _ line: [UInt8]) -> [UInt8] {
-        if isJSON { return Array((json(record, line) + "\n").utf8) }
+        if isJSON { return Array((JSONNode(record.json).text(indented: false) + "\n").utf8) }
         var start = ""
         if showsTimes, record.hasTime { start += record.time.text + " " }
         if showsNames {
@@ -105,13 +87,6 @@ struct LogPrinter {
             rest = rest[(sequence?.range.upperBound ?? rest.index(after: start))...]
         }
         return result + String(rest).printable
-    }
-
-    private func json(_ record: ReplicaLogRecord, _ line: [UInt8]) -> String {
-        var whole = record
-        whole.text = .init(line)
-        whole.partial = false
-        return JSONNode(whole.json).text(indented: false)
     }
 }
 

@@ -5,6 +5,7 @@ import NIOPosix
 import StellarAPI
 import StellarCore
 import StellarNet
+import StellarPlatform
 import StellarRPC
 import StellarRPCProtobuf
 import SwiftProtobuf

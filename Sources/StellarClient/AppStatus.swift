@@ -1,0 +1,143 @@
+import StellarAPI
+public import StellarCore
+public import StellarPlatform
+import SwiftProtobuf
+
+/// An app and the states of its replicas.
+public struct AppStatus: Sendable, Hashable {
+    /// One copy of a service, as its node last reported it.
+    public struct Replica: Sendable, Hashable {
+        /// The app, the service and the number of the replica.
+        public var id: ContainerID
+        /// The node's name.
+        public var node: String
+        /// The image's reference.
+        public var image: String
+        /// The state; nil if the node is unavailable.
+        public var state: ReplicaState?
+        /// The result of its health check; nil if it has none.
+        public var health: Health?
+        /// Why it is not running, or the output of its last failed check.
+        public var reason: String?
+        /// Its address in the cluster's network, if it has one.
+        public var address: IPv4Address?
+        /// When its process started, to the second.
+        public var startTime: Date?
+        /// The number of automatic restarts on its current node.
+        public var restarts: Int
+        /// Whether it is running, and passes its health check if it has one.
+        public var isReady: Bool { state == .running && health ?? .healthy == .healthy }
+
+        fileprivate init?(_ service: RuntimeService) {
+            guard let id = ContainerID(service.name) else { return nil }
+            self.id = id
+            node = service.node
+            image = service.image
+            state = service.status.isNodeUnavailable ? nil : service.status.replicaState
+            health = service.status.replicaHealth
+            reason = service.status.reason.nonEmpty ?? service.status.healthReason.nonEmpty
+            address = IPv4Address(service.status.address)
+            startTime = service.status.hasStartedAt ? service.status.startedAt.date : nil
+            restarts = Int(service.status.restarts)
+        }
+    }
+
+    /// The app's name.
+    public var name: String
+    /// The status in one line, such as `running` or `2 of 3 running, 1 unhealthy`.
+    public var summary: String
+    /// The replicas, sorted by ID. A stopped app has none.
+    public var replicas: [Replica]
+    /// Whether a rolling update is running or paused.
+    public var isUpdating: Bool
+    /// Why the newest version was rolled back; nil if it was not.
+    public var rollbackReason: String?
+
+    init(_ app: ApplicationApp) {
+        name = app.name
+        summary = app.statusSummary
+        replicas = app.services.compactMap(Replica.init).sorted { $0.id < $1.id }
+        isUpdating = app.hasRollout
+        rollbackReason = app.rollbackReason.nonEmpty
+    }
+}
+
+/// A version in an app's history.
+public struct AppRevision: Sendable, Hashable {
+    /// Counts the app's versions from 1.
+    public var number: Int
+    /// When the version was created.
+    public var time: Date
+    /// The command that created it, such as `deploy by alice`.
+    public var command: String
+    /// The differences from the version that it replaced, one line for each service.
+    public var changes: [String]
+    /// Whether this is the version that should be running now.
+    public var isCurrent: Bool
+    /// Why it was rolled back or abandoned; nil if it was not.
+    public var failure: String?
+
+    init(_ version: ApplicationVersion) {
+        number = Int(version.number)
+        time = version.createdAt.date
+        command = version.command
+        changes = version.changes
+        isCurrent = version.current
+        failure = version.failure.nonEmpty
+    }
+}
+
+/// A node and its status.
+public struct NodeSummary: Sendable, Hashable {
+    /// The node's name, API address and labels. Its capacity is nil.
+    public var node: Node
+    /// The status, as the connected node sees it.
+    public var status: NodeStatus
+}
+
+/// A volume's data on one node.
+public struct VolumeSummary: Sendable, Hashable {
+    /// The state of a node's data.
+    public enum Role: String, Sendable {
+        /// The data that replicas use.
+        case primary
+        /// An earlier state of the primary.
+        case copy
+        /// Data that may contain writes that the primary lacks.
+        case diverged
+        /// The node should have the primary, but the data is not on its disk.
+        case missing
+        /// The primary is on a node that is down or cut off.
+        case unreachable
+        /// One of several primaries, after a network partition.
+        case conflict
+        /// The node creates the volume when its first replica starts.
+        case new
+    }
+
+    /// The volume's full name.
+    public var id: VolumeID
+    /// The node's name.
+    public var node: String
+    /// The state of this node's data.
+    public var role: Role
+    /// The time of the newest data in a copy; nil for a primary.
+    public var copyTime: Date?
+
+    init?(_ volume: VolumeVolume) {
+        guard let id = VolumeID(volume.id) else { return nil }
+        self.id = id
+        node = volume.node
+        role =
+            switch volume.role {
+            case .primary: .primary
+            case .copy: .copy
+            case .diverged: .diverged
+            case .missing: .missing
+            case .conflict: .conflict
+            case .new: .new
+            case .unreachable, .UNRECOGNIZED: .unreachable
+            }
+        copyTime = volume.hasUpdatedAt ? volume.updatedAt.date : nil
+    }
+}

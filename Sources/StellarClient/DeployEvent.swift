@@ -1,0 +1,148 @@
+import StellarAPI
+public import StellarCore
+
+/// A step of a deploy or another change to an app.
+public enum DeployEvent: Sendable, Hashable {
+    /// A replica or a service has a new state.
+    case status(Status)
+    /// A node is pulling an image.
+    case pull(Pull)
+    /// A sentence for the user that is not about a state.
+    case message(String)
+
+    /// The new state of a replica, or of a service that waits for a dependency or runs a step.
+    public struct Status: Sendable, Hashable {
+        /// The service, as `APP.SERVICE`.
+        public var service: String
+        /// The replica; nil if the event is about the whole service.
+        public var replica: ContainerID?
+        /// The replica's node, if it has one.
+        public var node: String?
+        /// The new state.
+        public var state: ReplicaState
+        /// What it waits for, or why it failed.
+        public var reason: String?
+        /// The last lines of output of a failed replica, oldest first.
+        public var log: [String]
+
+        fileprivate init(_ progress: ApplicationCreateProgress, of id: ContainerID, state known: ReplicaState) {
+            service = "\(id.app).\(id.service)"
+            replica = id.isTemporary ? nil : id
+            node = id.isTemporary ? nil : progress.node.nonEmpty
+            state = known
+            reason = progress.message.nonEmpty
+            log = progress.log
+        }
+    }
+
+    /// The progress of an image, or of one of its layers, on one node.
+    public struct Pull: Sendable, Hashable {
+        /// The image's reference.
+        public var image: String
+        /// The node's name.
+        public var node: String
+        /// The layer's digest; nil if the event is about the whole image.
+        public var layer: String?
+        /// The current step.
+        public var state: PullState
+        /// The number of bytes processed so far.
+        public var completedBytes: Int64
+        /// The number of bytes to process; 0 if it is not known.
+        public var totalBytes: Int64
+
+        fileprivate init(_ progress: ApplicationCreateProgress, state known: PullState) {
+            image = progress.image
+            node = progress.node
+            layer = progress.layer.nonEmpty
+            state = known
+            completedBytes = progress.offset
+            totalBytes = progress.total
+        }
+    }
+
+    init?(_ progress: ApplicationCreateProgress) {
+        if let state = PullState(rawValue: progress.layerStatus) {
+            self = .pull(Pull(progress, state: state))
+        } else if let id = ContainerID(progress.slot), let state = ReplicaState(rawValue: progress.state) {
+            self = .status(Status(progress, of: id, state: state))
+        } else {
+            guard !progress.message.isEmpty else { return nil }
+            self = .message(progress.message)
+        }
+    }
+}
+
+/// The result of a successful deploy or rollback.
+public struct DeployResult: Sendable, Hashable {
+    /// An address at which the proxy serves a service.
+    public struct ServiceURL: Sendable, Hashable {
+        /// The service, as `APP.SERVICE`.
+        public var service: String
+        /// The URL, such as `https://shop.example.com`.
+        public var url: String
+        /// The HTTP status of a GET request (RFC 9110, section 15); nil if there was no request or no response.
+        public var status: Int?
+    }
+
+    /// The number of the app's current version in its history, counted from 1.
+    public var version: Int
+    /// The addresses at which the proxy serves the app.
+    public var urls: [ServiceURL]
+    /// Problems that did not make the deploy fail, such as a missing DNS record.
+    public var warnings: [String]
+
+    init(_ result: ApplicationResult) {
+        version = Int(result.version)
+        urls = result.urls.map {
+            ServiceURL(service: $0.service, url: $0.url, status: $0.status == 0 ? nil : Int($0.status))
+        }
+        warnings = result.warnings
+    }
+}
+
+/// A change that the cluster accepted, but that did not succeed.
+public struct DeployError: Error, Sendable, Hashable, CustomStringConvertible {
+    /// The state in which a change has left its app.
+    public enum Outcome: String, Sendable {
+        /// The change failed, and was not rolled back. A first deploy has nothing to roll back to.
+        case failed
+        /// The previous version was restored.
+        case rolledBack
+        /// The rolling update waits to be resumed or rolled back.
+        case paused
+        /// The change is saved, and continues when a node is back.
+        case waitingForNode
+        /// A newer command replaced this one before it had finished.
+        case superseded
+    }
+
+    /// A replica or service that failed.
+    public struct Failure: Sendable, Hashable {
+        /// The replica's ID, or `APP.SERVICE` for a step or a URL.
+        public var name: String
+        /// The replica's node, if it is known.
+        public var node: String?
+        /// Why it failed.
+        public var reason: String
+    }
+
+    /// The state in which the app was left.
+    public var outcome: Outcome
+    /// The replicas and services that failed; at most 100.
+    public var failures: [Failure]
+    /// What failed, and what to do next.
+    public var description: String
+
+    init(_ result: ApplicationResult, message: String) {
+        outcome =
+            switch result.outcome {
+            case .rolledBack: .rolledBack
+            case .paused: .paused
+            case .waitingForNode: .waitingForNode
+            case .superseded: .superseded
+            default: .failed
+            }
+        failures = result.failures.map { Failure(name: $0.name, node: $0.node.nonEmpty, reason: $0.reason) }
+        description = message
+    }
+}

@@ -1,0 +1,148 @@
+package import StellarAPI
+public import StellarCore
+public import StellarPlatform
+import SwiftProtobuf
+
+extension ClusterClient {
+    /// Returns the output of replicas on all nodes. Past lines come first, sorted by time.
+    ///
+    /// Each iteration makes a new request, and reads only as fast as you consume the lines. Leaving the loop or cancelling the
+    /// task ends the request. Errors are thrown by the iteration.
+    ///
+    /// - Parameters:
+    ///   - name: `APP`, `APP.SERVICE` or `APP.SERVICE.REPLICA`.
+    ///   - last: The number of past lines of each replica, 0 or more; nil for all.
+    ///   - since: Omits the lines before this time, which must be in the years 1970 to 9999.
+    ///   - follow: Whether to keep waiting for new lines.
+    ///   - onWarning: Receives the reason if some output is missing, such as an unreachable node.
+    /// - Returns: The lines.
+    public func logs(
+        of name: String,
+        last: Int? = nil,
+        since: Date? = nil,
+        follow: Bool = false,
+        onWarning: @escaping @Sendable (String) -> Void = { _ in }
+    ) -> LogLines {
+        LogLines { send in
+            guard last ?? 0 >= 0, (0..<253_402_300_800).contains(since?.timeIntervalSince1970 ?? 0) else {
+                throw StellarError(
+                    .invalidArgument,
+                    "last must be 0 or more, and since must be in the years 1970 to 9999"
+                )
+            }
+            var request = ReplicaLogsRequest()
+            request.names = [name]
+            request.follow = follow
+            if let last { request.last = UInt32(clamping: last) }
+            if let since { request.since = .init(date: since) }
+            var joiner = LogLineJoiner()
+            try await Self.convertingErrors {
+                try await api.replicas.logs(request) { response in
+                    if !response.warning.isEmpty { onWarning(response.warning) }
+                    await send(joiner.add(response.records).compactMap(LogLine.init))
+                }
+            }
+            await send(joiner.finish().compactMap(LogLine.init))
+        }
+    }
+}
+
+/// A line of a replica's output. A line of more than 1 MiB is split.
+public struct LogLine: Sendable, Hashable {
+    /// The replica that printed the line.
+    public var replica: ContainerID
+    /// The name of the replica's node.
+    public var node: String
+    /// When the line was printed, by the node's clock.
+    public var time: Date?
+    /// Whether the line was written to standard error.
+    public var isStandardError: Bool
+    /// The line without its newline. It may not be valid UTF-8.
+    public var bytes: [UInt8]
+    /// The line as text, with invalid bytes replaced. It can contain control characters.
+    public var text: String { String(decoding: bytes, as: UTF8.self) }
+
+    fileprivate init?(_ record: ReplicaLogRecord) {
+        guard let id = ContainerID(record.replica) else { return nil }
+        replica = id
+        node = record.node
+        time = record.hasTime ? record.time.date : nil
+        isStandardError = record.error
+        bytes = Array(record.text)
+    }
+}
+
+/// The lines of a log, as they arrive from the cluster.
+public struct LogLines: AsyncSequence, Sendable {
+    /// Makes the request, and passes each batch of lines to `send`.
+    fileprivate let read: @Sendable (_ send: ([LogLine]) async -> Void) async throws -> Void
+
+    /// Starts the request.
+    public func makeAsyncIterator() -> Iterator {
+        let (batches, output) = AsyncThrowingStream.makeStream(of: [LogLine].self)
+        let (demands, demand) = AsyncStream.makeStream(of: Void.self)
+        let task = Task {
+            var demands = demands.makeAsyncIterator()
+            do {
+                try await read { batch in if await demands.next() != nil { output.yield(batch) } }
+                output.finish()
+            } catch {
+                output.finish(throwing: error)
+            }
+        }
+        output.onTermination = { _ in task.cancel() }
+        return Iterator(batches: batches.makeAsyncIterator(), demand: demand)
+    }
+
+    /// Iterates over the lines.
+    public struct Iterator: AsyncIteratorProtocol {
+        fileprivate var batches: AsyncThrowingStream<[LogLine], any Error>.Iterator
+        fileprivate let demand: AsyncStream<Void>.Continuation
+        fileprivate var lines: ArraySlice<LogLine> = []
+
+        /// Returns the next line, or nil after the last one.
+        public mutating func next(isolation actor: isolated (any Actor)? = #isolation) async throws -> LogLine? {
+            while lines.isEmpty {
+                demand.yield()
+                guard let batch = try await batches.next(isolation: actor) else { break }
+                lines = batch[...]
+            }
+            try Task.checkCancellation()
+            return lines.popFirst()
+        }
+    }
+}
+
+/// Joins partial log records into whole lines.
+package struct LogLineJoiner {
+    /// The number of bytes after which an unterminated line is returned anyway.
+    private static let longestLine = 1 << 20
+
+    private struct Source: Hashable {
+        var replica: String
+        var node: String
+        var isError: Bool
+    }
+
+    private var incomplete: [Source: ReplicaLogRecord] = [:]
+
+    package init() {}
+
+    /// Returns the lines that these records complete.
+    package mutating func add(_ records: [ReplicaLogRecord]) -> [ReplicaLogRecord] {
+        records.compactMap { record in
+            var line = record
+            let source = Source(replica: record.replica, node: record.node, isError: record.error)
+            if let start = incomplete.removeValue(forKey: source) { line.text = start.text + record.text }
+            line.partial = false
+            guard record.partial, line.text.count < Self.longestLine else { return line }
+            incomplete[source] = line
+            return nil
+        }
+    }
+
+    /// Returns the unterminated lines.
+    package mutating func finish() -> [ReplicaLogRecord] {
+        exchange(&incomplete, with: [:]).values.sorted { $0.replica < $1.replica }
+    }
+}

@@ -1,0 +1,159 @@
+package import StellarCore
+import StellarPlatform
+
+/// An app file that has been parsed or translated from a compose project, but not yet validated.
+package struct AppDocument: Sendable {
+    var root: JSONNode
+    /// The absolute path of the directory that relative paths are resolved against.
+    var directory: String
+    var sources: SourceMap
+    package var reader: ProjectReader
+    /// The options that select these files and profiles from ``directory``.
+    package var options: [String]
+    /// The environment variables that secrets can read their values from.
+    var environment: [String: String]
+    package var diagnostics: [Diagnostic] = []
+    /// The app's name and its compose model, if the translation depends on the volumes that the app already has.
+    package var volumeDependency: (app: String, model: ComposeModel)?
+
+    /// Reads a compose project, or each of several app files.
+    package static func load(
+        in directory: String,
+        options: ComposeProject.Options
+    ) throws(ComposeError) -> [AppDocument] {
+        let directory = LexicalPath.absolute(directory, in: FileManager.default.currentDirectoryPath)
+        let environment = options.environment ?? ProcessInfo.processInfo.environment
+        func absolute(_ path: String) -> String { path.isAbsolutePath ? path : "\(directory)/\(path)" }
+        func reader() -> ProjectReader {
+            let named = options.files.filter { $0 != "-" } + options.envFiles + options.allowedPaths
+            return ProjectReader(
+                allowing: named.filter { !$0.isEmpty }.map(absolute),
+                standardInput: options.standardInput,
+                confirm: options.confirm
+            )
+        }
+        // Otherwise a mistyped directory would select the project of a parent.
+        guard [.directory, .emptyDirectory].contains(reader().kind(of: directory)) else {
+            throw ComposeError("\(directory) is not a directory")
+        }
+        var documents: [AppDocument] = []
+        for path in options.files {
+            let bytes: [UInt8]
+            do {
+                bytes =
+                    try path == "-"
+                    ? options.standardInput : FileBytes.read(absolute(path), limit: 2 * AppFile.maximumSize)
+            } catch {
+                throw ComposeError("cannot read \(path): \(error)")
+            }
+            let document = Result { () throws(ComposeError) in
+                try AppDocument(
+                    appFile: bytes,
+                    at: path,
+                    absolute: absolute(path),
+                    reader: reader(),
+                    environment: environment
+                )
+            }
+            let isNamedCompose = path.split(separator: "/").last?.contains("compose") == true
+            if documents.isEmpty, (try? document.get().isCompose) ?? isNamedCompose { break }
+            documents.append(try document.get())
+        }
+        guard documents.isEmpty else {
+            if options.name == nil, options.profiles.isEmpty, options.envFiles.isEmpty { return documents }
+            throw ComposeError(
+                "-p, --profile and --env-file apply only to compose files, and \(options.files[0]) is an app file"
+            )
+        }
+        let files = reader()
+        var loader = ComposeLoader(workingDirectory: directory, environment: environment, files: files)
+        loader.paths = options.files
+        loader.projectName = options.name
+        loader.profiles = options.profiles
+        loader.envFiles = options.envFiles
+        return [translate(loader.load(), reader: files, volumes: options.existingVolumes)]
+    }
+
+    private static func translate(_ model: ComposeModel, reader: ProjectReader, volumes: Set<String>) -> AppDocument {
+        let translation = ComposeTranslation(model, files: reader, existingVolumes: volumes)
+        let dependsOnVolumes = translation.shipsDirectories && Name.problem(with: translation.name) == nil
+        return AppDocument(
+            root: translation.document,
+            directory: model.directory,
+            sources: model.sources,
+            reader: reader,
+            options: model.options,
+            environment: model.environment,
+            diagnostics: translation.diagnostics.map(model.sources.locate),
+            volumeDependency: dependsOnVolumes ? (translation.name, model) : nil
+        )
+    }
+
+    /// The document for a cluster in which the app has these volumes.
+    package func keeping(volumes: Set<String>) -> AppDocument {
+        volumeDependency.map { Self.translate($0.model, reader: reader, volumes: volumes) } ?? self
+    }
+
+    /// Throws the diagnostics that are errors, if there are any.
+    package func checkDiagnostics() throws(ComposeError) {
+        if let errors = diagnostics.filter({ $0.severity == .error }).nonEmpty {
+            throw ComposeError(diagnostics: errors)
+        }
+    }
+
+    package func validated() throws(ComposeError) -> AppSpec {
+        do {
+            return try AppSpec(file: sources.text, parsed: root)
+        } catch {
+            throw Self.failure(error, in: sources)
+        }
+    }
+
+    /// Whether the document is a compose file, whose services are a mapping instead of a list.
+    private var isCompose: Bool {
+        guard case .object(let members) = root.value else { return false }
+        return members.contains { member in
+            if case .object = member.node.value { member.name == "services" } else { member.name == "include" }
+        }
+    }
+
+    private static func failure(_ errors: AppFileErrors, in sources: SourceMap) -> ComposeError {
+        let diagnostics = errors.errors.map { error in
+            let offset = error.line.map { sources.offset(line: $0, column: error.column ?? 1) }
+            return Diagnostic(.error, error.path, at: offset, error.message)
+        }
+        return ComposeError(diagnostics: diagnostics.map(sources.locate))
+    }
+}
+
+extension AppDocument {
+    /// Parses YAML or JSON. The extension decides which; without a known one, text that starts with a bracket is JSON.
+    private init(
+        appFile bytes: [UInt8],
+        at path: String,
+        absolute: String,
+        reader: ProjectReader,
+        environment: [String: String]
+    ) throws(ComposeError) {
+        var sources = SourceMap()
+        _ = sources.add(path == "-" ? "stdin" : path, bytes)
+        let first = bytes.first { !"\u{FEFF} \t\r\n".utf8.contains($0) }
+        let hasBracket = first == UInt8(ascii: "{") || first == UInt8(ascii: "[")
+        let isJSON = path.hasSuffix(".json") || hasBracket && !path.hasSuffix(".yaml") && !path.hasSuffix(".yml")
+        do throws(JSONSyntaxError) {
+            let limit = AppFile.maximumSize
+            self.init(
+                root: try isJSON
+                    ? JSONReader.read(bytes, maximumSize: limit) : YAMLReader.read(bytes, maximumSize: limit),
+                directory: "/" + absolute.split(separator: "/").dropLast().joined(separator: "/"),
+                sources: sources,
+                reader: reader,
+                options: ["-f", path.pathParts.last ?? path],
+                environment: environment
+            )
+            reader.enterProject(at: directory)
+        } catch {
+            throw Self.failure(AppFileErrors(error, in: bytes), in: sources)
+        }
+    }
+}

@@ -1,0 +1,129 @@
+public import StellarCore
+package import StellarPlatform
+
+/// A compose project, translated into an app and ready to deploy.
+///
+/// Loading follows the [Compose Specification](https://compose-spec.io). A project also holds the content of the files and
+/// secrets that its services use, so deploy the project itself instead of only its ``app``.
+public struct ComposeProject: Sendable {
+    /// Selects a project's files and variables. Diagnostics name these options by their flags in `sctl deploy`.
+    ///
+    /// Relative paths start at the directory that the project is loaded from.
+    public struct Options: Sendable {
+        /// The compose files to merge, in order, or a single Stellar app file in YAML or JSON (`-f`).
+        ///
+        /// If this is empty, `compose.yaml` and its override file are looked for in the directory and then in its parents.
+        public var files: [String]
+        /// The project's name (`-p`). The default is the file's `name` key, or the name of its directory.
+        public var name: String?
+        /// The profiles to enable (`--profile`).
+        public var profiles: [String]
+        /// The files to read variables from (`--env-file`). The default is `.env`.
+        public var envFiles: [String]
+        /// The variables that the project can read. They override those of ``envFiles``. nil means this process's environment.
+        public var environment: [String: String]?
+        /// The files and directories that the project may read outside its own directory or Git repository (`--allow-path`).
+        public var allowedPaths: [String]
+        /// The names of the volumes that the app already has in its cluster.
+        ///
+        /// An empty bind-mounted directory becomes a volume, and one with content is uploaded. A directory whose volume is
+        /// listed here remains a volume.
+        public var existingVolumes: Set<String> = []
+        /// The content of the file `-`.
+        package var standardInput: [UInt8] = []
+        /// Asks the user whether the project may read a path that is not allowed.
+        package var confirm: @Sendable (_ question: String) -> Bool = { _ in false }
+
+        /// Creates options. The defaults are those of `docker compose`.
+        public init(
+            files: [String] = [],
+            name: String? = nil,
+            profiles: [String] = [],
+            envFiles: [String] = [],
+            environment: [String: String]? = nil,
+            allowedPaths: [String] = []
+        ) {
+            self.files = files
+            self.name = name
+            self.profiles = profiles
+            self.envFiles = envFiles
+            self.environment = environment
+            self.allowedPaths = allowedPaths
+        }
+    }
+
+    /// The validated app. You can change it before you deploy the project.
+    public var app: App
+    /// The warnings and notes from loading.
+    ///
+    /// A secret that cannot be read is only a warning, because it often exists only where the deploy runs.
+    public var diagnostics: [Diagnostic] { document.diagnostics + unreadableSecrets }
+    /// The absolute path of the directory that the project's relative paths start at.
+    public var directory: String { document.directory }
+
+    package let document: AppDocument
+    /// The encoded trees that the app's `files` refer to.
+    package let files: [Data]
+    package let secrets: [String: Data]
+    package let unreadableSecrets: [Diagnostic]
+    private let loaded: AppSpec
+
+    /// Loads a project. This blocks while it reads the files, and needs no network or cluster.
+    ///
+    /// - Parameters:
+    ///   - directory: The directory that `docker compose` would run in.
+    ///   - options: The files, profiles and variables to use.
+    /// - Throws: ``ComposeError`` if a file is unreadable or invalid, or uses a feature that Stellar does not support.
+    public init(directory: String = ".", options: Options = Options()) throws(ComposeError) {
+        let documents = try AppDocument.load(in: directory, options: options)
+        guard documents.count == 1 else { throw ComposeError("app files cannot be merged; load each one separately") }
+        try self.init(documents[0])
+    }
+
+    /// Validates a document, and reads its files and secrets.
+    package init(_ document: AppDocument) throws(ComposeError) {
+        var resolved = document
+        try document.checkDiagnostics()
+        let files = FileUploads(resolving: &resolved.root, in: document.directory, reader: document.reader)
+        let secrets = SecretUploads(
+            resolving: &resolved.root,
+            in: document.directory,
+            reader: document.reader,
+            variables: document.environment
+        )
+        loaded = try resolved.validated()
+        guard files.errors.isEmpty else {
+            throw ComposeError(diagnostics: (files.errors + secrets.errors).map(document.sources.locate))
+        }
+        app = loaded.app
+        self.document = document
+        self.files = files.uploads
+        self.secrets = secrets.uploads
+        unreadableSecrets = secrets.errors.map {
+            document.sources.locate(Diagnostic(.warning, "", at: $0.offset, $0.message))
+        }
+    }
+
+    /// The app as it is submitted. A service keeps its scale unless the file, or a change to ``app``, sets its replicas.
+    package var spec: AppSpec {
+        var spec = loaded
+        spec.app = app
+        return spec
+    }
+
+    /// Throws if a secret could not be read, which a deploy cannot do without.
+    package func checkSecrets() throws(ComposeError) {
+        guard unreadableSecrets.isEmpty else { throw ComposeError(diagnostics: unreadableSecrets) }
+    }
+
+    /// The project as it must be deployed to a cluster in which the app has these volumes.
+    package func keeping(volumes: Set<String>) throws(ComposeError) -> ComposeProject {
+        let adjusted = document.keeping(volumes: volumes)
+        guard adjusted.root.text(indented: false) != document.root.text(indented: false) else { return self }
+        guard app == loaded.app else {
+            let advice = "load the project with existingVolumes set to \(volumes.sorted()) before you change its app"
+            throw ComposeError("a local directory would replace one of the volumes of \(app.name); \(advice)")
+        }
+        return try ComposeProject(adjusted)
+    }
+}

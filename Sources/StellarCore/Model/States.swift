@@ -1,0 +1,59 @@
+/// The lifecycle state of a replica.
+public enum ReplicaState: String, Sendable {
+    /// It waits for a node, a volume or another service.
+    case waiting
+    /// Its node is downloading the image.
+    case pulling
+    /// Its container is being created.
+    case creating
+    /// Its process is starting, or is not ready yet.
+    case starting
+    /// Its process is running.
+    case running
+    /// Its process exited, and will be started again.
+    case restarting
+    /// It has finished, or is a job between two runs.
+    case stopped
+    /// It could not start, or exited with an error.
+    case failed
+    /// Its container is being stopped and removed.
+    case deleting
+    /// Its container is gone.
+    case removed
+}
+
+/// The progress of pulling an image or one of its layers.
+public enum PullState: String, Sendable {
+    /// The image's tag is being looked up.
+    case resolving
+    /// The image's digest is known.
+    case resolved
+    /// The layer is queued for download.
+    case waiting
+    /// The layer is being downloaded.
+    case downloading
+    /// The host already has the layer.
+    case exists
+    /// The layer is downloaded, but not yet unpacked.
+    case downloaded
+    /// The layer is being unpacked.
+    case unpacking
+    /// The layer or image is ready.
+    case done
+}
+
+/// The status of a node, as seen by another node.
+public enum NodeStatus: String, Sendable {
+    /// It responds.
+    case alive
+    /// It missed a probe, but can still refute that.
+    case suspect
+    /// Gossip has declared it down.
+    case dead
+    /// It left the cluster or shut down.
+    case left
+    /// It did not respond to a call.
+    case unreachable
+    /// It is not a gossip member.
+    case unknown
+}
