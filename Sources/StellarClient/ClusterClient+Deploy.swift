@@ -24,7 +24,7 @@ extension ClusterClient {
     public func deploy(
         _ project: ComposeProject,
         allowingEmptyVolumes: Bool = false,
-        progress: ProgressHandler = { _ in }
+        progress: @escaping ProgressHandler = { _ in }
     ) async throws -> DeployResult {
         let existing = project.document.volumeDependency == nil ? [] : try await volumes(of: project.app.name)
         let request: ApplicationCreateRequest
@@ -43,7 +43,7 @@ extension ClusterClient {
     public func deploy(
         app: App,
         allowingEmptyVolumes: Bool = false,
-        progress: ProgressHandler = { _ in }
+        progress: @escaping ProgressHandler = { _ in }
     ) async throws -> DeployResult {
         try await deploy(ApplicationCreateRequest(app), of: app, allowingEmptyVolumes, progress)
     }
@@ -59,7 +59,7 @@ extension ClusterClient {
     public func rollBack(
         _ app: String,
         to version: Int? = nil,
-        progress: ProgressHandler = { _ in }
+        progress: @escaping ProgressHandler = { _ in }
     ) async throws -> DeployResult {
         try await follow(progress) {
             try await api.application.rollback(app, to: version?.description ?? "", progress: $0)
@@ -72,7 +72,7 @@ extension ClusterClient {
     ///   - service: The service, as `APP.SERVICE`.
     ///   - replicas: The number of replicas, from 0 to 10,000.
     ///   - progress: Receives the progress.
-    public func scale(_ service: String, to replicas: Int, progress: ProgressHandler = { _ in }) async throws {
+    public func scale(_ service: String, to replicas: Int, progress: @escaping ProgressHandler = { _ in }) async throws {
         guard let count = UInt64(exactly: replicas) else {
             throw StellarError(.invalidArgument, "cannot scale \(service) to \(replicas) replicas; use 0 or more")
         }
@@ -80,22 +80,22 @@ extension ClusterClient {
     }
 
     /// Restarts the replicas of `APP`, `APP.SERVICE` or `APP.SERVICE.REPLICA`.
-    public func restart(_ name: String, progress: ProgressHandler = { _ in }) async throws {
+    public func restart(_ name: String, progress: @escaping ProgressHandler = { _ in }) async throws {
         try await follow(progress) { try await api.application.restart(name, progress: $0) }
     }
 
     /// Stops the replicas of `APP` or `APP.SERVICE`, and keeps its definition and volumes.
-    public func stop(_ name: String, progress: ProgressHandler = { _ in }) async throws {
+    public func stop(_ name: String, progress: @escaping ProgressHandler = { _ in }) async throws {
         try await follow(progress) { try await api.application.stop(name, progress: $0) }
     }
 
     /// Starts a stopped `APP` or `APP.SERVICE`, and waits until it is ready.
-    public func start(_ name: String, progress: ProgressHandler = { _ in }) async throws {
+    public func start(_ name: String, progress: @escaping ProgressHandler = { _ in }) async throws {
         try await follow(progress) { try await api.application.start(name, progress: $0) }
     }
 
     /// Deletes `APP` or `APP.SERVICE`, and waits until the reachable nodes have removed its containers. Volumes are kept.
-    public func delete(_ name: String, progress: ProgressHandler = { _ in }) async throws {
+    public func delete(_ name: String, progress: @escaping ProgressHandler = { _ in }) async throws {
         try await follow(progress) { try await api.application.delete(name, progress: $0) }
     }
 
@@ -108,7 +108,7 @@ extension ClusterClient {
     public func setSecret(
         _ name: String,
         to value: some Sequence<UInt8>,
-        progress: ProgressHandler = { _ in }
+        progress: @escaping ProgressHandler = { _ in }
     ) async throws {
         var request = SecretsSetRequest()
         request.name = name
@@ -120,7 +120,7 @@ extension ClusterClient {
         _ request: ApplicationCreateRequest,
         of app: App,
         _ allowsEmptyVolumes: Bool,
-        _ progress: ProgressHandler
+        _ progress: @escaping ProgressHandler
     ) async throws -> DeployResult {
         if let service = app.services.first(where: { $0.build != nil }) {
             let advice = "use sctl deploy, or set the service's image and set its build to nil"
@@ -134,7 +134,7 @@ extension ClusterClient {
 
     @discardableResult
     private func follow(
-        _ progress: ProgressHandler,
+        _ progress: @escaping ProgressHandler,
         _ call: (APIClient.Application.Progress) async throws -> Void
     ) async throws -> DeployResult {
         var result: ApplicationResult?

@@ -68,12 +68,10 @@ public struct ClusterClient: Sendable {
         logger: Logger = Logger(label: "stellar.client", factory: { _ in SwiftLogNoOpLogHandler() }),
         _ body: nonisolated(nonsending) (ClusterClient) async throws -> Result
     ) async throws -> Result {
-        try await convertingErrors {
-            try await APIClient.connected(to: endpoint.resolve(), configuration: connectionSettings, logger: logger) {
-                try await body(ClusterClient($0))
-            }
-        }
-    }
+try await APIClient.connected(to: endpoint.resolve(), configuration: connectionSettings, logger: logger) {
+try await body(ClusterClient($0))
+}
+}
 
     /// Returns all apps, sorted by name.
     public func apps() async throws -> [AppStatus] {
@@ -120,8 +118,8 @@ public struct ClusterClient: Sendable {
         }
     }
 
-    nonisolated(nonsending) static func convertingErrors<Result>(
-        _ body: nonisolated(nonsending) () async throws -> Result
+    static func convertingErrors<Result>(
+        _ body: () async throws -> Result
     ) async throws -> Result {
         do {
             return try await body()

@@ -53,6 +53,17 @@ struct RoundTripTests {
         }
     }
 
+    @Test func aProxyThatIsSlowToExitDoesNotBlockTheNextApp() async throws {
+        try await StellarHost.with { host in
+            let file = try host.file("a.json", Self.app(await host.push("busybox", .busybox()), host.directory))
+            try await host.sctl("apps", "create", "-f", file)
+            let caddy = try String(contentsOfFile: "\(host.stateDirectory)/proxy/caddy.pid", encoding: .utf8)
+            try await ChildProcess.check("kill", ["-STOP", String(caddy.prefix(while: \.isNumber))])
+            try await host.sctl("apps", "delete", "round")
+            try await host.sctl("apps", "create", "-f", file)
+        }
+    }
+
     @Test func inspectOmitsADeletedService() async throws {
         try await StellarHost.with { host in
             let image = try await host.push("busybox", .busybox())

@@ -84,8 +84,9 @@ extension APIClient {
         if case .unix = endpoint.address { return (try? await version()) != nil }
         do {
             try await rpc.connect(options: options)
-        } catch let error as RPCError where error.tls == nil {
-            return false
+        } catch let error as RPCError {
+            // A node that fails the TLS handshake is up. The first call reports that error.
+            return error.tls != nil
         }
         return true
     }

@@ -36,6 +36,7 @@ package struct ProxyProcesses: Sendable {
         try Disk.makeDirectory(table.directory)
     }
 
+    var admin: CaddyAdmin { CaddyAdmin(path: adminSocket) }
     var adminSocket: String { "\(stateDirectory)/admin/admin.sock" }
     package var logDirectory: String { "\(dataDirectory)/logs" }
     package var table: ProxyTable { ProxyTable(directory: "\(stateDirectory)/hosts") }

@@ -1,0 +1,27 @@
+import StellarNet
+import StellarSystem
+
+/// Watches the requests that Caddy has in flight.
+struct ProxyRequests: Sendable {
+    /// How long Caddy may keep using its cached list of replicas.
+    private static let refreshTime = Duration.milliseconds(250)
+    private static let drainInterval = Duration.milliseconds(50)
+
+    let parts: ProxyProcesses
+    let clock: HostClock
+
+    /// Waits until no request to these replicas is in flight, or until the timeout. They must have left the routes.
+    func waitUntilDrained(_ targets: Set<ProxyTarget>, within timeout: Duration) async {
+        let end = clock.now + timeout
+        try? await clock.sleep(for: Self.refreshTime)
+        while clock.now < end {
+            if let busy = try? await parts.admin.requests() {
+                if targets.isDisjoint(with: busy.keys) { return }
+            } else if parts.running(.caddy) == nil {
+                // Caddy is not running. A Caddy that is only slow to respond may still have requests in flight.
+                return
+            }
+            try? await clock.sleep(for: Self.drainInterval)
+        }
+    }
+}

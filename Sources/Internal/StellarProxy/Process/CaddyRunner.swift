@@ -1,0 +1,86 @@
+import Glibc
+import StellarCore
+import StellarSystem
+
+/// Finds the installed Caddy, and waits for its process to start and stop.
+actor CaddyRunner {
+    /// How long Caddy may take to start. A small node that is also starting containers can need half a minute.
+    private static let startLimit = Duration.seconds(90)
+    /// How long Caddy may take to finish its requests and exit.
+    private static let stopLimit = Duration.seconds(20)
+
+    private let settings: NodeProxy.Settings
+    private let parts: ProxyProcesses
+    private let clock: HostClock
+    /// The installed Caddy, and the change time of its binary when it was inspected.
+    private var installed: (caddy: CaddyBinary, changed: [Int])?
+
+    init(settings: NodeProxy.Settings, parts: ProxyProcesses, clock: HostClock) {
+        self.settings = settings
+        self.parts = parts
+        self.clock = clock
+    }
+
+    func installedCaddy() async throws -> CaddyBinary {
+        var file = stat()
+        guard let path = parts.caddyPath(), stat(path, &file) == 0 else {
+            throw StellarError(
+                .failedPrecondition,
+                "caddy is not installed on this node; install it: apt install caddy"
+            )
+        }
+        let changed = [file.st_ctim.tv_sec, file.st_ctim.tv_nsec]
+        if let installed, installed.caddy.path == path, installed.changed == changed { return installed.caddy }
+        let caddy = try await CaddyBinary(path: path, user: parts.user)
+        installed = (caddy, changed)
+        return caddy
+    }
+
+    nonisolated var exitReason: String {
+        let error = CaddyBinary.errorMessage(in: parts.output(of: .caddy))
+        return error.isEmpty ? "caddy exited" : "caddy exited: \(error)"
+    }
+
+    /// - Parameter isNew: whether this daemon has started the process.
+    func waitUntilServing(isNew: Bool) async throws -> DetachedProcess {
+        let start = clock.now
+        while let process = parts.running(.caddy) {
+            // A Caddy that an earlier daemon started may still listen on other ports.
+            if await parts.admin.isConfigured(), !isNew || acceptsConnections { return process }
+            guard clock.now - start < Self.startLimit else {
+                process.signal(SIGKILL)
+                throw StellarError(.unavailable, "caddy did not start within \(GoDuration.format(Self.startLimit))")
+            }
+            // On a slow machine, frequent checks would take the processor away from Caddy.
+            try await clock.sleep(for: max(.milliseconds(25), (clock.now - start) / 20))
+        }
+        throw StellarError(.unavailable, exitReason)
+    }
+
+    /// Makes sure that a new Caddy can take its ports and its admin socket.
+    func prepareStart(after former: DetachedProcess?) async throws {
+        // A Caddy that is still exiting serves no app any more, but would delete the new one's admin socket.
+        if let former { await stop(former, signal: SIGKILL) }
+        for (port, flag) in [(settings.httpPort, "--proxy-http-port"), (settings.httpsPort, "--proxy-https-port")] {
+            guard let holder = PortHolder.ofTCP(port: port) else { continue }
+            throw StellarError(
+                .failedPrecondition,
+                "port \(port) is in use by \(holder); stop that process, or change \(flag)"
+            )
+        }
+    }
+
+    private var acceptsConnections: Bool {
+        [settings.httpPort, settings.httpsPort].allSatisfy { LoopbackSocket.send([], toPort: UInt16(clamping: $0)) }
+    }
+
+    /// Signals Caddy, and kills it if it does not exit in time.
+    func stop(_ caddy: DetachedProcess, signal: Int32) async {
+        caddy.signal(signal)
+        let end = clock.now + Self.stopLimit
+        while caddy.isRunning, clock.now < end {
+            guard (try? await clock.sleep(for: .milliseconds(25))) != nil else { return }
+        }
+        caddy.signal(SIGKILL)
+    }
+}
