@@ -33,7 +33,7 @@ help:
 	@echo 'make sim-report  regenerates the plots in Docs/Internals'
 	@echo 'make format      formats the Swift sources'
 	@echo 'make lint        checks formatting and project rules'
-	@echo 'make docs        builds the library documentation (StellarCore, StellarAPI) in .build/docs'
+	@echo 'make docs        builds the library documentation in .build/docs'
 	@echo 'make reference   regenerates Docs/Reference and Docs/app.schema.json from the code'
 	@echo 'make generate    generates Swift code from the .proto files'
 	@echo 'Each script in scripts/ and Benchmarks/ prints its usage with --help.'
@@ -106,7 +106,7 @@ lint:
 	@scripts/lint/format.sh --lint
 	@scripts/lint/tidy.sh
 
-docs:
+docs: build
 	@scripts/generate/docs.sh
 
 reference: build

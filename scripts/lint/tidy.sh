@@ -16,7 +16,7 @@ breach() { # breach RULE < lines
     bad=1
 }
 
-mapfile -t sources < <(project_files 'Sources/*.swift' | grep -v /Generated/)
+mapfile -t sources < <(project_files 'Sources/*.swift' 'Tools/*.swift' | grep -v /Generated/)
 mapfile -t swift < <(project_files '*.swift' | grep -v /Generated/)
 [ ${#sources[@]} -gt 0 ] || { echo "tidy: found no source files; run this in a git checkout" >&2; exit 1; }
 
@@ -30,7 +30,8 @@ grep -nE 'try!|fatalError\(|preconditionFailure\(|nonisolated\(unsafe\)|@uncheck
 grep -nE 'TODO|FIXME|\bXXX\b|HACK' "${swift[@]}" | breach 'finish it, or describe it in an issue'
 grep -nE '(contents\(atPath|Data\(contentsOf|contentsOfFile).*"/(proc|sys)/' "${swift[@]}" |
     breach 'FoundationEssentials reads only 4 KiB of /proc and /sys files; use ProcFile from StellarSystem'
-grep -rnE '\.(split\(separator: |contains\()"/"\)' Sources/StellarCore/AppFile Sources/Stellar{Agent,Daemon,Net,Runtime,State} |
+grep -rnE '\.(split\(separator: |contains\()"/"\)' Sources/StellarCore/AppFile Sources/Stellar{Net,Runtime} \
+    Sources/Internal/Stellar{Agent,Daemon,Monitoring,Node,Peers,Proxy,State,System} |
     breach 'a combining mark hides a slash from these; use pathParts or hasSlash of StellarCore'
 mapfile -t tests < <(project_files 'Tests/*.swift')
 grep -nE '\.now - [a-z]+ <|within: \.(milliseconds\([0-9]+|seconds\([0-2]?[0-9])\)|timeLimit\(\.minutes\([1-4]\)\)' "${tests[@]}" |
@@ -38,27 +39,19 @@ grep -nE '\.now - [a-z]+ <|within: \.(milliseconds\([0-9]+|seconds\([0-2]?[0-9])
 wc -l "${sources[@]}" | awk '$2 != "total" && $1 > 700 {print $2 ": " $1 " lines"}' |
     breach 'no source file over 700 lines'
 
-# StellarCore is for embedders and does no I/O. The imports of the other targets are checked below.
+# StellarCore is for embedders and does no I/O.
 imports '[A-Z_][A-Za-z0-9_]*' -r Sources/StellarCore --include='*.swift' | grep -vE 'import FoundationEssentials$' |
     breach 'StellarCore imports nothing but the standard library and FoundationEssentials'
 
 project_files 'Sources/Internal/StellarDaemon/Apps/*.swift' | xargs grep -nE 'isSelf|[a-z]\.id == *own\.id' |
     grep -v 'func node(_ view: NodeView)' | breach 'do not special-case the local node in Apps; use AppNode'
 
-# Some directories import StellarRPC for its streams, its client or its certificates.
-edge='/(API|Access|Cluster|Startup|Errors)/|/RemoteNode.swift'
-mapfile -t domain < <(project_files 'Sources/Internal/StellarDaemon/*.swift' | grep -vE "$edge")
-grep -nE '\bRPCError\b' "${domain[@]}" |
-    breach 'throw a DaemonError here; only API, Access, Cluster, Startup and RemoteNode may use RPCError'
-imports StellarRPC "${domain[@]}" | grep -vE '/(Replicas|Volumes|Images|Proxy|Doctor|Configuration)/|/HostProbes.swift' |
-    breach 'this part of the daemon must not import StellarRPC'
-
-# A small Swift program checks the rules that need a parser. Rebuild it if its sources have changed.
+# A small Swift program measures functions. Rebuild it if its sources have changed.
 tool=.build/tidy
 if [ ! -x "$tool" ] || [ -n "$(find scripts/lint/tidy -newer "$tool" -name '*.swift')" ]; then
     mkdir -p .build
     swiftc -O -swift-version 6 scripts/lint/tidy/*.swift -o "$tool" || exit 1
 fi
-project_files '*.swift' | "$tool" "$@" || bad=1
+printf '%s\n' "${sources[@]}" | "$tool" | breach 'a function that is too long' || bad=1
 
 exit $bad

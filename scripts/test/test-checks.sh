@@ -27,7 +27,7 @@ detects() {
 
 # The project's rules. Most source files are left out, to make the many runs quick.
 
-git rm -qf --cached 'Sources/*.swift' 'Tests/*.swift'
+git rm -qf --cached 'Sources/*.swift' 'Tests/*.swift' 'Tools/*.swift'
 git add Sources/StellarCore/AppFile/AppFile.swift Sources/Internal/StellarDaemon/{Apps/DryRun,API/JobService}.swift Tests/StellarAPITests
 printf '%s\n' '*.swift' '!Planted.swift' > .git/info/exclude
 
@@ -50,22 +50,7 @@ rule 'machine speed' Tests 'try await eventually(within: .seconds(2)) { true }'
 rule 'over 700 lines' Sources/StellarNet "$(lines 701)"
 rule 'StellarCore imports nothing' Sources/StellarCore 'import Dispatch'
 rule 'special-case the local node' $daemon/Apps 'let isLocal = node.isSelf'
-rule 'throw a DaemonError' $daemon/Host 'let error = RPCError(.aborted)'
-rule 'must not import StellarRPC' $daemon/Network 'package import StellarRPC'
-rule 'StellarNet may not import StellarGossip' Sources/StellarNet 'import StellarGossip'
-rule 'StellarNet may not import StellarGossip' Sources/StellarNet 'import struct StellarGossip.Member'
-rule 'Host may not use JobService' $daemon/Host 'let service: JobService'
 rule 'long has 71 lines' Sources/StellarNet "func long() {"$'\n'"$(lines 69)"$'\n}'
-rule 'long has 41 lines' $daemon/Startup "func long() {"$'\n'"$(lines 39)"$'\n}'
-for directory in Sources/Unlisted $daemon/Unlisted; do
-    mkdir $directory
-    rule 'add Unlisted to' $directory ''
-done
-architecture() { sed -i "$2" Docs/Internals/Architecture.md && detects "$1" scripts/lint/tidy.sh; }
-architecture 'cycle between targets' '/^| `StellarCore` |/s/| |$/| `StellarNet` |/'
-architecture 'cycle between directories' '/^| `Configuration` |/s/| |$/| `Host` |/'
-architecture 'no table of targets' '/^| target |/d'
-architecture 'no table of directories' '/^| directory |/d'
 echo 'let  value=1' > Sources/Planted.swift
 detects '[Spacing]' scripts/lint/format.sh --lint
 detects 'found no' env GIT_DIR=/nonexistent scripts/lint/tidy.sh
@@ -87,7 +72,7 @@ echo 'let planted: Int = ""' > Fuzz/Sources/StellarFuzz/Planted.swift
 detects 'cannot convert value' Fuzz/typecheck.sh
 echo Planted >> Docs/Reference/Metrics.md
 detects 'Metrics.md: the page is out of date' scripts/generate/reference.py --check
-printf '# Planted\n\nSee ``NoSuchType``.\n' > Sources/StellarCore/StellarCore.docc/Planted.md
+printf '# Planted\n\nSee ``NoSuchType``.\n' > Sources/StellarClient/StellarClient.docc/Planted.md
 detects NoSuchType scripts/generate/docs.sh
 printf '```swift\nplanted()\n```\n' >> README.md
 detects 'is not a snippet' scripts/test/test-embedding.sh

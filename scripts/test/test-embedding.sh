@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
-# test-embedding.sh: builds the Examples/Embedding package, and checks the output of its programs. Also checks that each
-# Swift code block in the README and in StellarCore's documentation matches a snippet from that package.
+# test-embedding.sh: builds the Examples/Embedding package, and checks the output of its StellarCore programs. The suites named
+# *ExampleProgramTests run the others. Also checks that each Swift code block in the README and the libraries' documentation
+# matches a snippet from that package.
 set -euo pipefail
 source "$(dirname "$0")/../lib.sh"
 help_if_requested "$@"
@@ -14,7 +15,7 @@ snippets=$(awk '
     /^ *\/\/ snippet: / {inside = 1; match($0, /^ */); width = RLENGTH; next}
     inside {print substr($0, 1, width) ~ /^ *$/ ? substr($0, width + 1) : $0}
 ' Examples/Embedding/Sources/*/*.swift)
-for document in Sources/StellarCore/StellarCore.docc/*.md README.md; do
+for document in Sources/*/*.docc/*.md README.md; do
     blocks=$(awk '/^```swift$/ {inside = 1; next} inside && /^```$/ {inside = 0; print "\f"; next} inside' "$document")
     number=0
     while IFS= read -r -d $'\f' block; do
@@ -31,15 +32,13 @@ for document in Sources/StellarCore/StellarCore.docc/*.md README.md; do
 done
 [ $failed = 0 ] || exit 1
 
-# Use a separate build directory, because two packages cannot share one.
-build=.build-embedding
-scripts/build/debug.sh --package-path Examples/Embedding --scratch-path $build
+scripts/build/examples.sh
 
 # expect NAME STATUS EXPECTED PROGRAM ARGUMENT...: runs an example program, and checks its exit status and its combined
 # stdout and stderr.
 expect() {
     local name=$1 status=$2 expected=$3 output got=0
-    local program=../../$build/debug/$4
+    local program=../../.build-examples/$4
     shift 4
     output=$("$program" "$@" 2>&1) || got=$?
     if [ "$got" = "$status" ] && [ "$output" = "$expected" ]; then

@@ -34,6 +34,8 @@ SMOKE = INTEGRATION + (
 )
 # The suites outside IntegrationTests that run a shipped binary.
 BINARIES = r"^SctlTests\.(Process|Context)Tests/|\.(IPAMPluginTLS|ContainerNetwork|Script|DaemonSeed)Tests/"
+# These run the programs that scripts/build/examples.sh builds.
+EXAMPLES = r"ExampleProgramTests/"
 NEWEST = INTEGRATION + r"(Proxy\w*|CertificateOrder|NewestPrograms|Compatibility|DockerParity|BuiltCode)Tests/|\.(ProxyConfiguration|ComposeOracle)Tests/"
 # These suites start first, so that all workers finish at about the same time.
 LONG = r"Fault|Proxy|Database|Shop|Tutorial|Guide|Port|Ending|Certificate|Attack|Healing|Dashboard|Monitoring|GossipPeer|Interop|Pull|Seed|Secured|Volume|Isolation|Deploy"
@@ -85,7 +87,7 @@ class Build:
         return jobs
 
     def quick_unit_tests(self):
-        return self.suites(skip=[INTEGRATION, SIMULATIONS, SLOW_UNIT])
+        return self.suites(skip=[INTEGRATION, SIMULATIONS, SLOW_UNIT, EXAMPLES])
 
 
 def require_everything():
@@ -108,7 +110,10 @@ def unit(runner):
 
 
 def only(runner, pattern):
-    runner.stage("tests", Build(runner).suites(pattern), UNIT_WORKERS)
+    jobs = Build(runner).suites(pattern)
+    if os.getuid() == 0 and any(re.search(EXAMPLES, job.name + "/") for job in jobs):
+        runner.stage("examples", [script("scripts/build/examples.sh")])
+    runner.stage("tests", jobs, UNIT_WORKERS)
 
 
 def check(runner):
@@ -125,7 +130,7 @@ def asan(runner):
     options.parent.mkdir(exist_ok=True)
     subprocess.check_call(["clang", "-c", "-fPIC", "-o", options, "scripts/test/asan-options.c"])
     build = Build(runner, ".build-asan", ["--sanitize=address", "-Xlinker", options], downloads=[script("scripts/test/fetch-axe.sh")])
-    runner.stage("tests with AddressSanitizer", build.suites(skip=[SIMULATIONS]), INTEGRATION_WORKERS)
+    runner.stage("tests with AddressSanitizer", build.suites(skip=[SIMULATIONS, EXAMPLES]), INTEGRATION_WORKERS)
 
 
 def everything(runner):
@@ -137,7 +142,7 @@ def everything(runner):
         if os.environ.get("STELLAR_REQUIRE_NEWEST") != "1":
             download.command = ["sh", "-c", '"$0" "$1" || rm -rf "$1/usr"'] + download.command
         build = Build(runner, downloads=[download, script("scripts/test/fetch-axe.sh"), script("scripts/lab/servers.sh image")])
-        runner.stage("unit tests", build.suites(skip=[INTEGRATION, SIMULATIONS]) + build_checks(), UNIT_WORKERS)
+        runner.stage("unit tests", build.suites(skip=[INTEGRATION, SIMULATIONS, EXAMPLES]) + build_checks(), UNIT_WORKERS)
 
         # The release build often uses only one core. Fill the other with checks that do not depend on timing.
         others = build.suites(SIMULATIONS, skip=[BINARIES])
@@ -151,7 +156,7 @@ def everything(runner):
             jobs += build.suites(NEWEST, label=" with the newest programs", STELLAR_NEWEST=newest, PATH=path)
         else:
             say("skip  the tests with the newest programs, which are not available; scripts/test/newest-programs.sh shows why")
-        jobs += [script("scripts/test/test-package.sh"), script("scripts/test/test-demo.sh")] + build.suites(f"{INTEGRATION}|{BINARIES}")
+        jobs += [script("scripts/test/test-package.sh"), script("scripts/test/test-demo.sh")] + build.suites(f"{INTEGRATION}|{BINARIES}|{EXAMPLES}")
         jobs += [script("scripts/lint/check-tail-calls.sh", ".build-release/release/stellar", ".build-release/release/sctl")]
         runner.stage("integration tests on release binaries", jobs, INTEGRATION_WORKERS)
 

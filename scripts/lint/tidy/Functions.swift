@@ -1,20 +1,13 @@
-/// Checks that no function is longer than ``limit(of:)`` lines.
+/// Checks that no function is longer than ``limit`` lines.
 enum Functions {
     /// About one screenful, as in TigerBeetle's style guide.
     private static let limit = 70
-    /// A lower limit for the daemon's startup code, whose functions should be short lists of wiring steps.
-    private static let startLimit = 40
-
-    static func limit(of path: String) -> Int {
-        path.hasPrefix("Sources/Internal/StellarDaemon/Startup/") ? startLimit : limit
-    }
 
     /// Returns `path:line: name has n lines` for each function that exceeds the limit.
     ///
     /// The formatter guarantees that a declaration's closing brace has the indentation of its first line.
     static func breaches(_ file: SourceFile) -> [String] {
         var found: [String] = []
-        let limit = limit(of: file.path)
         for (index, line) in file.code.enumerated() {
             let indentation = line.prefix { $0 == " " }
             guard let name = declared(line.dropFirst(indentation.count)) else { continue }

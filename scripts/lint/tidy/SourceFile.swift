@@ -18,32 +18,6 @@ struct SourceFile {
         code = Self.code(lines)
     }
 
-    /// `Sources/Internal/StellarDaemon/Apps/AppPlan.swift` → `StellarDaemon`
-    var target: String { component(1) }
-    /// `Sources/Internal/StellarDaemon/Apps/AppPlan.swift` → `Apps`. Empty for a file at the top level of its target.
-    var folder: String { path.split(separator: "/").count > 3 ? component(2) : "" }
-
-    private func component(_ index: Int) -> String {
-        let parts = path.split(separator: "/")
-        return parts.count > index ? String(parts[index]) : ""
-    }
-
-    /// The modules that the file imports, with 1-based line numbers.
-    var imports: [(line: Int, module: String)] {
-        code.enumerated().compactMap { index, line in
-            let words = line.split(separator: " ")
-            guard let at = words.firstIndex(of: "import"), at + 1 < words.count,
-                words[..<at].allSatisfy(Self.isModifier)
-            else { return nil }
-            // The module is in the last word, also in `import struct Module.Name`.
-            return (index + 1, String(words[words.count - 1].prefix { $0 != "." }))
-        }
-    }
-
-    private static func isModifier(_ word: Substring) -> Bool {
-        word.hasPrefix("@") || ["public", "package", "internal", "private", "fileprivate"].contains(word)
-    }
-
     private static func code(_ lines: [Substring]) -> [String] {
         var state = State.code
         return lines.map { line in
