@@ -1,4 +1,6 @@
 import Logging
+import StellarCore
+import StellarRPC
 import StellarState
 import StellarSystem
 
