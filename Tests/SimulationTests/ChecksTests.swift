@@ -10,8 +10,8 @@ struct ChecksTests {
     /// A cluster that keeps the bounds of `promised`, unless `configuration` differs.
     private static func cluster(
         _ count: Int = 8,
-        configuration: GossipConfiguration = .lan,
-        promised: GossipConfiguration = .lan,
+        configuration: GossipTiming = .lan,
+        promised: GossipTiming = .lan,
         rejoins: Bool = true
     ) -> GossipSimulation {
         let bounds = SimulationBounds(configuration: promised, nodes: count)
@@ -58,7 +58,7 @@ struct ChecksTests {
     }
 
     @Test func falseDeath() {
-        var hasty = GossipConfiguration.lan
+        var hasty = GossipTiming.lan
         hasty.suspicionMultiplier = 1
         hasty.suspicionMaximumMultiplier = 1
         hasty.streamPings = false
@@ -70,7 +70,7 @@ struct ChecksTests {
     }
 
     @Test func lateDetection() {
-        var patient = GossipConfiguration.lan
+        var patient = GossipTiming.lan
         patient.suspicionMultiplier = 100
         // With them, a lost machine is found without a suspicion.
         patient.streamPings = false
@@ -82,7 +82,7 @@ struct ChecksTests {
     }
 
     @Test func datagramSize() {
-        var small = GossipConfiguration.lan
+        var small = GossipTiming.lan
         small.datagramBytes = 200
         var simulation = Self.cluster(promised: small)
         simulation.run(for: .seconds(5))
@@ -90,7 +90,7 @@ struct ChecksTests {
     }
 
     @Test func queueSize() {
-        var small = GossipConfiguration.lan
+        var small = GossipTiming.lan
         small.queueBytes = 200
         var simulation = Self.cluster(promised: small)
         simulation.run(for: .seconds(5))
@@ -145,7 +145,7 @@ struct ChecksTests {
     }
 
     @Test func wakefulness() {
-        var restless = GossipConfiguration.lan
+        var restless = GossipTiming.lan
         restless.pushPullInterval = .zero
         var simulation = Self.cluster(configuration: restless)
         simulation.run(for: .microseconds(1))

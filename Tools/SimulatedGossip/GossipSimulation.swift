@@ -14,7 +14,7 @@ package struct GossipSimulation {
     }
     /// Names for the first nodes. The remaining nodes are named by index, such as `n3`.
     package var names: [String] = []
-    package let configuration: GossipConfiguration
+    package let configuration: GossipTiming
     package let codec: PacketCodec
     /// Nanoseconds since the start.
     package internal(set) var time: Int64 = 0
@@ -74,7 +74,7 @@ package struct GossipSimulation {
 
     package init(
         seed: UInt64,
-        configuration: GossipConfiguration = .lan,
+        configuration: GossipTiming = .lan,
         codec: PacketCodec = PacketCodec(),
         rejoins: Bool = true,
         checks: SimulationChecks? = nil

@@ -2,7 +2,7 @@ package import StellarGossip
 
 /// The timing and loss bounds that ``SimulationChecks`` enforces for a cluster of a given size.
 package struct SimulationBounds: Sendable {
-    package let configuration: GossipConfiguration
+    package let configuration: GossipTiming
     package let nodes: Int
     /// The highest packet loss, in each direction, at which no live node may be declared dead.
     ///
@@ -11,7 +11,7 @@ package struct SimulationBounds: Sendable {
     /// remaining cases: it allows about twenty gossip rounds for the suspicion and its refutation.
     package var loss = 0.1
 
-    package init(configuration: GossipConfiguration, nodes: Int) {
+    package init(configuration: GossipTiming, nodes: Int) {
         self.configuration = configuration
         self.nodes = nodes
     }

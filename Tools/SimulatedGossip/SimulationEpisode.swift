@@ -28,7 +28,7 @@ package enum SimulationEpisode: Sendable, Hashable {
     /// Nodes change their metadata at one moment.
     case updates(Int)
 
-    init(nodes: Int, configuration: GossipConfiguration, using random: inout SplitMix64) {
+    init(nodes: Int, configuration: GossipTiming, using random: inout SplitMix64) {
         let bounds = SimulationBounds(configuration: configuration, nodes: nodes)
         let few = Int.random(in: 1...max(nodes / 4, 1), using: &random)
         let half = Int.random(in: 1...max(nodes / 2, 1), using: &random)

@@ -6,7 +6,7 @@ package import StellarGossip
 package struct SimulationScenario: Sendable {
     package let seed: UInt64
     package let nodes: Int
-    package let configuration: GossipConfiguration
+    package let configuration: GossipTiming
     package let codec: PacketCodec
     package let network: SimulatedNetwork
     package let episodes: [SimulationEpisode]
@@ -55,8 +55,8 @@ package struct SimulationScenario: Sendable {
         }
     }
 
-    private static func configuration(_ random: inout SplitMix64) -> GossipConfiguration {
-        var configuration: GossipConfiguration =
+    private static func configuration(_ random: inout SplitMix64) -> GossipTiming {
+        var configuration: GossipTiming =
             switch Int.random(in: 0..<8, using: &random) {
             case 0: .local
             case 1: .wan

@@ -29,7 +29,7 @@ struct Options {
         configuration = GossipNodeConfiguration(name: arguments[0])
         configuration.bind = try Self.endpoint(arguments[1])
         // Like the other programs in its tests.
-        configuration.gossip = .local
+        configuration.timing = .local
         var keys: [GossipKey] = []
         var rest = arguments.dropFirst(2)
         while let option = rest.popFirst() {
@@ -42,7 +42,7 @@ struct Options {
             }
             switch option {
             case "--advertise": configuration.advertise = try Self.endpoint(value)
-            case "--preset": configuration.gossip = try Self.preset(value)
+            case "--preset": configuration.timing = try Self.preset(value)
             case "--key": keys.append(try Self.key(value))
             case "--label": configuration.label = value
             case "--join": configuration.peers.append(value)
@@ -63,7 +63,7 @@ struct Options {
         return endpoint
     }
 
-    private static func preset(_ name: String) throws -> GossipConfiguration {
+    private static func preset(_ name: String) throws -> GossipTiming {
         switch name {
         case "local": return .local
         case "lan": return .lan

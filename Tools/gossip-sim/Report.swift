@@ -37,7 +37,7 @@ struct Report: ParsableCommand {
     private func median(_ values: [Double]) -> Double { values.sorted()[values.count / 2] }
 
     private static func convergence(joins: [(Int, Double)], news: [(Int, Double)]) -> Plot {
-        let preset = GossipConfiguration.lan
+        let preset = GossipTiming.lan
         let rounds = sizes.map { size in
             // In each round every node that has the news sends it to gossipNodes others.
             var (knowing, rounds) = (1, 0)
@@ -55,7 +55,7 @@ struct Report: ParsableCommand {
     }
 
     private static func detection(first: [(Int, Double)], last: [(Int, Double)]) -> Plot {
-        let preset = GossipConfiguration.lan
+        let preset = GossipTiming.lan
         func formula(_ value: (SimulationBounds) -> Duration) -> [(Int, Double)] {
             sizes.map { size in
                 let bounds = SimulationBounds(configuration: preset, nodes: size)

@@ -68,7 +68,7 @@ extension GossipLoop {
         let found = NIOThreadPool.singleton.runIfActive(eventLoop: eventLoop) { try NameLookup.endpoints(of: address) }
         let promise = eventLoop.makePromise(of: [GossipEndpoint].self)
         found.cascade(to: promise)
-        let limit = eventLoop.scheduleTask(in: TimeAmount(configuration.gossip.streamTimeout)) {
+        let limit = eventLoop.scheduleTask(in: TimeAmount(configuration.timing.streamTimeout)) {
             promise.fail(NameFailure(text: "cannot resolve \(address.host): the DNS lookup timed out"))
         }
         promise.futureResult.whenComplete { _ in limit.cancel() }

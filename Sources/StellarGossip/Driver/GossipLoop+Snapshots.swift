@@ -81,7 +81,7 @@ extension GossipLoop {
         func count(_ state: NodeState) -> Int { states.count { $0 == state } }
         return GossipHealth(
             awareness: machine?.awarenessScore ?? 0,
-            awarenessMaximum: configuration.gossip.awarenessMaximum - 1,
+            awarenessMaximum: configuration.timing.awarenessMaximum - 1,
             alive: count(.alive),
             suspected: count(.suspect),
             dead: count(.dead),
@@ -100,7 +100,7 @@ extension GossipLoop {
             guard message.count <= WireLimits.streamUserMessage else {
                 return tooLong(message, WireLimits.streamUserMessage)
             }
-            let limit = configuration.gossip.streamTimeout
+            let limit = configuration.timing.streamTimeout
             return exchange(.user(message), with: member.endpoint, hasResponse: false, limit: limit)
                 .map { _ in }
                 .flatMapErrorThrowing { error in
@@ -111,7 +111,7 @@ extension GossipLoop {
                 }
         }
         // The final 1 is the message's type byte.
-        let most = configuration.gossip.datagramBytes - codec.overhead - PacketCodec.checksumOverhead - 1
+        let most = configuration.timing.datagramBytes - codec.overhead - PacketCodec.checksumOverhead - 1
         guard message.count <= most else { return tooLong(message, most) }
         let bytes = GossipMessage.user(message).encoded()
         guard send([bytes], to: member.endpoint, hasChecksum: member.understandsChecksum) else {

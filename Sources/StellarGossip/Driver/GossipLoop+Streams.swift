@@ -96,7 +96,7 @@ extension GossipLoop {
     func pushPull(with endpoint: GossipEndpoint, isJoin: Bool) -> EventLoopFuture<Int> {
         guard let machine else { return eventLoop.makeFailedFuture(StreamFailure.closed) }
         let state = StreamMessage.pushPull(machine.localState(isJoin: isJoin))
-        let response = exchange(state, with: endpoint, hasResponse: true, limit: configuration.gossip.streamTimeout)
+        let response = exchange(state, with: endpoint, hasResponse: true, limit: configuration.timing.streamTimeout)
         return response.assumeIsolated().flatMapThrowing { [self] response in
             switch response {
             case .pushPull(let state):

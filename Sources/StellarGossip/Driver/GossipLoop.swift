@@ -108,7 +108,7 @@ final class GossipLoop {
                 endpoint: advertised(bound: sockets.bound),
                 metadata: configuration.metadata,
                 versions: configuration.versions,
-                configuration: configuration.gossip,
+                configuration: configuration.timing,
                 codecOverhead: codec.overhead,
                 now: now,
                 using: &random

@@ -12,7 +12,7 @@ package struct GossipNodeConfiguration: Sendable {
     /// If nil, the bind address is used. With a wildcard bind address, the node uses the source address of the route to
     /// its first peer. Port 0 means the bound port.
     package var advertise: GossipEndpoint?
-    package var gossip = GossipConfiguration.lan
+    package var timing = GossipTiming.lan
     /// The cluster name that prefixes every datagram and stream, at most 255 bytes. Messages with a different label are
     /// dropped. Leave it empty to interoperate with memberlist before 0.3.
     package var label = ""

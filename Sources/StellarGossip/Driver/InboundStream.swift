@@ -23,7 +23,7 @@ final class InboundStream: ChannelInboundHandler {
         guard let peer, loop.acceptStream(context.channel, from: peer) else { return context.close(promise: nil) }
         isCounted = true
         // A single deadline covers the whole stream, so that a slow peer cannot keep it open.
-        let limit = TimeAmount(loop.configuration.gossip.streamTimeout)
+        let limit = TimeAmount(loop.configuration.timing.streamTimeout)
         deadline = context.eventLoop.assumeIsolated().scheduleTask(in: limit) { [self] in
             loop.dropped(.streamTimeout, from: peer)
             context.close(promise: nil)

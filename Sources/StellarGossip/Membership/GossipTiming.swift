@@ -2,7 +2,7 @@
 ///
 /// The ``local``, ``lan`` and ``wan`` presets come from memberlist's `config.go`. All nodes in a cluster should use the
 /// same values. In the formulas below, `n` is the number of nodes.
-package struct GossipConfiguration: Sendable, Hashable {
+package struct GossipTiming: Sendable, Hashable {
     // MARK: Probes (SWIM section 3)
 
     /// The time between probes. Each probe pings the next node in round-robin order.
@@ -87,7 +87,7 @@ package struct GossipConfiguration: Sendable, Hashable {
     package var reclaimAfter: Duration? = .zero
 
     /// Settings for nodes on a single host.
-    package static let local = GossipConfiguration(
+    package static let local = GossipTiming(
         probeInterval: .seconds(1),
         probeTimeout: .milliseconds(200),
         indirectChecks: 1,
@@ -103,7 +103,7 @@ package struct GossipConfiguration: Sendable, Hashable {
     )
 
     /// Settings for nodes in one data center.
-    package static let lan = GossipConfiguration(
+    package static let lan = GossipTiming(
         probeInterval: .seconds(1),
         probeTimeout: .milliseconds(500),
         indirectChecks: 3,
@@ -119,7 +119,7 @@ package struct GossipConfiguration: Sendable, Hashable {
     )
 
     /// Settings for nodes connected over a wide-area network.
-    package static let wan = GossipConfiguration(
+    package static let wan = GossipTiming(
         probeInterval: .seconds(5),
         probeTimeout: .seconds(3),
         indirectChecks: 3,

@@ -214,7 +214,7 @@ extension MembershipMachine {
         effects.append(.event(member.state == .left ? .left(member) : .failed(member)))
     }
 
-    /// Forgets a dead or left node before ``GossipConfiguration/gossipToTheDead`` is over.
+    /// Forgets a dead or left node before ``GossipTiming/gossipToTheDead`` is over.
     ///
     /// - Returns: false if the node is alive or suspected, and nothing changed; true for an unknown node.
     package mutating func forget(_ name: String) -> Bool {

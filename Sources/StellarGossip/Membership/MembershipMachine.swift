@@ -31,7 +31,7 @@ package struct MembershipMachine: Sendable {
     static let maximumContests = 256
 
     package let name: String
-    package let configuration: GossipConfiguration
+    package let configuration: GossipTiming
     /// Bytes that the codec adds to a datagram of several messages.
     let codecOverhead: Int
 
@@ -102,7 +102,7 @@ package struct MembershipMachine: Sendable {
         endpoint: GossipEndpoint,
         metadata: [UInt8] = [],
         versions: ProtocolVersions = .ours,
-        configuration: GossipConfiguration = .lan,
+        configuration: GossipTiming = .lan,
         codecOverhead: Int = 0,
         incarnation: UInt32 = 1,
         now: GossipTime,
@@ -154,7 +154,7 @@ package struct MembershipMachine: Sendable {
         order.contains { self[$0].isPresent && self[$0].endpoint.isSame(as: endpoint) }
     }
 
-    /// The local health score, from 0 (healthy) to one less than ``GossipConfiguration/awarenessMaximum``.
+    /// The local health score, from 0 (healthy) to one less than ``GossipTiming/awarenessMaximum``.
     package var awarenessScore: Int { awareness.score }
 
     /// The number of membership updates dropped because the queue was full.

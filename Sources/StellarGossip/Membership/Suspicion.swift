@@ -15,7 +15,7 @@ struct Suspicion: Sendable, Hashable {
         from: String,
         start: GossipTime,
         nodes: Int,
-        configuration: GossipConfiguration
+        configuration: GossipTiming
     ) {
         let wanted = configuration.suspicionMultiplier - 2
         expected = nodes - 2 < wanted ? 0 : max(wanted, 0)

@@ -87,7 +87,7 @@ struct HostileNetworkTests {
     /// Every kind of error of sending: no route, no permission (a broadcast), not an address of a host.
     @Test func sendErrorsDoNotStopTheNode() async throws {
         var configuration = NodeBench.configuration("a")
-        configuration.gossip.suspicionMaximumMultiplier = 1
+        configuration.timing.suspicionMaximumMultiplier = 1
         try await NodeBench.with(configuration) { a, endpoint in
             for (index, address) in ["255.255.255.255", "240.0.0.1", "0.0.0.1", "::1"].enumerated() {
                 let ghost = Alive(
@@ -136,7 +136,7 @@ struct HostileNetworkTests {
 
     @Test func manyStreamsDoNotBlockOthers() async throws {
         var configuration = NodeBench.configuration("a")
-        configuration.gossip.streamTimeout = .seconds(5)
+        configuration.timing.streamTimeout = .seconds(5)
         let log = CapturedLog()
         try await NodeBench.with(configuration, log: log) { a, endpoint in
             var streams: [any Channel] = []

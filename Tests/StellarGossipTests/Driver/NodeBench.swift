@@ -12,7 +12,7 @@ enum NodeBench {
     static func configuration(_ name: String, peers: [String] = []) -> GossipNodeConfiguration {
         var configuration = GossipNodeConfiguration(name: name)
         configuration.bind = GossipEndpoint(address: loopback, port: 0)
-        configuration.gossip = .local
+        configuration.timing = .local
         configuration.peers = peers
         return configuration
     }

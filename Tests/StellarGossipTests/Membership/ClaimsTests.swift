@@ -185,7 +185,7 @@ struct ClaimsTests {
     }
 
     @Test func deadNodeKeepsNameIfReclaimIsDisabled() {
-        var configuration = GossipConfiguration.lan
+        var configuration = GossipTiming.lan
         configuration.reclaimAfter = nil
         var bench = Bench(configuration)
         bench.receive(Bench.alive("b", 1))

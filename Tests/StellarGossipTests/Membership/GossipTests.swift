@@ -22,7 +22,7 @@ struct GossipTests {
 
     /// A dead node may not know that it was declared dead; a left one knows.
     @Test func gossipGoesToRecentlyDeadButNotLeftNodes() {
-        var configuration = GossipConfiguration.lan
+        var configuration = GossipTiming.lan
         // Neither probes nor a sleep: only gossip sends.
         configuration.probeInterval = .seconds(3600)
         var bench = Bench(configuration)

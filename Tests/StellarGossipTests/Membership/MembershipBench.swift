@@ -8,7 +8,7 @@ struct MembershipBench {
     var random = SplitMix64(seed: 1)
     var now = GossipTime(nanoseconds: 0)
 
-    init(_ configuration: GossipConfiguration = .lan) {
+    init(_ configuration: GossipTiming = .lan) {
         machine = MembershipMachine(
             name: "me",
             endpoint: Self.endpoint(1),

@@ -18,7 +18,7 @@ struct ProbingTests {
     }
 
     /// A machine that knows b, c, d and e and has no news left; its next probe starts now.
-    private static func cluster(_ configuration: GossipConfiguration = .lan) throws -> MembershipBench {
+    private static func cluster(_ configuration: GossipTiming = .lan) throws -> MembershipBench {
         var bench = Bench(configuration)
         for (index, name) in ["b", "c", "d", "e"].enumerated() {
             bench.receive(Bench.alive(name, 1, at: UInt8(index + 2)))
@@ -179,7 +179,7 @@ struct ProbingTests {
     }
 
     @Test func streamPingsCanBeSwitchedOff() throws {
-        var configuration = GossipConfiguration.lan
+        var configuration = GossipTiming.lan
         configuration.streamPings = false
         var bench = try Self.cluster(configuration)
         let (_, requests, streams) = try Self.startIndirectProbe(&bench)

@@ -7,7 +7,7 @@ import Testing
 struct SleepTests {
     private typealias Bench = MembershipBench
 
-    private static func cluster(_ configuration: GossipConfiguration = .lan) -> MembershipBench {
+    private static func cluster(_ configuration: GossipTiming = .lan) -> MembershipBench {
         var bench = Bench(configuration)
         for (index, name) in ["b", "c", "d", "e"].enumerated() {
             bench.receive(Bench.alive(name, 1, at: UInt8(index + 2)))

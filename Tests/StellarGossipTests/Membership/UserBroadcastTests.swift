@@ -7,7 +7,7 @@ import Testing
 struct UserBroadcastTests {
     private typealias Bench = MembershipBench
 
-    private static func cluster(_ configuration: GossipConfiguration = .lan) -> MembershipBench {
+    private static func cluster(_ configuration: GossipTiming = .lan) -> MembershipBench {
         var bench = Bench(configuration)
         for (index, name) in ["b", "c", "d"].enumerated() { bench.receive(Bench.alive(name, 1, at: UInt8(index + 2))) }
         return bench
@@ -52,7 +52,7 @@ struct UserBroadcastTests {
     }
 
     @Test func membershipUpdatesTakePriorityOverBroadcasts() {
-        var configuration = GossipConfiguration.lan
+        var configuration = GossipTiming.lan
         configuration.datagramBytes = 300
         var bench = Self.cluster(configuration)
         for index in 0..<3 { bench.machine.broadcast([UInt8](repeating: 7, count: 150), about: "\(index)") }

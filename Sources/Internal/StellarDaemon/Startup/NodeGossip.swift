@@ -244,8 +244,8 @@ extension DaemonConfiguration {
             )
         }
         (gossip.bind, gossip.advertise) = (bind, advertise)
-        gossip.gossip =
-            switch self.connectionType {
+        gossip.timing =
+            switch connectionType {
             case .local: .local
             case .lan: .lan
             case .wan: .wan
