@@ -105,7 +105,10 @@ let publicLibraries = [
     library("StellarCompose", ["COpenSSL", "CYAML", "StellarCore", "StellarPlatform", swiftSystem]),
     library(
         "StellarGossip",
-        ["COpenSSL", "CZlib", "StellarLimits", "StellarSystem", deque, logging, nioCore, nioPosix, swiftSystem]
+        [
+            "COpenSSL", "CZlib", "StellarCore", "StellarLimits", "StellarSystem", deque, lifecycle, logging, nioCore,
+            nioPosix, swiftSystem,
+        ]
     ),
     library(
         "StellarRuntime",
@@ -301,7 +304,10 @@ let testTargets = [
             "StellarTestKit", "stellar", logging, nioCore, nioPosix, protobuf,
         ]
     ),
-    tests("StellarGossipTests", ["StellarGossip", "StellarTestKit", "gossip-node", logging, nioCore, nioPosix]),
+    tests(
+        "StellarGossipTests",
+        ["StellarCore", "StellarGossip", "StellarTestKit", "gossip-node", lifecycle, logging, nioCore, nioPosix]
+    ),
     tests("GossipPeerTests", ["StellarGossip", "StellarSystem", "StellarTestKit", "gossip-node"], exclude: ["peer"]),
     tests(
         "SimulationTests",

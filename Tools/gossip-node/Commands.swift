@@ -16,7 +16,7 @@ struct Commands {
                 return ["joined 0 \(error)"]
             }
         case "members":
-            let names = await node.members().filter { $0.state == .alive || $0.state == .suspect }.map(\.name)
+            let names = await node.members().filter { $0.isPresent }.map(\.name)
             return ["members \(names.joined(separator: ","))"]
         case "nodes":
             return await node.members().map { "node \($0.name) \($0.endpoint) \($0.state)" } + ["end"]
@@ -53,8 +53,7 @@ struct Commands {
     }
 
     private func send(_ bytes: [UInt8]) async -> [String] {
-        for member in await node.members() where !member.isSelf && (member.state == .alive || member.state == .suspect)
-        {
+        for member in await node.members() where !member.isSelf && member.isPresent {
             do {
                 try await node.send(bytes, to: member.name)
             } catch {

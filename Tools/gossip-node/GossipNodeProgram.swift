@@ -22,7 +22,6 @@ struct GossipNodeProgram {
         do {
             let node = try GossipNode(
                 options.configuration,
-                store: options.statePath.map { KnownPeersFile(path: $0) },
                 eventLoopGroup: group,
                 logger: logger
             )

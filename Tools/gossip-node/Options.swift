@@ -21,7 +21,6 @@ struct Options {
     }
 
     var configuration: GossipNodeConfiguration
-    var statePath: String?
     var logLevel = "info"
 
     init(_ arguments: [String]) throws {
@@ -48,7 +47,7 @@ struct Options {
             case "--join": configuration.peers.append(value)
             case "--meta": configuration.metadata = Array(value.utf8)
             case "--application": configuration.versions = try Self.versions(value)
-            case "--state": statePath = value
+            case "--state": configuration.knownPeersPath = value
             case "--log": logLevel = value
             default: throw Failure(description: "unknown option \(option)")
             }

@@ -5,25 +5,29 @@ import StellarSystem
 ///
 /// The feed buffers up to ``limit`` elements. If the reader falls behind, the oldest elements are dropped and replaced
 /// by a count, which tells the reader to fetch the full state again.
-package struct GossipFeed<Element: Sendable>: AsyncSequence, Sendable {
-    package enum Item: Sendable {
+public struct GossipFeed<Element: Sendable>: AsyncSequence, Sendable {
+    /// An element, or a gap in the stream.
+    public enum Item: Sendable {
+        /// The next element.
         case element(Element)
         /// The number of elements dropped at this point in the stream.
         case missed(Int)
     }
 
-    /// The buffer size in elements, large enough for a thousand nodes joining at once.
-    package static var limit: Int { 1024 }
+    /// The buffer size in elements: 1,024, which is large enough for a thousand nodes joining at once.
+    public static var limit: Int { 1024 }
 
     let reader: FeedReader<Backlog>
 
-    package func makeAsyncIterator() -> Iterator { Iterator(reader: reader) }
+    /// Creates an iterator. All iterators of a feed share its buffer, so each task needs its own feed.
+    public func makeAsyncIterator() -> Iterator { Iterator(reader: reader) }
 
     /// Returns nil once the task is cancelled or the node has stopped.
-    package struct Iterator: AsyncIteratorProtocol {
+    public struct Iterator: AsyncIteratorProtocol {
         let reader: FeedReader<Backlog>
 
-        package mutating func next() async -> Item? { await reader.next() }
+        /// Waits for the next item.
+        public mutating func next() async -> Item? { await reader.next() }
     }
 
     struct Backlog: FeedBacklog {

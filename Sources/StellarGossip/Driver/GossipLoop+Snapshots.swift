@@ -1,4 +1,5 @@
 internal import NIOCore
+import StellarCore
 
 /// Implements the state queries and commands of ``GossipNode``.
 extension GossipLoop {
@@ -93,7 +94,7 @@ extension GossipLoop {
     func send(_ message: [UInt8], to name: String, reliably: Bool) -> EventLoopFuture<Void> {
         guard let member = machine?.member(named: name), member.isPresent else {
             return eventLoop.makeFailedFuture(
-                GossipNodeError(.unknownNode, "cannot send to node \(name): no live node has this name")
+                StellarError(.notFound, "cannot send to node \(name): no live node has this name")
             )
         }
         if reliably {
@@ -104,8 +105,8 @@ extension GossipLoop {
             return exchange(.user(message), with: member.endpoint, hasResponse: false, limit: limit)
                 .map { _ in }
                 .flatMapErrorThrowing { error in
-                    throw GossipNodeError(
-                        .unreachable,
+                    throw StellarError(
+                        .unavailable,
                         "cannot send to node \(name) at \(member.endpoint): \(StreamFailure.text(error))"
                     )
                 }
@@ -116,8 +117,8 @@ extension GossipLoop {
         let bytes = GossipMessage.user(message).encoded()
         guard send([bytes], to: member.endpoint, hasChecksum: member.understandsChecksum) else {
             return eventLoop.makeFailedFuture(
-                GossipNodeError(
-                    .unreachable,
+                StellarError(
+                    .unavailable,
                     "cannot send to node \(name) at \(member.endpoint): the kernel rejected the datagram"
                 )
             )
@@ -127,17 +128,19 @@ extension GossipLoop {
 
     private func tooLong(_ message: [UInt8], _ limit: Int) -> EventLoopFuture<Void> {
         eventLoop.makeFailedFuture(
-            GossipNodeError(.invalid, "cannot send a message of \(message.count) bytes; the limit is \(limit)")
+            StellarError(.invalidArgument, "cannot send a message of \(message.count) bytes; the limit is \(limit)")
         )
     }
 
-    /// - Returns: The reason the node cannot be forgotten, or nil on success.
-    func forget(_ name: String) -> GossipNodeError.Code? {
+    func forget(_ name: String) throws {
         defer { drainEffects() }
-        guard machine?.member(named: name) != nil || rejoin.known[name] != nil else { return .unknownNode }
-        guard machine?.forget(name) ?? true else { return .isAlive }
+        guard machine?.member(named: name) != nil || rejoin.known[name] != nil else {
+            throw StellarError(.notFound, "node \(name) not found")
+        }
+        guard machine?.forget(name) ?? true else {
+            throw StellarError(.failedPrecondition, "cannot forget node \(name): it is alive and would rejoin")
+        }
         rejoin.forget(name)
-        return nil
     }
 }
 

@@ -2,6 +2,7 @@ import Glibc
 internal import Logging
 internal import NIOCore
 internal import NIOPosix
+import StellarCore
 import StellarLimits
 import SystemPackage
 
@@ -9,6 +10,9 @@ import SystemPackage
 ///
 /// The loop makes no membership decisions. It passes decoded messages to the machine, runs the resulting effects in
 /// order, and keeps a single timer for the earliest deadline.
+///
+/// Peers are authenticated only by the shared cluster keys. Per-peer authentication would belong in ``received(_:from:)``
+/// and ``respond(to:from:)``, before a message reaches the machine.
 final class GossipLoop {
     /// The maximum number of concurrent inbound streams, as in memberlist. Each holds a file descriptor and a buffer.
     static let maximumInboundStreams = 128
@@ -51,7 +55,7 @@ final class GossipLoop {
     private var streamTable = ConnectionTable<ObjectIdentifier>(limit: maximumInboundStreams)
     private var streamBuffers = BufferBudget<ObjectIdentifier>(limit: maximumKeptBytes)
     private var timer: (at: GossipTime, scheduled: Scheduled<Void>)?
-    private var leavePromises: [EventLoopPromise<Void>] = []
+    private var leavePromises: [EventLoopPromise<Bool>] = []
     private var hasSentLeave = false
     /// Wakes the task that saves the known peers.
     private let saveRequested: AsyncStream<Void>.Continuation
@@ -59,7 +63,7 @@ final class GossipLoop {
     private var saveAt: GossipTime?
     /// A save was requested and has not run yet.
     private var isUnsaved = false
-    private var isStopped = false
+    private(set) var isStopped = false
 
     init(
         _ configuration: GossipNodeConfiguration,
@@ -91,6 +95,14 @@ final class GossipLoop {
     // MARK: Start and stop
 
     var isBound: Bool { sockets != nil }
+
+    /// Throws unless the node has started, and has neither left nor stopped.
+    func requireRunning() throws {
+        guard !isStopped, machine?.isLeaving != true else { throw StellarError.nodeStopped }
+        guard machine != nil else {
+            throw StellarError(.failedPrecondition, "the gossip node has not started; call start() first")
+        }
+    }
 
     /// Adopts newly bound sockets. The first call also starts the membership machine.
     ///
@@ -153,6 +165,7 @@ final class GossipLoop {
         sockets?.datagrams.close(promise: nil)
         sockets?.streams.close(promise: nil)
         sockets = nil
+        for stream in inboundStreams.values { stream.channel.close(promise: nil) }
         finishLeaving()
         saveRequested.finish()
     }
@@ -383,11 +396,12 @@ final class GossipLoop {
 
     // MARK: Leaving
 
-    /// Leaves the cluster. The future completes once the leave message has reached its retransmit limit.
-    func leave() -> EventLoopFuture<Void> {
-        let promise = eventLoop.makePromise(of: Void.self)
+    /// Leaves the cluster. The result is true once the leave message has reached its retransmit limit, and false if the
+    /// node is not running or stops first.
+    func leave() -> EventLoopFuture<Bool> {
+        let promise = eventLoop.makePromise(of: Bool.self)
         if hasSentLeave || machine == nil || isStopped {
-            promise.succeed()
+            promise.succeed(hasSentLeave)
         } else {
             leavePromises.append(promise)
             machine?.leave(now: GossipClock.now)
@@ -397,7 +411,7 @@ final class GossipLoop {
     }
 
     private func finishLeaving() {
-        for promise in leavePromises { promise.succeed() }
+        for promise in leavePromises { promise.succeed(hasSentLeave) }
         leavePromises = []
     }
 

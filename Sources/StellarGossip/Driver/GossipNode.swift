@@ -1,50 +1,55 @@
-package import Logging
-package import NIOCore
-import NIOPosix
+public import Logging
+public import NIOCore
+public import NIOPosix
+public import ServiceLifecycle
+import StellarCore
+import StellarSystem
+import Synchronization
 
 /// A cluster member that tracks the other members, announces itself, and reconnects to lost peers.
 ///
 /// The node speaks the protocol of HashiCorp's memberlist (SWIM with the Lifeguard extensions) over UDP datagrams and
-/// TCP streams on one port. A single event loop owns its ``MembershipMachine`` and ``Rejoin`` state. Invalid messages
-/// are dropped and never stop the node.
+/// TCP streams on one port. Invalid messages are dropped and never stop the node.
 ///
-/// At this layer, peers are authenticated only by the shared cluster keys: anyone who holds a key can send messages
-/// about any node. Per-peer authentication would belong in ``GossipLoop/received(_:from:)`` and
-/// ``GossipLoop/respond(to:from:)``, before a message reaches the machine.
+/// Subscribe to ``events()`` and ``messages()``, call ``start()``, and then call ``run()`` in a task or a `ServiceGroup`. A
+/// node runs only once. All methods are safe to call from any task.
 ///
-///     let node = try GossipNode(configuration, logger: logger)
-///     let events = node.events()
-///     async let running: Void = node.run()
-///     for await event in events { … }
-package final class GossipNode: Sendable {
+/// Joining, sending, broadcasting and updating metadata throw `StellarError` with code `failedPrecondition` before the node
+/// has started, and after it has left or stopped.
+public final class GossipNode: ServiceLifecycle.Service {
     /// The time between attempts to rebind a closed socket.
     static let retryInterval = Duration.seconds(1)
 
     private let configuration: GossipNodeConfiguration
-    private let store: (any KnownPeerStorage)?
+    private let store: KnownPeersFile?
     private let eventLoop: any EventLoop
     private let logger: Logger
     private let loop: NIOLoopBoundBox<GossipLoop>
     private let eventReaders = GossipReaders<GossipNodeEvent>()
     private let messageReaders = GossipReaders<[UInt8]>()
     private let saveRequests: AsyncStream<Void>
+    /// Serializes binding and closing the sockets.
+    private let socketLock = AsyncLock()
+    private let hasStarted = Atomic(false)
+    private let hasRun = Atomic(false)
 
     /// Creates a node without binding any sockets.
     ///
-    /// - Parameter store: Persistent storage for known peers. Without it, a restarted node knows only its configured
-    ///   peers.
-    /// - Throws: ``GossipNodeError`` with code `invalid` if the name, label, metadata or a peer address is invalid.
-    package init(
+    /// - Parameters:
+    ///   - configuration: The node's name, addresses and keys.
+    ///   - eventLoopGroup: The node uses one loop of this group, which must outlive it. A busy loop delays responses to probes.
+    ///   - logger: Receives membership changes, and warnings about dropped packets.
+    /// - Throws: `StellarError` with code `invalidArgument` if a setting is invalid.
+    public init(
         _ configuration: GossipNodeConfiguration,
-        store: (any KnownPeerStorage)? = nil,
         eventLoopGroup: any EventLoopGroup = MultiThreadedEventLoopGroup.singleton,
-        logger: Logger
+        logger: Logger = Logger(label: "stellar.gossip")
     ) throws {
         let declared = try configuration.checked()
         let eventLoop = eventLoopGroup.next()
         let (saveRequests, continuation) = AsyncStream.makeStream(of: Void.self, bufferingPolicy: .bufferingNewest(1))
         self.configuration = configuration
-        self.store = store
+        store = configuration.knownPeersPath.map { KnownPeersFile(path: $0) }
         self.eventLoop = eventLoop
         self.logger = logger
         self.saveRequests = saveRequests
@@ -63,6 +68,10 @@ package final class GossipNode: Sendable {
     }
 
     deinit {
+        // Only run() closes the sockets otherwise.
+        if hasStarted.load(ordering: .relaxed), !hasRun.load(ordering: .relaxed) {
+            eventLoop.execute { [loop] in loop.value.stop() }
+        }
         eventReaders.finish()
         messageReaders.finish()
     }
@@ -71,16 +80,25 @@ package final class GossipNode: Sendable {
 
     /// Binds the UDP and TCP sockets and starts contacting peers. ``run()`` calls this method if necessary.
     ///
-    /// - Returns: The advertised endpoint.
-    /// - Throws: ``GossipNodeError`` with code `portTaken`, `addressMissing`, `notPermitted` or `unavailable`. No
-    ///   socket remains bound after an error.
+    /// Calling it again has no effect. Call ``run()`` afterwards.
+    ///
+    /// - Returns: The advertised endpoint, with the actual port if the configured one is 0.
+    /// - Throws: `StellarError` with code `alreadyExists` if the port is in use, `notFound` if this host does not have the
+    ///   address, `permissionDenied` for a privileged port, `failedPrecondition` if the node has stopped, or `unavailable`.
+    ///   No socket remains bound after an error.
     @discardableResult
-    package func start() async throws -> GossipEndpoint {
+    public func start() async throws -> GossipEndpoint {
+        try await socketLock.withLock { try await bind() }
+    }
+
+    private func bind() async throws -> GossipEndpoint {
+        guard await onLoop({ $0.isStopped }) == false else { throw StellarError.nodeStopped }
         if let endpoint = await onLoop({ $0.isBound ? $0.machine?.own.endpoint : nil }) ?? nil { return endpoint }
         do {
             // Reuse the previous endpoint, if any, because peers expect to find this node there.
             let before = await onLoop { $0.bound } ?? nil
             let sockets = try await GossipSockets.bind(before ?? configuration.bind, to: loop)
+            hasStarted.store(true, ordering: .relaxed)
             let known = before == nil ? await load() : []
             let loop = loop
             return try await eventLoop.submit { loop.value.began(sockets, known: known) }.get()
@@ -104,22 +122,36 @@ package final class GossipNode: Sendable {
         }
     }
 
-    /// Runs the node until the task is cancelled. Call this method only once.
+    /// Runs the node until a graceful shutdown or until the task is cancelled, and then finishes the feeds and returns.
     ///
-    /// Cancellation closes the sockets without notifying or waiting for peers. To leave gracefully, call
-    /// ``leave(within:)`` first. If a socket closes unexpectedly, the node tries to rebind it every second and logs any
-    /// failure.
+    /// On a graceful shutdown, the node leaves the cluster first. Cancellation closes the sockets without notifying peers, so
+    /// they report a failure unless you have called ``leave(within:)``. If a socket closes unexpectedly, the node tries to
+    /// rebind it every second.
     ///
-    /// - Throws: ``GossipNodeError`` if the sockets cannot be bound at the start.
-    package func run() async throws {
-        if await onLoop({ $0.isBound }) != true { try await start() }
-        await withDiscardingTaskGroup { group in
-            group.addTask { await self.saveOnRequest() }
-            await keepBound()
+    /// - Throws: The errors of ``start()``, or `StellarError` with code `failedPrecondition` on a second call.
+    public func run() async throws {
+        guard !hasRun.exchange(true, ordering: .relaxed) else {
+            throw StellarError(.failedPrecondition, "a gossip node can run only once; create a new node")
+        }
+        defer {
+            eventReaders.finish()
+            messageReaders.finish()
+        }
+        do {
+            try await start()
+        } catch {
+            await stop()
+            throw error
+        }
+        async let saving: Void = saveOnRequest()
+        await withTaskGroup(of: Void.self) { group in
+            group.addTask { await self.keepBound() }
+            group.addTask { if (try? await gracefulShutdown()) != nil { await self.leave() } }
+            await group.next()
+            group.cancelAll()
             await stop()
         }
-        eventReaders.finish()
-        messageReaders.finish()
+        await saving
     }
 
     private func keepBound() async {
@@ -155,7 +187,7 @@ package final class GossipNode: Sendable {
     }
 
     private func stop() async {
-        _ = await onLoop { $0.stop() }
+        await socketLock.withLock { _ = await onLoop { $0.stop() } }
     }
 
     private func saveOnRequest() async {
@@ -172,19 +204,23 @@ package final class GossipNode: Sendable {
         }
     }
 
-    /// Leaves the cluster, so that peers do not try to reconnect. The node responds until ``run()`` is cancelled.
+    /// Leaves the cluster, so that peers do not report a failure or try to reconnect. The node cannot join again.
     ///
-    /// - Returns: `false` if the leave message did not reach its retransmit limit within `limit`.
+    /// The node responds to probes until ``run()`` returns. This method also works in a cancelled task.
+    ///
+    /// - Parameter limit: The maximum time to wait, clamped to between 0 and 60 seconds.
+    /// - Returns: Whether the leave message was sent as often as the protocol requires. It is not acknowledged.
     @discardableResult
-    package func leave(within limit: Duration) async -> Bool {
+    public func leave(within limit: Duration = .seconds(5)) async -> Bool {
+        let limit = min(max(limit, .zero), .seconds(60))
         let loop = loop
         let eventLoop = eventLoop
         let sent = eventLoop.flatSubmit { () -> EventLoopFuture<Bool> in
             let promise = eventLoop.makePromise(of: Bool.self)
             let timer = eventLoop.scheduleTask(in: TimeAmount(limit)) { promise.succeed(false) }
-            loop.value.leave().whenComplete { _ in
+            loop.value.leave().whenSuccess { isSent in
                 timer.cancel()
-                promise.succeed(true)
+                promise.succeed(isSent)
             }
             return promise.futureResult
         }
@@ -193,22 +229,22 @@ package final class GossipNode: Sendable {
 
     // MARK: Feeds
 
-    /// Returns a feed of future membership changes.
-    package func events() -> GossipFeed<GossipNodeEvent> { eventReaders.feed() }
+    /// Returns a feed of future membership changes. Subscribe before ``start()`` to see every node join.
+    public func events() -> GossipFeed<GossipNodeEvent> { eventReaders.feed() }
 
-    /// Returns a feed of future user messages from other nodes.
-    package func messages() -> GossipFeed<[UInt8]> { messageReaders.feed() }
+    /// Returns a feed of future broadcasts and direct messages from other nodes. The protocol does not name the sender.
+    public func messages() -> GossipFeed<[UInt8]> { messageReaders.feed() }
 
     // MARK: State
 
     /// Returns all known nodes, including this one, sorted by name.
     ///
     /// A dead node is listed until it returns or is removed with ``forget(_:)``. A node that left is listed for
-    /// ``RejoinConfiguration/leftRetention``.
-    package func members() async -> [MemberStatus] { await onLoop { $0.members() } ?? [] }
+    /// 24 hours. The list is empty before the node starts, and no longer tracks the cluster after it stops.
+    public func members() async -> [MemberStatus] { await onLoop { $0.members() } ?? [] }
 
     /// Returns the connection status of each peer, starting with the configured peers.
-    package func peers() async -> [PeerStatus] { await onLoop { $0.peers() } ?? [] }
+    public func peers() async -> [PeerStatus] { await onLoop { $0.peers() } ?? [] }
 
     /// Returns the round-trip times of the nodes that acknowledged at least one ping, sorted by name.
     package func roundTrips() async -> [RoundTripStatus] { await onLoop { $0.roundTrips() } ?? [] }
@@ -221,81 +257,79 @@ package final class GossipNode: Sendable {
 
     /// Updates this node's metadata and announces it to the cluster.
     ///
-    /// - Throws: ``GossipNodeError`` with code `invalid` if the metadata exceeds 512 bytes.
-    package func updateMetadata(_ bytes: [UInt8]) async throws {
-        let isTaken = await onLoop { loop in
-            defer { loop.drainEffects() }
-            return loop.machine?.update(metadata: bytes) ?? false
+    /// - Throws: `StellarError` with code `invalidArgument` if the metadata exceeds 512 bytes.
+    public func updateMetadata(_ bytes: [UInt8]) async throws {
+        try await whileRunning { loop in
+            guard loop.machine?.update(metadata: bytes) == true else {
+                throw GossipNodeConfiguration.metadataTooLong(bytes.count)
+            }
         }
-        if bytes.count > WireLimits.metadata { throw GossipNodeConfiguration.metadataTooLong(bytes.count) }
-        if isTaken != true { throw Self.notRunning }
     }
 
     /// Sends a user message to one live node.
     ///
-    /// - Parameter reliably: If `true`, sends over TCP and returns once the bytes are written. Otherwise sends a UDP
-    ///   datagram, which may be lost.
-    /// - Throws: ``GossipNodeError`` with code `unknownNode`, `unreachable`, or `invalid` if the message is too long.
-    package func send(_ message: [UInt8], to name: String, reliably: Bool = false) async throws {
-        let loop = loop
-        let sent = eventLoop.flatSubmit { loop.value.send(message, to: name, reliably: reliably) }
-        try await sent.get()
+    /// - Parameters:
+    ///   - message: At most 20 MiB over TCP. Over UDP, 1,350 bytes minus the length of the label always fit.
+    ///   - name: The name of the receiving node.
+    ///   - reliably: If `true`, sends over TCP and returns once the bytes are written. Otherwise sends a UDP datagram, which
+    ///     may be lost.
+    /// - Throws: `StellarError` with code `notFound` if no live node has the name, `invalidArgument` if the message is too
+    ///   long, or `unavailable`. After a `CancellationError`, the message may still arrive.
+    public func send(_ message: [UInt8], to name: String, reliably: Bool = false) async throws {
+        try await whileRunning { $0.send(message, to: name, reliably: reliably) }.getUnlessCancelled()
     }
 
-    /// Queues a user message for delivery by gossip.
+    /// Queues a user message for best-effort delivery by gossip.
     ///
-    /// The message is retransmitted as often as a membership update, in the datagram space that those updates leave
-    /// free. Receivers get it from ``messages()``. They do not forward it automatically: each receiver should call this
-    /// method if the message is new to it.
+    /// The node sends the message a few times (see ``GossipTiming/retransmitMultiplier``) to random members, so a member may
+    /// get it several times or not at all. As in memberlist, receivers do not forward it automatically. To reach the whole
+    /// cluster, each receiver should broadcast the messages that are new to it. The queue holds 32 KiB, and drops messages
+    /// when it is full.
     ///
-    /// - Parameter subject: A deduplication key. The message replaces any queued message with the same subject.
-    /// - Throws: ``GossipNodeError`` with code `invalid` if the message does not fit in a datagram, or `unavailable` if
-    ///   the node is not running.
-    package func broadcast(_ message: [UInt8], about subject: String) async throws {
-        let isTaken = await onLoop { loop in
-            defer { loop.drainEffects() }
-            return loop.machine?.broadcast(message, about: subject)
-        }
-        guard let isTaken, let isTaken else { throw Self.notRunning }
-        if !isTaken {
-            throw GossipNodeError(
-                .invalid,
-                "cannot broadcast a message of \(message.count) bytes: it does not fit in a datagram"
-            )
+    /// - Parameters:
+    ///   - message: It must fit in one datagram. 1,350 bytes minus the length of the label always fit.
+    ///   - subject: A local key, which is not sent. The message replaces any queued message with the same subject.
+    /// - Throws: `StellarError` with code `invalidArgument` if the message is too long.
+    public func broadcast(_ message: [UInt8], about subject: String) async throws {
+        try await whileRunning { loop in
+            guard loop.machine?.broadcast(message, about: subject) == true else {
+                throw StellarError(
+                    .invalidArgument,
+                    "cannot broadcast a message of \(message.count) bytes: it does not fit in a datagram"
+                )
+            }
         }
     }
 
-    /// Makes a single attempt to join the peer at an address. The address is not retried later.
+    /// Makes a single attempt to join the peer at an address. For retries, use ``GossipNodeConfiguration/peers``.
     ///
-    /// - Parameter address: The peer's address, in a format that ``PeerAddress`` accepts.
+    /// New nodes become members once they respond to a ping, which can be after this method returns. Wait for
+    /// ``GossipNodeEvent/joined(_:)`` before you send to them.
+    ///
+    /// - Parameter address: `HOST`, `HOST:PORT`, an IPv6 address or `[IPv6]:PORT`. The default port is 7946.
     /// - Returns: The number of nodes in the peer's state.
-    /// - Throws: ``GossipNodeError`` with code `invalid` or `unreachable`.
-    package func join(_ address: String) async throws -> Int {
+    /// - Throws: `StellarError` with code `invalidArgument`, or `unavailable` if the peer is unreachable or has another key
+    ///   or label. After a `CancellationError`, the attempt continues until ``GossipTiming/streamTimeout``, and may succeed.
+    @discardableResult
+    public func join(_ address: String) async throws -> Int {
         guard let peer = PeerAddress(address) else {
-            throw GossipNodeError(
-                .invalid,
+            throw StellarError(
+                .invalidArgument,
                 "cannot join \(String(reflecting: address)): use HOST, HOST:PORT, an IPv6 address or [IPv6]:PORT"
             )
         }
-        let loop = loop
-        let reached = try await eventLoop.flatSubmit { loop.value.reach(peer, unlessMember: false) }.get()
+        let reached = try await whileRunning { $0.reach(peer, unlessMember: false) }.getUnlessCancelled()
         if case .failed(_, let reason) = reached.outcome {
-            throw GossipNodeError(.unreachable, "cannot join \(peer): \(reason)")
+            throw StellarError(.unavailable, "cannot join \(peer): \(reason)")
         }
         return reached.nodes
     }
 
     /// Forgets a node that is dead or has left, and stops reconnecting to it. Configured peer addresses are kept.
     ///
-    /// - Throws: ``GossipNodeError`` with code `unknownNode` or `isAlive`.
-    package func forget(_ name: String) async throws {
-        let code = await onLoop { $0.forget(name) } ?? nil
-        switch code {
-        case .isAlive:
-            throw GossipNodeError(.isAlive, "cannot forget node \(name): it is alive and would rejoin")
-        case .unknownNode: throw GossipNodeError(.unknownNode, "cannot forget node \(name): no node has this name")
-        default: return
-        }
+    /// - Throws: `StellarError` with code `notFound`, or `failedPrecondition` if the node is alive.
+    public func forget(_ name: String) async throws {
+        try await eventLoop.submit { [loop] in try loop.value.forget(name) }.get()
     }
 
     /// Probes a node ahead of schedule, for example because an application connection to it broke.
@@ -311,35 +345,37 @@ package final class GossipNode: Sendable {
     // MARK: Keys
 
     /// Returns the encryption keys, primary key first. The result is empty if gossip is not encrypted.
-    package func keys() async -> [GossipKey] { await onLoop { $0.codec.keyring?.keys ?? [] } ?? [] }
+    public func keys() async -> [GossipKey] { await onLoop { $0.codec.keyring?.keys ?? [] } ?? [] }
 
     /// Adds a decryption key.
     ///
-    /// - Throws: ``GossipNodeError`` with code `noKeyring` if gossip is not encrypted.
-    package func addKey(_ key: GossipKey) async throws {
-        try await changeKeys { (keyring) throws(KeyringError) in keyring.add(key) }
+    /// - Throws: `StellarError` with code `failedPrecondition` if gossip is not encrypted.
+    public func addKey(_ key: GossipKey) async throws {
+        try await changeKeys { $0.add(key) }
     }
 
     /// Sets the primary key, which encrypts outgoing messages.
     ///
-    /// - Throws: ``GossipNodeError`` with code `noKeyring`, or ``KeyringError/isUnknown`` if the key was not added.
-    package func useKey(_ key: GossipKey) async throws {
-        try await changeKeys { (keyring) throws(KeyringError) in try keyring.use(key) }
+    /// - Throws: `StellarError` with code `failedPrecondition` if gossip is not encrypted, or `notFound` if
+    ///   the key was not added.
+    public func useKey(_ key: GossipKey) async throws {
+        try await changeKeys { try $0.use(key) }
     }
 
     /// Removes a decryption key.
     ///
-    /// - Throws: ``GossipNodeError`` with code `noKeyring`, or ``KeyringError/isPrimary`` for the primary key.
-    package func removeKey(_ key: GossipKey) async throws {
-        try await changeKeys { (keyring) throws(KeyringError) in try keyring.remove(key) }
+    /// - Throws: `StellarError` with code `failedPrecondition` if gossip is not encrypted, or for the
+    ///   primary key.
+    public func removeKey(_ key: GossipKey) async throws {
+        try await changeKeys { try $0.remove(key) }
     }
 
-    private func changeKeys(_ change: @escaping @Sendable (inout Keyring) throws(KeyringError) -> Void) async throws {
+    private func changeKeys(_ change: @escaping @Sendable (inout Keyring) throws -> Void) async throws {
         let loop = loop
         try await eventLoop.submit {
             guard var keyring = loop.value.codec.keyring else {
-                throw GossipNodeError(
-                    .noKeyring,
+                throw StellarError(
+                    .failedPrecondition,
                     "cannot change the gossip keys: this node started without a key, so its cluster is not encrypted"
                 )
             }
@@ -353,11 +389,31 @@ package final class GossipNode: Sendable {
     /// The sockets; nil while they are not bound.
     func sockets() async -> GossipSockets? { await onLoop { $0.sockets } ?? nil }
 
-    private static let notRunning = GossipNodeError(.unavailable, "the gossip node is not running")
+    /// Runs `body` and its effects on the event loop. Throws if the node is not running.
+    private func whileRunning<R: Sendable>(_ body: @escaping @Sendable (GossipLoop) throws -> R) async throws -> R {
+        try await eventLoop.submit { [loop] in
+            try loop.value.requireRunning()
+            defer { loop.value.drainEffects() }
+            return try body(loop.value)
+        }.get()
+    }
 
     /// Runs `body` on the event loop. Returns nil if the loop has shut down.
     private func onLoop<R: Sendable>(_ body: @escaping @Sendable (GossipLoop) -> R) async -> R? {
         let loop = loop
         return try? await eventLoop.submit { body(loop.value) }.get()
+    }
+}
+
+extension StellarError {
+    static let nodeStopped = StellarError(.failedPrecondition, "the gossip node has left or stopped; create a new node")
+}
+
+extension EventLoopFuture where Value: Sendable {
+    /// Waits for the result, or throws `CancellationError`. Cancellation does not stop the operation itself.
+    fileprivate func getUnlessCancelled() async throws -> Value {
+        let results = AsyncStream { continuation in whenComplete { continuation.yield($0) } }
+        for await result in results { return try result.get() }
+        throw CancellationError()
     }
 }

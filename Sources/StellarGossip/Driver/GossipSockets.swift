@@ -1,6 +1,7 @@
 import Glibc
 internal import NIOCore
 internal import NIOPosix
+import StellarCore
 import SystemPackage
 
 /// A node's UDP and TCP sockets, bound to the same port.
@@ -25,14 +26,14 @@ struct GossipSockets: Sendable {
     let streams: any Channel
     let bound: GossipEndpoint
 
-    /// - Throws: ``GossipNodeError``; nothing stays bound.
+    /// - Throws: `StellarError`; nothing stays bound.
     static func bind(_ endpoint: GossipEndpoint, to loop: NIOLoopBoundBox<GossipLoop>) async throws -> GossipSockets {
         var tries = endpoint.port == 0 ? portTries : 1
         while true {
             tries -= 1
             do {
                 return try await bindBoth(endpoint, to: loop)
-            } catch let error as GossipNodeError where error.code == .portTaken && tries > 0 {
+            } catch let error as StellarError where error.code == .alreadyExists && tries > 0 {
                 continue
             }
         }
@@ -57,7 +58,7 @@ struct GossipSockets: Sendable {
                 .withBoundSocket(descriptor).get()
         } catch {
             close(descriptor)
-            throw error
+            throw StellarError(.unavailable, "cannot bind gossip to \(bound)/udp: \(error)")
         }
         do {
             let streams = try await ServerBootstrap(group: eventLoop)
@@ -111,29 +112,29 @@ struct GossipSockets: Sendable {
         return (descriptor, bound)
     }
 
-    private static func failure(_ number: CInt, _ endpoint: GossipEndpoint, _ transport: String) -> GossipNodeError {
+    private static func failure(_ number: CInt, _ endpoint: GossipEndpoint, _ transport: String) -> StellarError {
         let place = "\(endpoint)/\(transport)"
         switch number {
         case EADDRINUSE:
             let option = transport == "udp" ? "u" : "t"
-            return GossipNodeError(
-                .portTaken,
+            return StellarError(
+                .alreadyExists,
                 "cannot bind gossip to \(place): the port is in use by another process; find it with "
                     + "`ss -lnp\(option) 'sport = :\(endpoint.port)'` and stop it, or choose another port"
             )
         case EADDRNOTAVAIL:
-            return GossipNodeError(
-                .addressMissing,
+            return StellarError(
+                .notFound,
                 "cannot bind gossip to \(place): no interface of this host has \(endpoint.address); bind a local "
                     + "address, and advertise the address that other nodes can reach"
             )
         case EACCES, EPERM:
-            return GossipNodeError(
-                .notPermitted,
+            return StellarError(
+                .permissionDenied,
                 "cannot bind gossip to \(place): it needs root or CAP_NET_BIND_SERVICE; choose a port above 1023"
             )
         default:
-            return GossipNodeError(.unavailable, "cannot bind gossip to \(place): \(Errno(rawValue: number))")
+            return StellarError(.unavailable, "cannot bind gossip to \(place): \(Errno(rawValue: number))")
         }
     }
 }

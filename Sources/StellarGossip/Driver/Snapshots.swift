@@ -1,28 +1,38 @@
 // The state of a node and of its peers at one moment.
 
 /// The local view of one cluster member.
-package struct MemberStatus: Sendable, Hashable {
-    package var name: String
-    package var endpoint: GossipEndpoint
-    package var metadata: [UInt8]
-    package var state: NodeState
+public struct MemberStatus: Sendable, Hashable {
+    /// The member's name, unique in the cluster.
+    public var name: String
+    /// The address that the member advertises.
+    public var endpoint: GossipEndpoint
+    /// The member's application metadata, at most 512 bytes.
+    public var metadata: [UInt8]
+    /// Whether the member is alive, as far as this node knows.
+    public var state: NodeState
     package var incarnation: UInt32
     /// Whether this member is the local node.
-    package var isSelf: Bool
+    public var isSelf: Bool
     /// The time since the member entered its current state.
-    package var stateAge: Duration
+    public var stateAge: Duration
     /// The time since the member was last seen alive. Zero while it is alive.
-    package var lastSeen: Duration
+    public var lastSeen: Duration
     /// The endpoint of another live node that uses the same name, if any.
-    package var conflict: GossipEndpoint?
+    public var conflict: GossipEndpoint?
+
+    /// Whether the member takes part in the cluster: its state is `alive` or `suspect`.
+    public var isPresent: Bool { state == .alive || state == .suspect }
 }
 
 /// A membership change or local event reported by ``GossipNode/events()``.
-package enum GossipNodeEvent: Sendable, Hashable {
+public enum GossipNodeEvent: Sendable, Hashable {
+    /// Another node joined, or returned after it failed or left.
     case joined(MemberStatus)
+    /// A node left gracefully. This node reports its own departure too.
     case left(MemberStatus)
+    /// A node was declared dead. This node keeps trying to reconnect to it.
     case failed(MemberStatus)
-    /// Its metadata or its address changed.
+    /// A node's metadata or address changed.
     case updated(MemberStatus)
     /// Two live nodes have one name; the other one is at `other`.
     case conflict(MemberStatus, other: GossipEndpoint)
@@ -31,14 +41,14 @@ package enum GossipNodeEvent: Sendable, Hashable {
 }
 
 /// The connection status of a configured or previously seen peer.
-package struct PeerStatus: Sendable, Hashable {
+public struct PeerStatus: Sendable, Hashable {
     /// The configured address, or the last address of a known node.
-    package var address: String
+    public var address: String
     /// The name of a known node, or nil for a configured peer.
-    package var name: String?
+    public var name: String?
     package var isDeclared: Bool
     /// Whether the address belongs to a live member or to this node, so that no connection attempt is needed.
-    package var isReached: Bool
+    public var isReached: Bool
     /// The endpoints that the address resolved to in the last attempt.
     package var endpoints: [GossipEndpoint]
     package var attempts: Int
@@ -47,9 +57,9 @@ package struct PeerStatus: Sendable, Hashable {
     /// How long ago a peer last responded there.
     package var lastSuccess: Duration?
     /// Why the last attempt failed; nil if it did not.
-    package var lastError: String?
+    public var lastError: String?
     /// Time until the next attempt; nil while an attempt runs, or if none is needed.
-    package var nextAttempt: Duration?
+    public var nextAttempt: Duration?
 }
 
 /// The UDP round-trip time to a node.

@@ -1,8 +1,12 @@
+import StellarCore
+
 /// Timing and size parameters of the gossip protocol.
 ///
 /// The ``local``, ``lan`` and ``wan`` presets come from memberlist's `config.go`. All nodes in a cluster should use the
 /// same values. In the formulas below, `n` is the number of nodes.
-package struct GossipTiming: Sendable, Hashable {
+///
+/// Start from a preset. Durations must be between 10 milliseconds and one hour, and multipliers between 1 and 100.
+public struct GossipTiming: Sendable, Hashable {
     // MARK: Probes (SWIM section 3)
 
     /// The time between probes. Each probe pings the next node in round-robin order.
@@ -10,12 +14,12 @@ package struct GossipTiming: Sendable, Hashable {
     /// A failure is typically noticed within about one interval, regardless of cluster size, and at worst after `(2n -
     /// 1) × probeInterval`. A shorter interval detects failures sooner but costs more traffic: two packets per node per
     /// interval.
-    package var probeInterval: Duration
+    public var probeInterval: Duration
     /// The maximum time to wait for a direct acknowledgement before sending indirect pings.
     ///
     /// Set it above the 99th percentile round-trip time and below `probeInterval`. A shorter timeout causes needless
     /// indirect pings; a longer one leaves them less time to complete.
-    package var probeTimeout: Duration
+    public var probeTimeout: Duration
     /// The number of nodes (helpers) asked to ping a node that did not respond to a direct ping.
     ///
     /// With `k` helpers and packet loss `p` in each direction, a live node is suspected with a probability of about `(1
@@ -32,7 +36,7 @@ package struct GossipTiming: Sendable, Hashable {
     /// The minimum timeout is `suspicionMultiplier × max(1, log10 n) × probeInterval`. It applies once
     /// `suspicionMultiplier - 2` other nodes confirm the suspicion. A higher value tolerates longer pauses but detects
     /// failures later.
-    package var suspicionMultiplier: Int
+    public var suspicionMultiplier: Int
     /// The ratio of the maximum suspicion timeout to the minimum. Set it to 1 for a fixed timeout.
     ///
     /// With `c` of `k` confirmations, the timeout is `max - (max - min) × ln(c + 1) / ln(k + 1)`. This keeps a node
@@ -48,7 +52,7 @@ package struct GossipTiming: Sendable, Hashable {
 
     /// The time between gossip rounds. An update reaches all nodes in about `log(n) / log(1 + gossipNodes)` rounds. A
     /// shorter interval spreads updates faster, using more and smaller packets.
-    package var gossipInterval: Duration
+    public var gossipInterval: Duration
     /// The number of nodes that receive a packet in each gossip round.
     package var gossipNodes: Int
     /// How long a dead node continues to receive gossip, so that it can refute a false report. After that it is removed
@@ -56,7 +60,7 @@ package struct GossipTiming: Sendable, Hashable {
     package var gossipToTheDead: Duration
     /// Scales retransmissions: each node sends each message `retransmitMultiplier × ⌈log10(n + 1)⌉` times. A higher
     /// value tolerates more packet loss.
-    package var retransmitMultiplier: Int
+    public var retransmitMultiplier: Int
 
     // MARK: Push/pull
 
@@ -64,10 +68,10 @@ package struct GossipTiming: Sendable, Hashable {
     ///
     /// Above 32 nodes, the effective interval is `pushPullInterval × (⌈log2 n - 5⌉ + 1)`, because each exchange costs
     /// more.
-    package var pushPullInterval: Duration
+    public var pushPullInterval: Duration
     /// The timeout for an inbound or outbound TCP stream, including the connection setup. It must be long enough to
     /// transfer the full state.
-    package var streamTimeout: Duration
+    public var streamTimeout: Duration
 
     // MARK: Limits
 
@@ -86,8 +90,8 @@ package struct GossipTiming: Sendable, Hashable {
     /// memberlist.
     package var reclaimAfter: Duration? = .zero
 
-    /// Settings for nodes on a single host.
-    package static let local = GossipTiming(
+    /// Settings for nodes on a single host: a probe every second, with a timeout of 200 ms.
+    public static let local = GossipTiming(
         probeInterval: .seconds(1),
         probeTimeout: .milliseconds(200),
         indirectChecks: 1,
@@ -102,8 +106,8 @@ package struct GossipTiming: Sendable, Hashable {
         streamTimeout: .seconds(1)
     )
 
-    /// Settings for nodes in one data center.
-    package static let lan = GossipTiming(
+    /// Settings for nodes in one data center: a probe every second, with a timeout of 500 ms.
+    public static let lan = GossipTiming(
         probeInterval: .seconds(1),
         probeTimeout: .milliseconds(500),
         indirectChecks: 3,
@@ -118,8 +122,8 @@ package struct GossipTiming: Sendable, Hashable {
         streamTimeout: .seconds(10)
     )
 
-    /// Settings for nodes connected over a wide-area network.
-    package static let wan = GossipTiming(
+    /// Settings for nodes connected over a wide-area network: a probe every 5 seconds, with a timeout of 3 seconds.
+    public static let wan = GossipTiming(
         probeInterval: .seconds(5),
         probeTimeout: .seconds(3),
         indirectChecks: 3,
@@ -133,4 +137,28 @@ package struct GossipTiming: Sendable, Hashable {
         pushPullInterval: .seconds(60),
         streamTimeout: .seconds(30)
     )
+}
+
+extension GossipTiming {
+    /// Checks the public settings. Smaller values would cause a busy loop, and larger ones could overflow.
+    func validate() throws {
+        func check<Value>(_ name: String, _ value: Value, in range: ClosedRange<Value>) throws {
+            if range.contains(value) { return }
+            throw StellarError(
+                .invalidArgument,
+                "invalid \(name) \(value): it must be between \(range.lowerBound) and \(range.upperBound)"
+            )
+        }
+        let durations = Duration.milliseconds(10)...Duration.seconds(3600)
+        try check("probeInterval", probeInterval, in: durations)
+        try check("probeTimeout", probeTimeout, in: durations)
+        try check("gossipInterval", gossipInterval, in: durations)
+        try check("pushPullInterval", pushPullInterval, in: durations)
+        try check("streamTimeout", streamTimeout, in: durations)
+        try check("suspicionMultiplier", suspicionMultiplier, in: 1...100)
+        try check("retransmitMultiplier", retransmitMultiplier, in: 1...100)
+        guard probeTimeout < probeInterval else {
+            throw StellarError(.invalidArgument, "probeTimeout must be shorter than probeInterval")
+        }
+    }
 }

@@ -66,16 +66,26 @@ package struct Member: Sendable, Hashable {
 }
 
 /// The IP address and port on which a node accepts UDP and TCP traffic.
-package struct GossipEndpoint: Sendable, Hashable, CustomStringConvertible {
+public struct GossipEndpoint: Sendable, Hashable, CustomStringConvertible {
     package var address: WireAddress
-    package var port: UInt16
+    /// The UDP and TCP port.
+    public var port: UInt16
+
+    /// The IP address, without brackets. IPv6 addresses use the notation of RFC 5952 section 4.
+    public var host: String { address.description }
+
+    /// Returns an endpoint on `127.0.0.1`. When a node binds port 0, it gets a free port.
+    public static func loopback(port: UInt16 = 0) -> GossipEndpoint {
+        GossipEndpoint(address: WireAddress([127, 0, 0, 1]) ?? .none, port: port)
+    }
 
     package init(address: WireAddress, port: UInt16) {
         self.address = address
         self.port = port
     }
 
-    package var description: String {
+    /// The endpoint as `127.0.0.1:7946` or `[::1]:7946`.
+    public var description: String {
         address.ipv4 == nil ? "[\(address)]:\(port)" : "\(address):\(port)"
     }
 }

@@ -17,11 +17,3 @@ package struct KnownPeer: Sendable, Hashable {
         self.metadata = metadata
     }
 }
-
-/// Persistent storage for known peers, which lets a restarted node rejoin even if its configured peers are gone.
-package protocol KnownPeerStorage: Sendable {
-    /// The peers that were saved last; empty if none were.
-    func load() async throws -> [KnownPeer]
-    /// Replaces all saved peers. On failure, the previous list must remain intact.
-    func save(_ peers: [KnownPeer]) async throws
-}

@@ -5,7 +5,7 @@ import SystemPackage
 /// Stores known peers in a text file, one per line: `endpoint state seconds name metadata`.
 ///
 /// The name and metadata are percent-encoded. Saving replaces the file atomically and syncs it to disk.
-package struct KnownPeersFile: KnownPeerStorage {
+package struct KnownPeersFile: Sendable {
     /// The header line, which identifies the format.
     private static let head = "stellar-peers 1"
     /// The maximum file size, enough for 4,000 peers with the longest names and metadata.

@@ -55,8 +55,8 @@ package struct PeerAddress: Sendable, Hashable, CustomStringConvertible {
 }
 
 extension GossipEndpoint {
-    /// Parses `127.0.0.1:7946` or `[::1]:7946`; nil for a name. Port 0 is valid.
-    package init?(_ text: String) {
+    /// Parses `127.0.0.1:7946` or `[::1]:7946`. Returns nil for a host name, or if the port is missing. Port 0 is valid.
+    public init?(_ text: String) {
         guard let colon = text.lastIndex(of: ":"), let port = UInt16(text[text.index(after: colon)...]) else {
             return nil
         }

@@ -1,10 +1,14 @@
 // Messages that are sent only over TCP (memberlist, `net.go`): push/pull and error responses.
 
 /// The state of a node as its peers see it (memberlist's `NodeStateType`).
-package enum NodeState: UInt8, Sendable, Hashable, CaseIterable {
+public enum NodeState: UInt8, Sendable, Hashable, CaseIterable {
+    /// The node responds to probes.
     case alive = 0
+    /// The node missed a probe. It is declared dead unless it refutes the suspicion in time (SWIM section 4.2).
     case suspect = 1
+    /// The node stopped responding.
     case dead = 2
+    /// The node announced that it was leaving.
     case left = 3
 }
 

@@ -1,4 +1,5 @@
 import NIOCore
+import StellarCore
 import StellarTestKit
 import Testing
 
@@ -31,7 +32,7 @@ struct GossipNodeTests {
             #expect(reported == ["joined b", "joined c", "left c", "failed b"])
             let dead = try #require(await a.members().first { $0.name == "b" })
             #expect(dead.lastSeen >= dead.stateAge)
-            await #expect(throws: GossipNodeError.self) { try await a.forget("a") }
+            await #expect(throws: StellarError.self) { try await a.forget("a") }
             try await a.forget("b")
             #expect(await a.members().map(\.name) == ["a", "c"])
         }
@@ -61,13 +62,13 @@ struct GossipNodeTests {
                 try await eventually("metadata") {
                     await a.members().first { $0.name == "b" }?.metadata == [1, 2, 3] ? true : nil
                 }
-                await #expect(throws: GossipNodeError.self) {
+                await #expect(throws: StellarError.self) {
                     try await b.updateMetadata([UInt8](repeating: 0, count: 513))
                 }
                 let long = (0..<300_000).map { UInt8(truncatingIfNeeded: $0 / 7) }
                 try await b.send(long, to: "a", reliably: true)
-                await #expect(throws: GossipNodeError.self) { try await b.send(long, to: "a") }
-                await #expect(throws: GossipNodeError.self) { try await b.send([1], to: "nobody") }
+                await #expect(throws: StellarError.self) { try await b.send(long, to: "a") }
+                await #expect(throws: StellarError.self) { try await b.send([1], to: "nobody") }
                 let most = [UInt8](repeating: 7, count: 1300)
                 try await b.send(most, to: "a")
                 var messages = feed.makeAsyncIterator()
@@ -92,10 +93,10 @@ struct GossipNodeTests {
             second.keyring = Keyring(old)
             try await NodeBench.with(second) { b, _ in
                 try await NodeBench.sees(a, ["a", "b"])
-                await #expect(throws: KeyringError.isUnknown) { try await a.useKey(new) }
+                await #expect(throws: StellarError.unknownKey) { try await a.useKey(new) }
                 for node in [a, b] { try await node.addKey(new) }
                 for node in [a, b] { try await node.useKey(new) }
-                await #expect(throws: KeyringError.isPrimary) { try await a.removeKey(new) }
+                await #expect(throws: StellarError.primaryKey) { try await a.removeKey(new) }
                 for node in [a, b] { try await node.removeKey(old) }
                 #expect(await a.keys() == [new])
                 try await b.updateMetadata([1])
@@ -107,7 +108,7 @@ struct GossipNodeTests {
             }
         }
         try await NodeBench.with(NodeBench.configuration("plain")) { node, _ in
-            await #expect(throws: GossipNodeError.self) { try await node.addKey(new) }
+            await #expect(throws: StellarError.self) { try await node.addKey(new) }
         }
     }
 
@@ -149,22 +150,22 @@ struct GossipNodeTests {
             @Sendable func configuration(_ index: Int) -> GossipNodeConfiguration {
                 var configuration = NodeBench.configuration("n\(index)")
                 configuration.bind.port = ports[index]
+                configuration.knownPeersPath = "\(folder)/\(index)"
                 return configuration
             }
-            let stores = [KnownPeersFile(path: "\(folder)/0"), KnownPeersFile(path: "\(folder)/1")]
-            try await NodeBench.with(configuration(0), store: stores[0]) { a, first in
+            try await NodeBench.with(configuration(0)) { a, first in
                 var second = configuration(1)
                 second.peers = ["\(first)"]
-                try await NodeBench.with(second, store: stores[1]) { b, _ in
+                try await NodeBench.with(second) { b, _ in
                     for node in [a, b] { try await NodeBench.sees(node, ["n0", "n1"]) }
                 }
             }
             // No peers are declared, and the first node to start finds no other yet.
-            try await NodeBench.with(configuration(1), store: stores[1]) { b, _ in
+            try await NodeBench.with(configuration(1)) { b, _ in
                 try await eventually("it looked") { await b.peers().first?.lastError }
                 let listed = await b.members()
                 #expect(listed.map(\.name) == ["n0", "n1"] && listed[0].state == .dead)
-                try await NodeBench.with(configuration(0), store: stores[0]) { a, _ in
+                try await NodeBench.with(configuration(0)) { a, _ in
                     for node in [a, b] { try await NodeBench.sees(node, ["n0", "n1"]) }
                     try await eventually("reached") { await b.peers().first?.isReached == true ? true : nil }
                 }
@@ -196,7 +197,7 @@ struct GossipNodeTests {
             let feed = a.messages()
             try await NodeBench.with(NodeBench.configuration("b", peers: ["\(first)"])) { b, _ in
                 try await NodeBench.sees(b, ["a", "b"])
-                await #expect(throws: GossipNodeError.self) {
+                await #expect(throws: StellarError.self) {
                     try await b.broadcast([UInt8](repeating: 0, count: 1400), about: "much")
                 }
                 try await b.broadcast([1, 2, 3], about: "little")
@@ -236,16 +237,16 @@ struct GossipNodeTests {
             var other = NodeBench.configuration("b")
             other.bind = endpoint
             let node = try GossipNode(other, logger: CapturedLog().logger)
-            let error = try await #require(throws: GossipNodeError.self) { try await node.run() }
-            #expect(error.code == .portTaken)
+            let error = try await #require(throws: StellarError.self) { try await node.run() }
+            #expect(error.code == .alreadyExists)
             #expect(error.message.contains("\(endpoint)/udp"))
             #expect(error.message.contains("ss -lnpu 'sport = :\(endpoint.port)'"))
         }
         var nowhere = NodeBench.configuration("b")
         nowhere.bind = try #require(GossipEndpoint("192.0.2.1:0"))
         let node = try GossipNode(nowhere, logger: CapturedLog().logger)
-        let error = try await #require(throws: GossipNodeError.self) { try await node.start() }
-        #expect(error.code == .addressMissing && error.message.contains("192.0.2.1"))
+        let error = try await #require(throws: StellarError.self) { try await node.start() }
+        #expect(error.code == .notFound && error.message.contains("192.0.2.1"))
     }
 
     @Test func invalidConfigurationIsRejected() {

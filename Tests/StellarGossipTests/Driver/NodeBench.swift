@@ -11,7 +11,7 @@ enum NodeBench {
     /// A node on this machine, at a port that the kernel chooses.
     static func configuration(_ name: String, peers: [String] = []) -> GossipNodeConfiguration {
         var configuration = GossipNodeConfiguration(name: name)
-        configuration.bind = GossipEndpoint(address: loopback, port: 0)
+        configuration.bind = .loopback()
         configuration.timing = .local
         configuration.peers = peers
         return configuration
@@ -23,11 +23,10 @@ enum NodeBench {
     @discardableResult
     static func with<R: Sendable>(
         _ configuration: GossipNodeConfiguration,
-        store: (any KnownPeerStorage)? = nil,
         log: CapturedLog = CapturedLog(),
         _ body: @Sendable @escaping (GossipNode, GossipEndpoint) async throws -> R
     ) async throws -> R {
-        let node = try GossipNode(configuration, store: store, logger: log.logger)
+        let node = try GossipNode(configuration, logger: log.logger)
         let endpoint = try await node.start()
         return try await withThrowingTaskGroup(of: R?.self) { group in
             group.addTask {

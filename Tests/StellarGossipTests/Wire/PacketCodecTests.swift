@@ -1,3 +1,4 @@
+import StellarCore
 import StellarTestKit
 import Testing
 
@@ -111,8 +112,8 @@ struct PacketCodecTests {
         try bothReceive()
         try second.keyring?.remove(old)
         try bothReceive()
-        #expect(throws: KeyringError.isPrimary) { try first.keyring?.remove(new) }
-        #expect(throws: KeyringError.isUnknown) { try first.keyring?.use(old) }
+        #expect(throws: StellarError.primaryKey) { try first.keyring?.remove(new) }
+        #expect(throws: StellarError.unknownKey) { try first.keyring?.use(old) }
     }
 
     @Test func plaintextIsAcceptedWhileAClusterIsBeingEncrypted() throws {

@@ -9,10 +9,6 @@ import Synchronization
 
 /// Implements ``GossipPort`` with a real ``GossipNode``.
 final class NodeGossip: GossipPort {
-    /// The timeout for leaving the cluster. The leave message is normally delivered within tenths of a second, so
-    /// reaching this timeout means that no other node is reachable.
-    static let leaveLimit = Duration.seconds(5)
-
     /// Gossip runs on its own thread, so that API load cannot delay responses to pings.
     private static let thread = MultiThreadedEventLoopGroup(numberOfThreads: 1)
 
@@ -53,11 +49,10 @@ final class NodeGossip: GossipPort {
         do {
             node = try GossipNode(
                 gossip,
-                store: KnownPeersFile(path: configuration.knownPeersPath),
                 eventLoopGroup: Self.thread,
                 logger: logger
             )
-        } catch let error as GossipNodeError {
+        } catch let error as StellarError {
             throw StartError(error.message, status: .badConfiguration)
         }
     }
@@ -68,8 +63,8 @@ final class NodeGossip: GossipPort {
     func bind(_ configuration: DaemonConfiguration) async throws {
         do {
             try await node.start()
-        } catch let error as GossipNodeError {
-            guard error.code == .portTaken, let address = HostPort(configuration.clusterAddress) else {
+        } catch let error as StellarError {
+            guard error.code == .alreadyExists, let address = HostPort(configuration.clusterAddress) else {
                 throw StartError("ClusterAddress: \(error.message)")
             }
             let holder = PortHolder.ofGossip(port: address.port).map { " by \($0)" } ?? ""
@@ -79,7 +74,7 @@ final class NodeGossip: GossipPort {
         }
     }
 
-    /// Participates in gossip until the task is cancelled or an operator asks the node to leave.
+    /// Participates in gossip until the task is cancelled, the daemon stops, or an operator asks the node to leave.
     func run() async throws {
         try await withThrowingTaskGroup(of: Void.self) { group in
             group.addTask { try await self.node.run() }
@@ -96,7 +91,7 @@ final class NodeGossip: GossipPort {
             return !hasLeft
         }
         guard isFirst else { return }
-        if await node.leave(within: Self.leaveLimit) {
+        if await node.leave() {
             logger.info("left the cluster")
         } else {
             logger.warning(
@@ -138,12 +133,8 @@ final class NodeGossip: GossipPort {
     func forget(_ name: String) async throws {
         do {
             try await node.forget(name)
-        } catch let error as GossipNodeError {
-            switch error.code {
-            case .unknownNode: throw StellarError(.notFound, "node \(name) not found")
-            case .isAlive: throw StellarError(.failedPrecondition, "\(name) is alive; stop its daemon first")
-            default: throw StellarError(.unavailable, error.message)
-            }
+        } catch let error as StellarError where error.code == .failedPrecondition {
+            throw StellarError(.failedPrecondition, "\(name) is alive; stop its daemon first")
         }
     }
 
@@ -170,14 +161,10 @@ final class NodeGossip: GossipPort {
     }
 
     func change(_ change: KeyChange, _ key: GossipKey) async throws {
-        do {
-            switch change {
-            case .add: try await node.addKey(key)
-            case .use: try await node.useKey(key)
-            case .remove: try await node.removeKey(key)
-            }
-        } catch let error as GossipNodeError {
-            throw StellarError(.failedPrecondition, error.message)
+        switch change {
+        case .add: try await node.addKey(key)
+        case .use: try await node.useKey(key)
+        case .remove: try await node.removeKey(key)
         }
     }
 }
@@ -250,7 +237,8 @@ extension DaemonConfiguration {
             case .lan: .lan
             case .wan: .wan
             }
-        (gossip.label, gossip.keyring, gossip.peers) = (self.clusterName, keyring, self.peers)
+        (gossip.label, gossip.keyring, gossip.peers) = (clusterName, keyring, peers)
+        gossip.knownPeersPath = knownPeersPath
         return gossip
     }
 }

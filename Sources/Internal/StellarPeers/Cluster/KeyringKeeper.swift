@@ -49,7 +49,7 @@ package actor KeyringKeeper {
             case .use: try changed.use(key)
             case .remove: try changed.remove(key)
             }
-        } catch KeyringError.isPrimary {
+        } catch let error as StellarError where error.code == .failedPrecondition {
             throw StellarError(
                 .failedPrecondition,
                 "\(key.fingerprint) is the primary key on this node; switch to another key first"
