@@ -98,9 +98,9 @@ extension GossipLoop {
             )
         }
         if reliably {
-            guard message.count <= WireLimits.streamUserMessage else {
-                return tooLong(message, WireLimits.streamUserMessage)
-            }
+            // With its header and encryption, the message must stay below the receiver's `WireLimits.streamState`.
+            let most = 16 << 20
+            guard message.count <= most else { return tooLong(message, most) }
             let limit = configuration.timing.streamTimeout
             return exchange(.user(message), with: member.endpoint, hasResponse: false, limit: limit)
                 .map { _ in }

@@ -40,6 +40,9 @@ extension GossipLoop {
 
     private func framed(_ message: StreamMessage) throws(WireError) -> [UInt8] {
         var random = random
+        var codec = codec
+        // The receiver would drop a large, repetitive message as a decompression bomb.
+        if case .user = message { codec.compresses = false }
         return try StreamCodec(codec).encode(message.encoded()) { SealedBlock.Nonce(using: &random) }
     }
 

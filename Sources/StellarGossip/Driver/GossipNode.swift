@@ -269,7 +269,7 @@ public final class GossipNode: ServiceLifecycle.Service {
     /// Sends a user message to one live node.
     ///
     /// - Parameters:
-    ///   - message: At most 20 MiB over TCP. Over UDP, 1,350 bytes minus the length of the label always fit.
+    ///   - message: At most 16 MiB over TCP. Over UDP, 1,350 bytes minus the length of the label always fit.
     ///   - name: The name of the receiving node.
     ///   - reliably: If `true`, sends over TCP and returns once the bytes are written. Otherwise sends a UDP datagram, which
     ///     may be lost.

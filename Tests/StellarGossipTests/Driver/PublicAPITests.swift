@@ -89,6 +89,19 @@ struct PublicAPITests {
         try await eventually("the port is free") { try await makeNode { $0.bind = endpoint }.start() == endpoint }
     }
 
+    @Test(.timeLimit(.minutes(5)), arguments: [0, 16 << 20])
+    func repetitiveMessageArrives(size: Int) async throws {
+        var configuration = NodeBench.configuration("node")
+        configuration.keyring = Keyring(.random())
+        configuration.timing.streamTimeout = .seconds(600)
+        try await NodeBench.with(configuration) { node, _ in
+            var messages = node.messages().makeAsyncIterator()
+            try await node.send([UInt8](repeating: 0, count: size), to: "node", reliably: true)
+            let count: Int? = if case .element(let bytes) = await messages.next() { bytes.count } else { nil }
+            #expect(count == size)
+        }
+    }
+
     @Test func documentedMessageSizeFits() async throws {
         let node = try makeNode {
             $0.keyring = Keyring(.random())
