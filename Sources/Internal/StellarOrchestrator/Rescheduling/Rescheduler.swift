@@ -211,7 +211,7 @@ actor Rescheduler {
             for node in [move.from, desired.assignment[id] ?? ""] {
                 let replica = Replica(id: id, node: node)
                 let status = context.store.status(of: id, on: node)
-                guard let status, status.specification ?? specification == specification else {
+                guard let status, status.describes(specification) else {
                     processes[replica] = nil
                     conditions[replica] = status == nil ? .gone : []
                     continue
@@ -242,6 +242,6 @@ extension ReplicaStatus {
     /// - Parameter age: how long the replica's current process has been running.
     fileprivate func isReady(after age: Duration, _ service: Service) -> Bool {
         guard state == .known(.running) else { return state == .known(.stopped) && isOver == true }
-        return health ?? .known(.healthy) == .known(.healthy) && age >= minimumAge(for: service)
+        return isServing && age >= minimumAge(for: service)
     }
 }

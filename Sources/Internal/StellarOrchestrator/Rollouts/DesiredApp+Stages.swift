@@ -97,7 +97,7 @@ extension DesiredApp {
         guard let service = pinned.service(named: name), service.job == nil else { return true }
         let replicas = assignment.entries.map(\.slot).filter { $0.service == name }
         let specification = SpecificationHash(of: service)
-        let statuses = replicas.compactMap(status).map { $0.specification ?? specification == specification ? $0 : nil }
+        let statuses = replicas.compactMap(status).map { $0.describes(specification) ? $0 : nil }
         func hasStarted(_ status: ReplicaStatus?) -> Bool {
             status?.state == .known(.running) || status?.state == .known(.stopped) && status?.isOver == true
         }
@@ -109,7 +109,7 @@ extension DesiredApp {
         }
         guard statuses.contains(where: hasStarted) else { return replicas.isEmpty }
         return condition != .healthy
-            || statuses.allSatisfy { hasStarted($0) && $0?.health ?? .known(.healthy) == .known(.healthy) }
+            || statuses.allSatisfy { hasStarted($0) && $0?.isServing == true }
     }
 
     /// This state without the finished replicas of services that `next` changes, such as a one-off service that has exited.

@@ -121,7 +121,7 @@ struct RolloutGate: Sendable {
         guard let status = replica.currentStatus, status.state == .known(.running) else {
             return "it is not running yet"
         }
-        guard status.health == nil || status.health == .known(.healthy) else {
+        guard status.isServing else {
             return status.healthReason ?? "its health check has not passed yet"
         }
         return "it must stay up for \(GoDuration.format(status.minimumAge(for: replica.service)))"
@@ -160,7 +160,7 @@ struct RolloutGate: Sendable {
 extension RolloutGate.Replica {
     /// The status, once the node has reported one for the new spec. An earlier status describes the old container.
     fileprivate var currentStatus: ReplicaStatus? {
-        status?.specification ?? specification == specification ? status : nil
+        status?.describes(specification) == true ? status : nil
     }
 }
 

@@ -57,6 +57,9 @@ package struct ReplicaStatus: StoredValue {
     /// Whether the replica receives requests while it runs: it passes its health check, or has none.
     package var isServing: Bool { health.map { $0 == .known(.healthy) } ?? true }
 
+    /// Whether this status is about a container with the given spec. A status without a spec matches any.
+    package func describes(_ wanted: SpecificationHash) -> Bool { specification ?? wanted == wanted }
+
     /// The state and its reason: `failed: exited with status 1`.
     package var summary: String { reason.isEmpty ? state.rawValue : "\(state.rawValue): \(reason)" }
 
