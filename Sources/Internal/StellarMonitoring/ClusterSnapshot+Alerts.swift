@@ -70,7 +70,7 @@ extension ClusterSnapshot {
 
     private func alert(_ service: ServiceState) -> Alert? {
         let ready = service.count(.ready)
-        let wanted = service.replicas.count - service.count(.completed)
+        let wanted = service.desiredCount
         guard ready < wanted else { return nil }
         let isStarting = ready + service.count(.starting) == wanted
         let isCrashing = service.count(.crashing) > 0

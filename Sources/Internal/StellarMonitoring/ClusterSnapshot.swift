@@ -40,6 +40,9 @@ package struct ClusterSnapshot: Sendable {
 
         package var name: String { "\(app).\(spec.name)" }
 
+        /// The number of replicas that should be running.
+        var desiredCount: Int { replicas.count - count(.completed) }
+
         package func count(_ condition: ReplicaState.Condition) -> Int { replicas.count { $0.condition == condition } }
     }
 

@@ -89,7 +89,7 @@ package struct MetricsText {
         func labels(_ name: String) -> [String] { name.split(separator: ".").map { String($0) } }
         let members = cluster.nodes.map { Sample([$0.name], $0.isUp ? 1 : 0) }
         add(.memberUp, members)
-        let desired = cluster.services.map { Sample(labels($0.name), Double($0.replicas.count - $0.count(.completed))) }
+        let desired = cluster.services.map { Sample(labels($0.name), Double($0.desiredCount)) }
         add(.desiredReplicas, desired)
         let ready = cluster.services.map { Sample(labels($0.name), Double($0.count(.ready))) }
         add(.readyReplicas, ready)
