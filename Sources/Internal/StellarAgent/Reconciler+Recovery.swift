@@ -131,10 +131,15 @@ extension Reconciler {
         }
     }
 
+    /// Kills and removes a container that has no slot, and releases its address.
+    nonisolated func removeContainer(_ id: String) async throws {
+        try await runner.tearDown(id, grace: .zero)
+        try await addresses.release(id, node: node.id)
+    }
+
     func tryRemoveForeign(_ id: String) async -> Bool {
         do {
-            try await runner.tearDown(id, grace: .zero)
-            try await addresses.release(id, node: node.id)
+            try await removeContainer(id)
             return true
         } catch {
             guard !Task.isCancelled else { return true }

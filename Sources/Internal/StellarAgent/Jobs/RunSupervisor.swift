@@ -136,10 +136,7 @@ struct RunSupervisor {
     }
 
     private func removeContainer() async throws {
-        try await retrying { [agent, run] in
-            try await agent.runner.tearDown(run.container.description, grace: .zero)
-            try await agent.addresses.release(run.container.description, node: agent.node.id)
-        }
+        try await retrying { [agent, run] in try await agent.removeContainer(run.container.description) }
     }
 
     /// Repeats `body` until it succeeds, for example while containerd is down or the disk is full. Throws only if cancelled.
