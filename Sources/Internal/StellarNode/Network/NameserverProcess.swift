@@ -1,13 +1,13 @@
-import FoundationEssentials
 import Glibc
 package import Logging
 package import NIOPosix
 package import StellarCore
 package import StellarNet
+package import StellarState
 import StellarSystem
 
 /// The settings of a node's nameserver.
-package struct NameserverSettings: Sendable, Codable {
+package struct NameserverSettings: StoredValue {
     /// The node's subnet. The nameserver listens on its gateway.
     package var subnet: IPv4Subnet
     /// Additional networks that may send queries.
@@ -75,7 +75,7 @@ package struct NameserverProcess: Sendable {
     /// - Parameter settings: JSON, from the daemon.
     package init(directory: String, settings: String) throws {
         files = NameserverFiles(directory: directory)
-        self.settings = try NameserverSettings(json: settings)
+        self.settings = try NameserverSettings(decoding: Array(settings.utf8))
     }
 
     /// Serves until the daemon has started another nameserver, or the directory is removed.
@@ -102,18 +102,5 @@ package struct NameserverProcess: Sendable {
             log.catchUp()
             misses = files.process?.pid == getpid() ? 0 : misses + 1
         }
-    }
-}
-
-extension NameserverSettings {
-    package init(json: String) throws {
-        self = try JSONDecoder().decode(Self.self, from: Data(json.utf8))
-    }
-
-    /// Returns deterministic JSON, so that settings can be compared as text.
-    package func json() throws -> String {
-        let encoder = JSONEncoder()
-        encoder.outputFormatting = [.sortedKeys, .withoutEscapingSlashes]
-        return String(decoding: try encoder.encode(self), as: UTF8.self)
     }
 }

@@ -92,7 +92,8 @@ package actor NodeNameserver {
     private func checkInTurn() async throws {
         retired.removeAll { !$0.isRunning }
         guard let current else { return }
-        let arguments = ["nameserver", "--directory", files.directory, "--settings", try current.settings.json()]
+        let json = String(decoding: current.settings.encoded, as: UTF8.self)
+        let arguments = ["nameserver", "--directory", files.directory, "--settings", json]
         if !isRunning(with: arguments) { try await start(arguments) }
         if isZoneComplete { try zone.keepLog(at: files.zone) }
         if let reason = ProcFile.read(files.status), !reason.isEmpty { throw StellarError(.unavailable, reason) }
