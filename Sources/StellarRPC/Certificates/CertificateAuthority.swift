@@ -54,22 +54,12 @@ package struct CertificateAuthority: Sendable, Hashable {
         publicKey: [UInt8],
         expiry: Int64? = nil
     ) throws(CertificateError) -> String {
-        guard let signer = KeyPair(pem: key), let issuer = Certificate(pem: certificate) else {
-            throw CertificateError("the CA certificate or key is invalid")
-        }
         // In OpenSSL's configuration a comma begins another name.
         guard uri.utf8.allSatisfy({ (0x21...0x7E).contains($0) && $0 != UInt8(ascii: ",") }) else {
             throw CertificateError("invalid URI \"\(uri)\"")
         }
-        let subjectKey = try PublicKey(publicKey)
-        let end = expiry.map(Self.time) ?? Self.noEnd
-        // RFC 5280, appendix A.1.
-        let subject = String(subject.prefix(64))
-        let certificate = try Certificate(subject: subject, publicKey: subjectKey.pointer, end: end)
-        try certificate.add(NID_basic_constraints, "critical,CA:FALSE")
-        try certificate.add(NID_ext_key_usage, isServer ? "serverAuth,clientAuth" : "clientAuth")
-        try certificate.add(NID_subject_alt_name, "URI:\(uri)")
-        return try certificate.signed(by: signer, as: issuer)
+        let usage = isServer ? "serverAuth,clientAuth" : "clientAuth"
+        return try sign(publicKey, subject: subject, names: ["URI:\(uri)"], usage: usage, expiry: expiry)
     }
 
     /// Issues a certificate for an HTTPS server. It does not expire, and has no URI, so it gives no access to the
@@ -80,19 +70,32 @@ package struct CertificateAuthority: Sendable, Hashable {
     ///   - publicKey: A P-256 public key, as a DER-encoded SubjectPublicKeyInfo.
     /// - Returns: The certificate in PEM format.
     package func issue(forHosts hosts: [String], publicKey: [UInt8]) throws(CertificateError) -> String {
-        guard let signer = KeyPair(pem: key), let issuer = Certificate(pem: certificate) else {
-            throw CertificateError("the CA certificate or key is invalid")
-        }
         let names = hosts.compactMap { host -> String? in
             var bytes = [UInt8](repeating: 0, count: 16)
             if inet_pton(AF_INET, host, &bytes) == 1 || inet_pton(AF_INET6, host, &bytes) == 1 { return "IP:\(host)" }
             return host.allSatisfy { $0.isASCII && ($0.isLetter || $0.isNumber || ".-".contains($0)) }
                 ? "DNS:\(host)" : nil
         }
+        return try sign(publicKey, subject: "Stellar gateway", names: names, usage: "serverAuth", expiry: nil)
+    }
+
+    private func sign(
+        _ publicKey: [UInt8],
+        subject: String,
+        names: [String],
+        usage: String,
+        expiry: Int64?
+    ) throws(CertificateError) -> String {
+        guard let signer = KeyPair(pem: key), let issuer = Certificate(pem: certificate) else {
+            throw CertificateError("the CA certificate or key is invalid")
+        }
         let subjectKey = try PublicKey(publicKey)
-        let certificate = try Certificate(subject: "Stellar gateway", publicKey: subjectKey.pointer, end: Self.noEnd)
+        let end = expiry.map(Self.time) ?? Self.noEnd
+        // RFC 5280, appendix A.1.
+        let subject = String(subject.prefix(64))
+        let certificate = try Certificate(subject: subject, publicKey: subjectKey.pointer, end: end)
         try certificate.add(NID_basic_constraints, "critical,CA:FALSE")
-        try certificate.add(NID_ext_key_usage, "serverAuth")
+        try certificate.add(NID_ext_key_usage, usage)
         try certificate.add(NID_subject_alt_name, names.joined(separator: ","))
         return try certificate.signed(by: signer, as: issuer)
     }
