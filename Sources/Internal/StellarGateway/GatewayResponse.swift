@@ -63,10 +63,3 @@ struct ErrorBody: JSONMessage {
         }
     }
 }
-
-extension JSONNode {
-    /// Creates a JSON object, omitting absent members.
-    init(object members: KeyValuePairs<String, any JSONValue>) {
-        self.init(.object(members.filter { !$0.value.isAbsent }.map { Member($0.key, JSONNode($0.value.json)) }))
-    }
-}

@@ -7,13 +7,13 @@ import SwiftProtobuf
 enum OpenAPI {
     static var document: JSONNode {
         let paths = Dictionary(grouping: Route.all, by: \.path).sorted { $0.key < $1.key }.map { path, routes in
-            (path, object(routes.map { ($0.method.lowercased(), operation($0)) }))
+            (path, JSONNode.dictionary(routes.map { ($0.method.lowercased(), operation($0)) }))
         }
         let bearer = JSONNode(object: ["bearer": ["type": "http", "scheme": "bearer"]])
         return JSONNode(object: [
             "openapi": "3.1.0", "info": ["title": "Stellar", "version": StellarVersion.current],
             "security": [JSONNode(object: ["bearer": [String]()])],
-            "components": JSONNode(object: ["securitySchemes": bearer]), "paths": object(paths),
+            "components": JSONNode(object: ["securitySchemes": bearer]), "paths": JSONNode.dictionary(paths),
         ])
     }
 
@@ -25,7 +25,7 @@ enum OpenAPI {
             ($0.name, JSONNode(object: ["type": $0.type, "description": $0.summary]))
         }
         let body = JSONNode(object: [
-            "type": "object", "properties": object(properties),
+            "type": "object", "properties": JSONNode.dictionary(properties),
             "required": route.parameters.filter(\.isRequired).map(\.name),
         ])
         let hasBody = route.method == "POST" && !route.parameters.isEmpty
@@ -54,16 +54,12 @@ enum OpenAPI {
     }
 
     private static func content(_ mediaType: String, _ schema: JSONNode) -> JSONNode {
-        object([(mediaType, JSONNode(object: ["schema": schema]))])
-    }
-
-    private static func object(_ members: [(String, JSONNode)]) -> JSONNode {
-        JSONNode(.object(members.map { JSONNode.Member($0.0, $0.1) }))
+        JSONNode.dictionary([(mediaType, JSONNode(object: ["schema": schema]))])
     }
 
     private static func schema(of message: any JSONMessage) -> JSONNode {
         let properties = message.members.map { ($0.key, schema(of: type(of: $0.value))) }
-        return JSONNode(object: ["type": "object", "properties": object(properties)])
+        return JSONNode(object: ["type": "object", "properties": JSONNode.dictionary(properties)])
     }
 
     private static func schema(of type: any JSONValue.Type) -> JSONNode {

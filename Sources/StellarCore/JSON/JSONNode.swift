@@ -105,3 +105,10 @@ extension JSONNode {
         }
     }
 }
+
+extension JSONNode {
+    /// Creates an object whose members keep the given order.
+    package static func dictionary(_ members: [(String, JSONNode)]) -> JSONNode {
+        JSONNode(.object(members.map { Member($0.0, $0.1) }))
+    }
+}

@@ -17,10 +17,15 @@ package protocol JSONMessage: JSONValue {
     var members: KeyValuePairs<String, any JSONValue> { get }
 }
 
-extension JSONMessage {
-    package var json: JSONNode.Value {
-        .object(members.filter { !$0.value.isAbsent }.map { .init($0.key, JSONNode($0.value.json)) })
+extension JSONNode {
+    /// Creates a JSON object, omitting absent members.
+    package init(object members: KeyValuePairs<String, any JSONValue>) {
+        self = .dictionary(members.filter { !$0.value.isAbsent }.map { ($0.key, JSONNode($0.value.json)) })
     }
+}
+
+extension JSONMessage {
+    package var json: JSONNode.Value { JSONNode(object: members).value }
 
     package var isAbsent: Bool { false }
 

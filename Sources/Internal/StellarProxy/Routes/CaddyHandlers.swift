@@ -66,9 +66,6 @@ extension JSONNode {
     package static func number(_ value: Int) -> JSONNode { JSONNode(.number("\(value)")) }
     package static func flag(_ value: Bool) -> JSONNode { JSONNode(.bool(value)) }
     package static func list(_ values: [JSONNode]) -> JSONNode { JSONNode(.array(values)) }
-    package static func dictionary(_ members: [(String, JSONNode)]) -> JSONNode {
-        JSONNode(.object(members.map { Member($0.0, $0.1) }))
-    }
     static func headers(_ values: [String: String]) -> JSONNode {
         .dictionary(values.sorted { $0.key < $1.key }.map { ($0.key, .list([.text($0.value)])) })
     }
