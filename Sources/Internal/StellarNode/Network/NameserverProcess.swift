@@ -3,7 +3,7 @@ package import Logging
 package import NIOPosix
 package import StellarCore
 package import StellarNet
-package import StellarState
+import StellarState
 import StellarSystem
 
 /// The settings of a node's nameserver.
