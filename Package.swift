@@ -117,7 +117,10 @@ let publicLibraries = [
             "StellarSystem", logging, nioCore, nioPosix, protobuf, swiftSystem,
         ]
     ),
-    library("StellarNet", ["CStellarLinux", "StellarCore", "StellarSystem", logging, nioCore, nioPosix, swiftSystem]),
+    library(
+        "StellarNet",
+        ["CStellarLinux", "StellarCore", "StellarSystem", lifecycle, logging, nioCore, nioPosix, swiftSystem]
+    ),
     library(
         "StellarRPC",
         ["CNghttp2", "COpenSSL", "StellarLimits", "StellarPlatform", deque, logging, nioCore, nioPosix, swiftSystem]
@@ -301,7 +304,7 @@ let testTargets = [
         "StellarNetTests",
         [
             "CStellarLinux", "StellarAPI", "StellarCore", "StellarNet", "StellarRPC", "StellarRPCProtobuf",
-            "StellarTestKit", "stellar", logging, nioCore, nioPosix, protobuf,
+            "StellarTestKit", "stellar", lifecycle, logging, nioCore, nioPosix, protobuf,
         ]
     ),
     tests(

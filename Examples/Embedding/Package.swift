@@ -26,6 +26,6 @@ let package = Package(
         example("LoadCompose", using: "StellarCompose", "StellarCore"),
         example("Embedding", using: "StellarCore"),
         example("AppInCode", using: "StellarCore"),
-        example("WatchMembers", using: "StellarGossip", and: [logging, lifecycle]),
+        example("AttachNamespace", using: "StellarCore", "StellarNet"),
     ]
 )

@@ -1,7 +1,8 @@
 import Logging
 import StellarCore
 
-/// Attaches containers to the network and detaches them.
+// Every operation is safe to repeat after a crash at any point: it finishes or undoes the earlier attempt. The daemon may
+// run operations on different containers concurrently, but not on the same container.
 extension ContainerNetwork {
     /// Creates the container's network namespace with loopback up, unless it exists, and returns its path.
     ///
@@ -54,11 +55,44 @@ extension ContainerNetwork {
         try await BlockingThreads.run { try NetworkNamespace.bindOwnNow(at: path) }
     }
 
-    /// Attaches the container to the network. Calling it again returns the same attachment.
+    /// Creates a network namespace, and connects it to the bridge with an interface named `eth0`.
     ///
-    /// - Parameter loopbackOnly: Whether the container gets only a loopback interface.
-    /// - Throws: `StellarError`. Call ``detach(_:)`` to undo a partial attachment, or attach again to finish it.
-    package func attach(_ id: String, loopbackOnly: Bool = false) async throws -> NetworkAttachment {
+    /// Calling it again returns the same attachment, or replaces the interface and possibly its address if it is broken. If
+    /// a new attachment fails or is cancelled, its namespace is removed. Cancellation waits for the plugins to finish.
+    ///
+    /// - Parameters:
+    ///   - id: A name for the container: 1 to 76 ASCII letters, digits, `.`, `_` or `-`, starting with a letter or a digit.
+    ///   - loopbackOnly: Whether the container gets only a loopback interface. Detach the container before changing this.
+    /// - Returns: The namespace's path and addresses.
+    /// - Throws: The errors of ``prepare()``, or `StellarError`: `invalidArgument` for an invalid ID; `deadlineExceeded` if a
+    ///   plugin times out; `internalError` if it fails, for example because the subnet is full.
+    public func attach(_ id: String, loopbackOnly: Bool = false) async throws -> NetworkAttachment {
+        // The daemon creates the namespace earlier, and finishes or undoes a partial attachment by itself.
+        guard standalone != nil else { return try await connect(id, loopbackOnly: loopbackOnly) }
+        return try await changing {
+            guard !id.hasPrefix("_") else {
+                throw StellarError(.invalidArgument, "invalid container ID \"\(id)\": start with a letter or a digit")
+            }
+            if let existing = try await attachment(id), (existing.address == nil) != loopbackOnly {
+                throw StellarError(.failedPrecondition, "\(id) is attached with another loopbackOnly; detach it first")
+            }
+            try await prepareHost()
+            let isNew = try await !attachedIDs().contains(id)
+            // `host-local` refuses an ID that still has a lease.
+            if !isNew, try await !check(id), let failure = try await undo(id) { throw failure }
+            do {
+                // Cancellation must not kill `host-local`, which could leave a lease without an owner.
+                let attachment = try await Task { try await connect(id, loopbackOnly: loopbackOnly) }.value
+                try Task.checkCancellation()
+                return attachment
+            } catch {
+                if isNew { try? await Task { try await disconnect(id) }.value }
+                throw error
+            }
+        }
+    }
+
+    private func connect(_ id: String, loopbackOnly: Bool) async throws -> NetworkAttachment {
         let path = try await makeNamespace(id)
         let networks = try await noting { try await self.foundNetworks() }
         if loopbackOnly {
@@ -149,7 +183,9 @@ extension ContainerNetwork {
     }
 
     /// Returns the attachment that ``attach(_:loopbackOnly:)`` created, or nil if it is missing or incomplete.
-    package func attachment(_ id: String) async throws -> NetworkAttachment? {
+    ///
+    /// - Throws: `StellarError`: `invalidArgument` for an invalid ID, or `permissionDenied` without root.
+    public func attachment(_ id: String) async throws -> NetworkAttachment? {
         guard case .attached(let result) = try await state(id) else { return nil }
         guard let address = result.address(of: Self.interface) else {
             return NetworkAttachment(id: id, namespacePath: namespacePath(id))
@@ -168,12 +204,18 @@ extension ContainerNetwork {
         try await bridge.check(id, namespace: namespacePath(id), interface: Self.interface, previous: previous)
     }
 
-    /// Detaches the container and deletes its namespace. Idempotent. The container's processes must have exited.
+    /// Detaches the container and deletes its namespace, if it exists. Stop the container's processes first.
     ///
-    /// If a plugin fails, the error is logged and cleanup continues, because deleting the namespace also deletes its
-    /// interfaces. The IP address then stays allocated until the caller releases it, which it always does.
-    package func detach(_ id: String) async throws {
+    /// It finishes even if the task is cancelled. If a plugin fails, the error is logged and the namespace is still deleted, but
+    /// the address may stay allocated until the next detach of this ID or ``teardown()``.
+    ///
+    /// - Throws: `StellarError`: `invalidArgument` for an invalid ID, or `permissionDenied` without root.
+    public func detach(_ id: String) async throws {
         try Self.checkID(id)
+        try await removing { try await self.disconnect(id) }
+    }
+
+    func disconnect(_ id: String) async throws {
         var failure: (any Error)?
         do {
             if let reason = try await undo(id) {
@@ -196,8 +238,10 @@ extension ContainerNetwork {
         if let failure { throw failure }
     }
 
-    /// Returns the IDs of all fully or partly attached containers.
-    package func attachedIDs() async throws -> [String] {
+    /// Returns the sorted IDs of all fully or partly attached containers.
+    ///
+    /// - Throws: `StellarError` if the state directory cannot be read.
+    public func attachedIDs() async throws -> [String] {
         let directory = directory
         return try await BlockingThreads.run { try FileSystem.names(in: directory) }
     }

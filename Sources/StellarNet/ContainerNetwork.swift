@@ -1,29 +1,29 @@
 import Glibc
-package import Logging
+public import Logging
 package import StellarCore
 import StellarSystem
 import Synchronization
 
-/// Creates network namespaces for containers and attaches them to the node's bridge through CNI.
+/// Creates network namespaces for containers, and attaches them to a bridge through CNI plugins.
 ///
-/// This file prepares and repairs the host. `ContainerNetwork+Attachments.swift` attaches containers.
+/// Containers reach each other and the host, and reach other networks through masquerading. All methods need root.
 ///
-/// Every operation is safe to repeat after a crash at any point: it finishes or undoes the earlier attempt. Operations
-/// on different containers may run concurrently, but operations on the same container must not.
-///
-/// The result of CNI's ADD is stored next to the namespace, in `<state>/ns/<id>/result`. It is written last, so an
-/// attachment without it is incomplete.
-package final class ContainerNetwork: Sendable {
+/// The network outlives this object and the process, until ``teardown()``. A later process with the same configuration continues
+/// with it, even after a crash. Only one object may use a network at a time. Concurrent changes run one after another.
+public final class ContainerNetwork: Sendable {
     /// The interface in the container.
     static let interface = "eth0"
 
-    package let configuration: ContainerNetworkConfiguration
+    /// The settings that the network was created with.
+    public let configuration: ContainerNetworkConfiguration
     let logger: Logger
     private let networks = Mutex<CNINetworks?>(nil)
     private let place: Mutex<Place>
     private let policy: PolicyFirewall
     /// Held while the host is prepared or repaired.
     private let turn = AsyncLock()
+    /// Held during each change to a standalone network. The key is the bridge.
+    private let changes = KeyedLock<String>()
     private let lastProblem = Mutex<String?>(nil)
 
     /// The settings that change at runtime, such as the node's subnet and MTU.
@@ -48,11 +48,62 @@ package final class ContainerNetwork: Sendable {
         }
     }
 
-    package init(_ configuration: ContainerNetworkConfiguration, logger: Logger) {
+    /// Creates the object without changing the host.
+    public init(_ configuration: ContainerNetworkConfiguration, logger: Logger = Logger(label: "stellar.network")) {
         self.configuration = configuration
         self.logger = logger
         policy = PolicyFirewall(bridge: configuration.bridge)
         place = Mutex(Place(subnet: configuration.subnet))
+    }
+
+    /// Prepares a network, runs `body`, and tears the network down, even after an error or cancellation.
+    ///
+    /// - Throws: The first error of ``prepare()``, `body` or ``teardown()``.
+    public static func withNetwork<Result>(
+        _ configuration: ContainerNetworkConfiguration,
+        logger: Logger = Logger(label: "stellar.network"),
+        isolation: isolated (any Actor)? = #isolation,
+        _ body: (ContainerNetwork) async throws -> Result
+    ) async throws -> Result {
+        let network = ContainerNetwork(configuration, logger: logger)
+        let result: Result
+        do {
+            try await network.prepare()
+            result = try await body(network)
+        } catch {
+            try? await network.teardown()
+            throw error
+        }
+        try await network.teardown()
+        return result
+    }
+
+    /// nil for the daemon's network.
+    var standalone: StandaloneState? {
+        guard configuration.daemon == nil, let subnet else { return nil }
+        return StandaloneState(directory: configuration.stateDirectory, bridge: bridge(subnet))
+    }
+
+    /// Runs a change that a public method makes. The daemon validates its settings and orders its calls by itself.
+    func changing<Result>(_ body: () async throws -> Result) async throws -> Result {
+        guard standalone != nil else { return try await body() }
+        try configuration.validate()
+        guard geteuid() == 0 else { throw StellarError(.permissionDenied, "cannot change the network: run as root") }
+        do {
+            return try await changes.withLock(configuration.bridge, body)
+        } catch {
+            // A plugin that was killed by the cancellation looks like one that failed.
+            try Task.checkCancellation()
+            throw error
+        }
+    }
+
+    /// Runs a change that removes something. In a standalone network, it ignores cancellation, because nothing would retry it.
+    func removing(_ body: @escaping @Sendable () async throws -> Void) async throws {
+        guard let standalone else { return try await body() }
+        try await Task {
+            try await changing { if try await BlockingThreads.run({ try standalone.exists() }) { try await body() } }
+        }.value
     }
 
     var isPrepared: Bool { place.withLock { $0.isPrepared } }
@@ -62,7 +113,8 @@ package final class ContainerNetwork: Sendable {
 
     func requireSubnet() throws -> IPv4Subnet {
         if let subnet { return subnet }
-        throw StellarError(.unavailable, "node \(configuration.nodeID) has no subnet yet; try again in a moment")
+        let node = configuration.daemon?.nodeID ?? ""
+        throw StellarError(.unavailable, "node \(node) has no subnet yet; try again in a moment")
     }
 
     /// Sets the node's subnet. A change updates the bridge address and the firewall rules, and the caller must then
@@ -225,21 +277,30 @@ package final class ContainerNetwork: Sendable {
         "\(directory(id))/net"
     }
 
+    private var forwardingRecord: String { "\(configuration.stateDirectory)/closed-interfaces" }
+
+    /// The file with the result of CNI's ADD. It is written last, so an attachment without it is incomplete.
     func resultPath(_ id: String) -> String {
         "\(directory(id))/result"
     }
 
     /// Sets up the host: the namespace directory, the bridge, IP forwarding and the firewall rules.
     ///
-    /// Also kills orphaned CNI plugins, and throws early if a plugin is missing. The daemon can keep running after an
-    /// error, because each attach retries the remaining setup.
-    package func prepare() async throws {
-        let directory = directory
-        let orphans = try await BlockingThreads.run { try OrphanedPlugins.end(under: directory) }
-        if orphans > 0 { logger.info("killed orphaned CNI plugins", metadata: ["stellar.count": "\(orphans)"]) }
-        try await noting {
-            if self.subnet != nil { try await self.prepareHost() }
-            _ = try await self.foundNetworks()
+    /// Attaching does this if necessary. Call it first to find problems early, or to listen on the gateway address. It also kills
+    /// CNI plugins that a crashed process left running. After an error, call it again or call ``teardown()``.
+    ///
+    /// - Throws: `StellarError`: `invalidArgument` for an invalid setting; `permissionDenied` without root; `alreadyExists` if the
+    ///   bridge name, subnet or state directory is in use; `failedPrecondition` if a plugin or `iptables` is missing, or if the
+    ///   network exists with other settings.
+    public func prepare() async throws {
+        try await changing {
+            let directory = directory
+            let orphans = try await BlockingThreads.run { try OrphanedPlugins.end(under: directory) }
+            if orphans > 0 { logger.info("killed orphaned CNI plugins", metadata: ["stellar.count": "\(orphans)"]) }
+            try await noting {
+                if self.subnet != nil { try await self.prepareHost() }
+                _ = try await self.foundNetworks()
+            }
         }
     }
 
@@ -265,11 +326,11 @@ package final class ContainerNetwork: Sendable {
             guard !isPrepared else { return }
             let subnet = try requireSubnet()
             let (bridge, directory) = (bridge(subnet), directory)
-            let record = "\(configuration.stateDirectory)/closed-interfaces"
             let closed = try await BlockingThreads.run {
-                try NetworkNamespace.prepareDirectoryNow(directory)
                 var session = try RouteSession()
-                let closed = try PacketForwarding.enable(record: record, in: &session)
+                try self.standalone?.create(in: &session)
+                try NetworkNamespace.prepareDirectoryNow(directory)
+                let closed = try PacketForwarding.enable(record: self.forwardingRecord, in: &session)
                 try bridge.ensure(in: &session)
                 // The bridge may be older than this daemon.
                 if let link = try session.link(named: bridge.name) { try session.disableLinkLocalLearning(on: link) }
@@ -333,13 +394,29 @@ package final class ContainerNetwork: Sendable {
         Bridge(configuration.bridge, subnet: subnet, network: configuration.network)
     }
 
-    /// Removes the bridge, the firewall rules and the namespace directory. Detach all containers first.
-    package func teardown() async throws {
-        if let subnet {
-            try await bridge(subnet).remove()
-            try await firewall(subnet).remove()
+    /// Detaches all containers, and removes the bridge, the firewall rules and the state directory.
+    ///
+    /// It finishes even if the task is cancelled, and does nothing if the network does not exist. A later ``prepare()`` or
+    /// attach creates the network again. If the network enabled IP forwarding, this disables it, unless the host has gained other
+    /// interfaces since then. The built-in tables of iptables stay, because other programs share them.
+    ///
+    /// - Throws: `StellarError`. Call it again to remove the rest.
+    public func teardown() async throws {
+        try await removing { [self] in
+            place.withLock { $0.isPrepared = false }
+            for id in try await attachedIDs() { try await disconnect(id) }
+            if let subnet {
+                try await bridge(subnet).remove()
+                try await firewall(subnet).remove()
+            }
+            try await policy.remove()
+            try await NetworkNamespace.removeDirectory(directory)
+            guard let standalone else { return }
+            try await RouteSession.open { session in
+                try PacketForwarding.restore(record: self.forwardingRecord, in: &session)
+                try standalone.remove()
+            }
         }
-        try await NetworkNamespace.removeDirectory(directory)
     }
 
     /// Returns the cached plugins, searching again if one has gone missing.

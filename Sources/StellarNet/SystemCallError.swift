@@ -36,7 +36,7 @@ struct SystemCallError: Error, Hashable, CustomStringConvertible {
             case EAGAIN, ETIMEDOUT: .deadlineExceeded
             default: .internalError
             }
-        let advice = code == .permissionDenied ? "; the daemon must run as root (CAP_NET_ADMIN and CAP_SYS_ADMIN)" : ""
+        let advice = code == .permissionDenied ? "; run as root (CAP_NET_ADMIN and CAP_SYS_ADMIN)" : ""
         return StellarError(code, description + advice)
     }
 

@@ -49,10 +49,14 @@ package struct Bridge: Sendable, Hashable {
         if !bridge.isUp { try session.setUp(bridge) }
     }
 
-    /// Removes the bridge if it exists. Throws if the interface is not a bridge.
+    /// Removes the bridge and its veth ports, if it exists. Throws if the interface is not a bridge.
     package func remove() async throws {
         try await RouteSession.open { session in
             guard let bridge = try find(in: &session) else { return }
+            // The kernel frees the ports of deleted namespaces only later.
+            for port in try session.links() where port.master == bridge.index && port.kind == "veth" {
+                try session.delete(port)
+            }
             try session.delete(bridge)
         }
     }

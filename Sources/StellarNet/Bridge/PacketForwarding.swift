@@ -11,7 +11,7 @@ enum PacketForwarding {
     /// - Returns: The interfaces that existed when Stellar enabled forwarding. Empty if the host was already forwarding.
     static func enable(record: String, in session: inout RouteSession) throws -> [String] {
         // List the interfaces first: one that appears after another program enables forwarding must not be included.
-        let names = try session.links().filter { $0.master == nil && $0.name != "lo" }.map(\.name)
+        let names = try interfaces(in: &session)
         if try FileSystem.read(path) != "1\n" {
             try FileSystem.replace(record, with: Array(names.sorted().joined(separator: "\n").utf8))
             try FileSystem.write("1\n", to: path)
@@ -19,6 +19,17 @@ enum PacketForwarding {
         let recorded = ((try? FileSystem.read(record)) ?? "").split(separator: "\n").map(String.init)
         // iptables gives other characters a special meaning.
         return recorded.filter { $0.allSatisfy { $0.isLetter || $0.isNumber || "._-".contains($0) } }
+    }
+
+    /// Disables forwarding if ``enable(record:in:)`` enabled it, unless a newer interface may rely on it. Blocks.
+    static func restore(record: String, in session: inout RouteSession) throws {
+        guard let recorded = try? FileSystem.read(record).split(separator: "\n").map(String.init) else { return }
+        if try interfaces(in: &session).allSatisfy(recorded.contains) { try FileSystem.write("0\n", to: path) }
+        try FileSystem.remove(record)
+    }
+
+    private static func interfaces(in session: inout RouteSession) throws -> [String] {
+        try session.links().filter { $0.master == nil && $0.name != "lo" }.map(\.name)
     }
 }
 

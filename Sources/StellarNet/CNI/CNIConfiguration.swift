@@ -1,20 +1,17 @@
 import FoundationEssentials
+import StellarCore
 
 /// The network configuration that a plugin gets on standard input.
 enum CNIConfiguration: Sendable, Hashable {
     /// The container's own loopback interface.
     case loopback
-    /// The node's bridge, with addresses from the daemon.
+    /// The host's bridge.
     case bridge(Bridge)
 
     struct Bridge: Sendable, Hashable {
         /// The bridge's interface name.
         var name: String
-        var nodeID: String
-        /// The daemon's gRPC address, host:port.
-        var peerAddress: String
-        /// The daemon's unix socket, preferred to `peerAddress`.
-        var socket: String?
+        var ipam: IPAM
         /// The MTU of container interfaces, in bytes; nil uses the kernel's default.
         var mtu: UInt32?
     }
@@ -43,14 +40,14 @@ enum CNIConfiguration: Sendable, Hashable {
         var ipam: IPAM
     }
 
-    private struct IPAM: Encodable {
-        struct Address: Encodable {
+    /// The settings of the plugin that allocates addresses.
+    struct IPAM: Encodable, Hashable {
+        struct Address: Encodable, Hashable {
             var address: String
         }
 
-        // stellar-cni-ipam reads these keys.
         enum CodingKeys: String, CodingKey {
-            case type, addresses, socket
+            case type, addresses, socket, subnet, routes, dataDir
             case nodeID = "node_name"
             case peerAddress = "peer_addr"
         }
@@ -60,6 +57,9 @@ enum CNIConfiguration: Sendable, Hashable {
         var nodeID: String?
         var peerAddress: String?
         var socket: String?
+        var subnet: IPv4Subnet?
+        var routes: [[String: String]]?
+        var dataDir: String?
     }
 
     /// Encodes the configuration as JSON. `previous` is the raw result of ADD.
@@ -84,12 +84,7 @@ enum CNIConfiguration: Sendable, Hashable {
                     // The node's firewall masquerades for all containers (``NodeFirewall``).
                     ipMasq: false,
                     mtu: bridge.mtu,
-                    ipam: IPAM(
-                        type: Self.ipamPlugin,
-                        nodeID: bridge.nodeID,
-                        peerAddress: bridge.peerAddress,
-                        socket: bridge.socket
-                    )
+                    ipam: bridge.ipam
                 )
             }
         let encoder = JSONEncoder()
@@ -101,5 +96,22 @@ enum CNIConfiguration: Sendable, Hashable {
             text += Array(#","prevResult":"#.utf8) + previous + Array("}".utf8)
         }
         return text
+    }
+}
+
+extension CNIConfiguration.IPAM {
+    init(_ network: ContainerNetworkConfiguration) {
+        if let daemon = network.daemon {
+            self.init(
+                type: CNIConfiguration.ipamPlugin,
+                nodeID: daemon.nodeID,
+                peerAddress: daemon.peerAddress,
+                socket: daemon.socket
+            )
+        } else {
+            // https://www.cni.dev/plugins/current/ipam/host-local/
+            let routes = network.subnet?.gateway.map { [["dst": "0.0.0.0/0", "gw": "\($0)"]] }
+            self.init(type: "host-local", subnet: network.subnet, routes: routes, dataDir: network.stateDirectory)
+        }
     }
 }

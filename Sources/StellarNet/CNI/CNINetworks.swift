@@ -17,9 +17,10 @@ struct CNINetworks: Sendable {
         let own = configuration.ownPluginDirectory.map { [$0] } ?? []
         // CNI_PATH. The bridge plugin uses it only to find the IPAM plugin.
         let paths = own + configuration.pluginPaths
+        let ipam = CNIConfiguration.IPAM(configuration)
         let places = [
             ("bridge", configuration.pluginPaths), ("loopback", configuration.pluginPaths),
-            (CNIConfiguration.ipamPlugin, paths),
+            (ipam.type, paths),
         ]
         let timeout = configuration.pluginTimeout
         let plugins = try await BlockingThreads.run {
@@ -29,15 +30,7 @@ struct CNINetworks: Sendable {
             }
         }
         let version = try await commonVersion(of: plugins, paths)
-        let bridge = CNIConfiguration.bridge(
-            .init(
-                name: configuration.bridge,
-                nodeID: configuration.nodeID,
-                peerAddress: configuration.peerAddress,
-                socket: configuration.socket,
-                mtu: mtu
-            )
-        )
+        let bridge = CNIConfiguration.bridge(.init(name: configuration.bridge, ipam: ipam, mtu: mtu))
         return CNINetworks(
             loopback: CNINetwork(plugin: plugins[1], configuration: .loopback, version: version, pluginPaths: paths),
             bridge: CNINetwork(plugin: plugins[0], configuration: bridge, version: version, pluginPaths: paths),

@@ -25,6 +25,6 @@ package enum CNIPluginPaths {
     static func remedy(_ plugin: String) -> String {
         plugin == CNIConfiguration.ipamPlugin
             ? "restart the stellar daemon to install it"
-            : "install the Debian package containernetworking-plugins, or correct CNIBinPaths"
+            : "install the Debian package containernetworking-plugins, or correct the plugin paths (the daemon's CNIBinPaths)"
     }
 }

@@ -1,45 +1,21 @@
 import Glibc
-package import Logging
-package import NIOCore
-import NIOPosix
-package import StellarCore
+public import Logging
+public import NIOCore
+public import NIOPosix
+public import ServiceLifecycle
+import StellarCore
+import StellarSystem
 import Synchronization
 import SystemPackage
 
-/// The nameserver's listen address and allowed clients.
-package struct NameserverConfiguration: Sendable, Hashable {
-    /// The bridge's gateway address; the interface must have it already.
-    package var address: IPv4Address
-    /// 0 lets the kernel choose, for tests.
-    package var port: Int
-    /// The networks allowed to query, or empty to allow all. An open resolver can be abused for amplification attacks.
-    package var clients: [IPv4Subnet]
-    /// An additional domain for the cluster's names, such as `apps.example.com`, or empty for none.
-    package var domain: String
-    /// Whether to share the port with an earlier nameserver of the same user, which then gets no more datagrams. This replaces
-    /// a nameserver without losing queries.
-    package var takesOver = false
-
-    package init(address: IPv4Address, port: Int = 53, clients: [IPv4Subnet] = [], domain: String = "") {
-        self.address = address
-        self.port = port
-        self.clients = clients
-        self.domain = domain
-    }
-
-    /// Returns the default client networks: the node's subnet and loopback. The subnet also covers the host, whose
-    /// queries come from the gateway address.
-    package static func clients(of subnet: IPv4Subnet) -> [IPv4Subnet] {
-        [subnet] + [IPv4Subnet(containing: IPv4Address(127, 0, 0, 1), prefixLength: 8)].compactMap { $0 }
-    }
-}
-
-/// The DNS server on the node's gateway address, over UDP and TCP.
+/// A DNS server for UDP and TCP over IPv4 (RFC 1035, RFC 7766).
 ///
-/// It answers cluster names from a ``LiveZone`` and forwards other names to the upstream servers. UDP has a dedicated
-/// thread, and everything else runs on one event loop. A malformed message from a client or an upstream server never
-/// stops the server.
-package final class Nameserver: Sendable {
+/// It answers from a ``LiveZone``, and can forward other names to upstream servers. Call ``run()``, for example through a
+/// `ServiceGroup`, or call ``start()`` and ``stop()``. A server that has stopped cannot start again.
+///
+/// UDP has a dedicated thread, and everything else runs on one event loop. A malformed message from a client or an upstream
+/// server never stops the server.
+public final class Nameserver: ServiceLifecycle.Service {
     /// The interval between attempts to bind the port.
     static let retryInterval = Duration.seconds(2)
 
@@ -49,8 +25,11 @@ package final class Nameserver: Sendable {
     private let logger: Logger
     private let driver: NIOLoopBoundBox<NameserverDriver>
     private let state = Mutex(State())
+    /// Held while the server starts or stops.
+    private let transition = AsyncLock()
 
     private struct Sockets {
+        var port: Int
         /// The TCP listener. Closing it also closes the UDP socket.
         var streams: any Channel
         /// Completes when both are closed.
@@ -59,8 +38,21 @@ package final class Nameserver: Sendable {
 
     private struct State {
         var sockets: Sockets?
+        var connections: [ObjectIdentifier: any Channel] = [:]
+        var hasRun = false
         var isStopped = false
         var problem: String?
+    }
+
+    /// Creates a server that is not listening yet. Several servers can share a zone.
+    public convenience init(
+        _ configuration: NameserverConfiguration,
+        zone: LiveZone,
+        eventLoopGroup: any EventLoopGroup = MultiThreadedEventLoopGroup.singleton,
+        logger: Logger = Logger(label: "stellar.nameserver")
+    ) {
+        let sources = NameserverSources(configuration, zone: zone)
+        self.init(configuration, sources, eventLoopGroup: eventLoopGroup, logger: logger)
     }
 
     package init(
@@ -85,42 +77,61 @@ package final class Nameserver: Sendable {
         state.withLock { $0.problem }
     }
 
+    /// Starts the server if necessary, and serves until graceful shutdown, ``stop()`` or cancellation.
+    ///
+    /// - Throws: The errors of ``start()``; `StellarError` `failedPrecondition` if it is already running; or `CancellationError`,
+    ///   after the sockets are closed.
+    public func run() async throws {
+        try await start()
+        guard !state.withLock({ exchange(&$0.hasRun, with: true) }) else {
+            throw StellarError(.failedPrecondition, "nameserver: run() was already called")
+        }
+        await withGracefulShutdownHandler {
+            await untilClosed()
+        } onGracefulShutdown: {
+            self.state.withLock { $0.sockets }?.streams.close(promise: nil)
+        }
+        await stop()
+        try Task.checkCancellation()
+    }
+
     /// Serves until ``stop()`` is called or the task is cancelled. If the sockets cannot be bound or close
-    /// unexpectedly, it logs the reason once, sets ``problem`` and retries every two seconds.
-    package func run() async {
+    /// unexpectedly, it sets ``problem`` and retries every two seconds.
+    package func runRetrying() async {
         while !Task.isCancelled, !state.withLock({ $0.isStopped }) {
-            if state.withLock({ $0.sockets == nil }) { _ = try? await start() }
+            _ = try? await start()
             await untilClosed()
             if !state.withLock({ $0.isStopped }) { try? await Task.sleep(for: Self.retryInterval) }
         }
         await stop()
     }
 
-    /// Binds both sockets, starts serving and returns the port. ``run()`` calls this if necessary.
+    /// Starts serving in the background, unless the server is already serving, and returns the port.
     ///
-    /// - Throws: `StellarError` `unavailable` if the port is in use or no interface has the address, or
-    ///   `permissionDenied` if binding is not permitted. No socket stays bound after an error.
+    /// - Throws: `StellarError`: `invalidArgument` for an invalid setting; `unavailable` if the port is in use or no interface has
+    ///   the address; `permissionDenied` if the port needs root; `failedPrecondition` after the server has stopped. No socket stays
+    ///   bound after an error.
     @discardableResult
-    package func start() async throws -> Int {
-        do {
-            let port = try await bindBoth()
-            let before = state.withLock { state in
-                defer { state.problem = nil }
-                return state.problem
+    public func start() async throws -> Int {
+        try await transition.withLock {
+            guard !state.withLock({ $0.isStopped }) else {
+                throw StellarError(
+                    .failedPrecondition,
+                    "nameserver: cannot start after it has stopped; create a new one"
+                )
             }
-            let place: Logger.Metadata = ["stellar.address": "\(configuration.address):\(port)"]
-            logger.log(level: before == nil ? .debug : .notice, "nameserver listening", metadata: place)
-            return port
-        } catch {
-            let reason = (error as? StellarError)?.message ?? "\(error)"
-            let isNews = state.withLock { state in
-                defer { state.problem = reason }
-                return state.problem != reason
+            if let port = state.withLock({ $0.sockets?.port }) { return port }
+            try Task.checkCancellation()
+            do {
+                try configuration.validate()
+                let port = try await bindBoth()
+                state.withLock { $0.problem = nil }
+                logger.debug("nameserver listening", metadata: ["stellar.address": "\(configuration.address):\(port)"])
+                return port
+            } catch {
+                state.withLock { $0.problem = "\(error)" }
+                throw error
             }
-            if isNews {
-                logger.error("cannot start the nameserver; retrying", metadata: ["reason": "\(reason)"])
-            }
-            throw error
         }
     }
 
@@ -145,7 +156,7 @@ package final class Nameserver: Sendable {
         return found
     }
 
-    private func bindBoth() async throws -> Int {
+    private func bindBoth(attempts: Int = 10) async throws -> Int {
         let eventLoop = eventLoop
         let resolver = driver
         let connections = NIOLoopBoundBox.makeBoxSendingValue(
@@ -167,6 +178,7 @@ package final class Nameserver: Sendable {
             .childChannelOption(.writeBufferWaterMark, value: StreamClientHandler.unsentBytes)
             .childChannelInitializer { channel in
                 channel.eventLoop.makeCompletedFuture {
+                    self.track(channel)
                     let handler = StreamClientHandler(resolver.value, connections: connections)
                     try channel.pipeline.syncOperations.addHandler(handler)
                 }
@@ -183,15 +195,20 @@ package final class Nameserver: Sendable {
         } catch {
             datagrams.shutDown()
             try? await closed.get()
+            // The UDP port that the kernel chose may be in use for TCP.
+            if configuration.port == 0, attempts > 1 { return try await bindBoth(attempts: attempts - 1) }
             throw error
         }
         streamChannel.closeFuture.whenComplete { _ in datagrams.shutDown() }
-        let wasStopped = state.withLock { state in
-            state.sockets = Sockets(streams: streamChannel, closed: closed)
-            return state.isStopped
-        }
-        if wasStopped { await stop() }
+        state.withLock { $0.sockets = Sockets(port: port, streams: streamChannel, closed: closed) }
         return port
+    }
+
+    /// Remembers an open connection, so that ``stop()`` can close it.
+    private func track(_ connection: any Channel) {
+        let id = ObjectIdentifier(connection)
+        state.withLock { $0.connections[id] = connection }
+        connection.closeFuture.whenComplete { _ in self.state.withLock { $0.connections[id] = nil } }
     }
 
     /// Waits until the sockets close, whether through ``stop()`` or unexpectedly.
@@ -205,14 +222,17 @@ package final class Nameserver: Sendable {
         state.withLock { $0.sockets = nil }
     }
 
-    /// Closes both sockets.
-    package func stop() async {
-        let sockets = state.withLock { state in
-            state.isStopped = true
-            return state.sockets
+    /// Closes the listening sockets and the clients' connections. Calling it again does nothing.
+    public func stop() async {
+        await transition.withLock {
+            let sockets = state.withLock { state in
+                state.isStopped = true
+                return state.sockets.take()
+            }
+            try? await sockets?.streams.close()
+            try? await sockets?.closed.get()
+            for connection in state.withLock({ $0.connections.values }) { try? await connection.close() }
         }
-        try? await sockets?.streams.close()
-        try? await sockets?.closed.get()
     }
 
     private func bind<Socket>(
@@ -234,13 +254,14 @@ package final class Nameserver: Sendable {
             case EADDRNOTAVAIL:
                 throw StellarError(
                     .unavailable,
-                    "nameserver: \(configuration.address) is not assigned to any interface on this host: "
-                        + "the bridge is missing or has a different address; the daemon restores it within 30 seconds"
+                    "nameserver: \(configuration.address) is not assigned to any interface on this host"
+                        + (sources.log == nil
+                            ? "" : "; the daemon restores the bridge and its address within 30 seconds")
                 )
             case EACCES, EPERM:
                 throw StellarError(
                     .permissionDenied,
-                    "nameserver: cannot bind \(place): the daemon must run as root (or have CAP_NET_BIND_SERVICE)"
+                    "nameserver: cannot bind \(place): run as root (or with CAP_NET_BIND_SERVICE)"
                 )
             default:
                 throw StellarError(

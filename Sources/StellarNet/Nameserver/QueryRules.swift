@@ -23,8 +23,18 @@ struct QueryRules: Sendable {
     }
 
     func decide(_ bytes: [UInt8], _ client: NameserverMachine.Client, overStream: Bool) -> NameserverMachine.Decision {
-        sources.zone.read { zone in
+        let decision = sources.zone.read { zone in
             NameserverMachine.decide(bytes, zone: zone, client: client, authority: authority, overStream: overStream)
+        }
+        if sources.isForwarding { return decision }
+        switch decision {
+        case .respond, .drop: return decision
+        case .forward(let query), .search(let query):
+            return .respond(DNSResponseBuilder(query, overStream: overStream).finished(.refused))
+        case .follow(let query, let aliases, _):
+            var builder = DNSResponseBuilder(query, overStream: overStream, isAuthoritative: true)
+            for alias in aliases { builder.answer(alias.data, owner: alias.owner) }
+            return .respond(builder.finished())
         }
     }
 }

@@ -2,8 +2,8 @@ package import StellarCore
 import StellarSystem
 import Synchronization
 
-/// A DNS server for names outside of the cluster.
-package struct DNSUpstream: Sendable, Hashable, CustomStringConvertible {
+/// A DNS server that a ``Nameserver`` forwards queries to.
+public struct DNSUpstream: Sendable, Hashable, LosslessStringConvertible {
     /// An IPv4 or IPv6 address, not a name.
     package var host: String
     package var port: Int
@@ -14,7 +14,9 @@ package struct DNSUpstream: Sendable, Hashable, CustomStringConvertible {
     }
 
     /// Parses `1.1.1.1`, `1.1.1.1:53`, `::1` or `[::1]:53`. Returns nil for anything else, including host names.
-    package init?(_ text: String) {
+    ///
+    /// The port is from 1 to 65535, and 53 by default.
+    public init?(_ text: String) {
         if let close = text.firstIndex(of: "]"), text.first == "[" {
             let rest = text[text.index(after: close)...]
             let host = String(text[text.index(after: text.startIndex)..<close])
@@ -35,7 +37,8 @@ package struct DNSUpstream: Sendable, Hashable, CustomStringConvertible {
         }
     }
 
-    package var description: String {
+    /// The address and the port, such as `1.1.1.1:53`.
+    public var description: String {
         host.contains(":") ? "[\(host)]:\(port)" : "\(host):\(port)"
     }
 

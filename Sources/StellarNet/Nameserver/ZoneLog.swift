@@ -56,6 +56,11 @@ struct ZoneLogWriter: ~Copyable {
         if let file { close(file.descriptor) }
     }
 
+    var records: [Record] {
+        latest.values.flatMap { change -> [Record] in if case .records(let records, _) = change { records } else { [] }
+        }
+    }
+
     /// Records a change. If it cannot be written, the next ``open(_:)`` rewrites the log.
     ///
     /// - Returns: False if it changes nothing.

@@ -41,10 +41,8 @@ package enum NetworkNamespace {
     /// Undoes ``prepareDirectoryNow(_:)``: unmounts and removes the directory, which must be empty.
     package static func removeDirectory(_ directory: String) async throws {
         try await BlockingThreads.run {
-            let mounts = MountTable.parse(try FileSystem.read("/proc/self/mountinfo"))
-            for _ in mounts.filter({ $0.point == directory }) {
-                try SystemCallError.check(CStellar_unmount(directory), "unmount \(directory)")
-            }
+            // If an unmount fails, rmdir reports that the directory is busy.
+            while CStellar_unmount(directory) == 0 {}
             guard rmdir(directory) == 0 || errno == ENOENT else { throw SystemCallError(errno, "remove \(directory)") }
         }
     }

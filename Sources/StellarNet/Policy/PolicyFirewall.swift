@@ -27,6 +27,17 @@ actor PolicyFirewall {
         }
     }
 
+    /// Removes the tables of the last policy.
+    func remove() async throws {
+        try await lock.withLock {
+            // Adding a table first makes the deletion succeed if it is missing.
+            let names = policy?.tables(bridge: bridge).map(\.name) ?? []
+            try await nft(names.flatMap { ["add table \($0)", "delete table \($0)"] })
+            policy = nil
+            installed = nil
+        }
+    }
+
     private func isIntact() async -> Bool {
         guard let installed else { return false }
         for table in installed {

@@ -49,14 +49,13 @@ struct CNIResultTests {
     }
 
     @Test func configurationsEncode() throws {
-        let configuration = CNIConfiguration.bridge(
-            .init(
-                name: "stellar0",
-                nodeID: "n1<&>\"",
-                peerAddress: "10.0.0.1:9000",
-                socket: "/run/stellar/stellar.sock"
-            )
+        let network = ContainerNetworkConfiguration(
+            nodeID: "n1<&>\"",
+            subnet: nil,
+            peerAddress: "10.0.0.1:9000",
+            socket: "/run/stellar/stellar.sock"
         )
+        let configuration = CNIConfiguration.bridge(.init(name: "stellar0", ipam: .init(network)))
         let text = String(decoding: try configuration.encoded(version: .v0_3_1), as: UTF8.self)
         #expect(
             text == #"{"bridge":"stellar0","cniVersion":"0.3.1","hairpinMode":true,"ipMasq":false,"ipam":"#

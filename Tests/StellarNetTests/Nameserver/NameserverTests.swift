@@ -20,8 +20,7 @@ private func server(
         NameserverSources(records, upstreams: upstreams),
         logger: Logger(label: "test") { _ in SwiftLogNoOpLogHandler() }
     )
-    // The UDP port that the kernel chooses may already be in use for TCP.
-    return (server, try await eventually("a port for both transports") { try await server.start() })
+    return (server, try await server.start())
 }
 
 /// One exchange by datagram or stream, through the code that queries upstream servers.
@@ -105,7 +104,7 @@ private func dig(_ port: Int, _ arguments: String...) async throws -> String {
         let sources = NameserverSources([Record(type: .a, name: "shop.redis.stellar", value: "172.16.0.9")])
         let configuration = NameserverConfiguration(address: loopback, port: 0)
         let server = Nameserver(configuration, sources, logger: Logger(label: "test") { _ in SwiftLogNoOpLogHandler() })
-        let port = try await eventually("a port for both transports") { try await server.start() }
+        let port = try await server.start()
         for _ in 1...2 {
             // The app of the container that asks.
             #expect(try await dig(port, "+nocookie", "+short", "-b", "127.0.0.1", "redis") == "172.16.0.9\n")
@@ -169,7 +168,7 @@ private func dig(_ port: Int, _ arguments: String...) async throws -> String {
             logger: Logger(label: "test") { _ in SwiftLogNoOpLogHandler() }
         )
         try await withThrowingTaskGroup(of: Void.self) { group in
-            group.addTask { await waits.run() }
+            group.addTask { await waits.runRetrying() }
             try await eventually("it has the reason", within: .seconds(60)) {
                 waits.problem?.contains("127.0.0.1:\(port)/udp is in use") == true ? true : nil
             }

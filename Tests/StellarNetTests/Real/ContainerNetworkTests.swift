@@ -167,6 +167,42 @@ struct ContainerNetworkTests {
         }
     }
 
+    @Test func teardownRemovesPolicyTables() async throws {
+        func hasTables() async throws -> Bool {
+            try await ChildProcess.check("nft", ["list", "tables"]).contains(Self.bridgeName)
+        }
+        try await withNetwork { fixture in
+            try await fixture.network.confine([:], subnets: [])
+            #expect(try await hasTables())
+        }
+        #expect(try await !hasTables())
+    }
+
+    /// The subnet has one address, so a leaked lease fails the next attach.
+    @Test func standaloneNetworkLeaksNoAddress() async throws {
+        let subnet = try IPv4Subnet.parse("10.213.11.0/30")
+        try await ContainerNetwork.withNetwork(.init(bridge: "stltest3", subnet: subnet)) { network in
+            for delay in stride(from: 0, to: 60, by: 4) {
+                let attach = Task { try await network.attach("cancelled") }
+                try await Task.sleep(for: .milliseconds(delay))
+                attach.cancel()
+                do { try await network.detach(attach.value.id) } catch is CancellationError {}
+                #expect(try await network.attachedIDs() == [])
+            }
+            async let concurrent = network.attach("web")
+            let web = try await network.attach("web")
+            let other = try await concurrent
+            #expect(other == web)
+            await #expect(throws: StellarError.self) { try await network.attach("full") }
+            await #expect(throws: StellarError.self) { try await network.attach("web", loopbackOnly: true) }
+            #expect(try await network.attachedIDs() == ["web"])
+            try await NetworkNamespace.delete(at: web.namespacePath)
+            #expect(try await network.attach("web") == web)
+            try await network.teardown()
+            #expect(try await network.attach("after").address == web.address)
+        }
+    }
+
     @Test func manyContainersAttachAtOnce() async throws {
         try await withNetwork { fixture in
             let network = fixture.network

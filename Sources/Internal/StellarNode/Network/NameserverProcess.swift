@@ -36,12 +36,9 @@ package struct NameserverSettings: StoredValue {
             domain: domain
         )
         configuration.takesOver = true
-        let resolvers = HostResolvers(excluding: gateway)
         let servers = upstreams.compactMap { DNSUpstream($0) }.filter { $0.host != gateway.description }
-        let sources = NameserverSources(zone: zone, log: log) {
-            let host = resolvers.current()
-            return servers.isEmpty ? host : HostResolution(servers: servers, domains: host.domains)
-        }
+        configuration.upstreams = servers.isEmpty ? .host : .servers(servers)
+        let sources = NameserverSources(configuration, zone: zone, log: log)
         return Nameserver(configuration, sources, eventLoopGroup: eventLoopGroup, logger: logger)
     }
 }
@@ -91,7 +88,7 @@ package struct NameserverProcess: Sendable {
             logger: Logger(label: "nameserver") { _ in SwiftLogNoOpLogHandler() }
         )
         _ = try? await nameserver.start()
-        async let _ = nameserver.run()
+        async let _ = nameserver.runRetrying()
         var reported: String?
         var misses = 0
         while misses < Self.maximumMisses {
