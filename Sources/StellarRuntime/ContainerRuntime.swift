@@ -1,4 +1,5 @@
 package import Logging
+import StellarCore
 package import StellarRPC
 import StellarSystem
 import SwiftProtobuf
@@ -9,7 +10,7 @@ import Synchronization
 /// All calls share one connection, which opens on first use and reopens if containerd restarts. Every operation is safe
 /// to repeat after a crash: creating an object that exists, or deleting one that does not, is not an error.
 ///
-/// Methods throw `RPCError` with the underlying gRPC code and a user-facing message.
+/// Methods throw `StellarError` with the underlying gRPC code and a user-facing message.
 package final class ContainerRuntime: Sendable {
     /// The path of containerd's socket.
     package let address: String

@@ -1,4 +1,5 @@
 import FoundationEssentials
+import StellarCore
 package import StellarRPC
 import StellarRPCProtobuf
 package import SwiftProtobuf
@@ -20,7 +21,7 @@ extension ContainerRuntime {
     ///
     /// - Parameters:
     ///   - thing: The subject of the call for error messages, such as `container "example.redis.0"`.
-    /// - Throws: `RPCError` as explained by ``explained(_:about:)``.
+    /// - Throws: `StellarError` as explained by ``explained(_:about:)``.
     package func call<Request: Message, Response: Message>(
         _ method: RPCMethod,
         _ request: Request,
@@ -37,26 +38,27 @@ extension ContainerRuntime {
 
     /// Converts an error to a user-facing one that names the call's subject, or containerd's socket if it is
     /// unreachable.
-    package func explained(_ error: any Error, about thing: String) -> RPCError {
-        guard let error = error as? RPCError else { return RPCError(.unknown, "\(thing): \(error)") }
+    package func explained(_ error: any Error, about thing: String) -> any Error {
+        if error is CancellationError || (Task.isCancelled && says(error, .cancelled)) { return CancellationError() }
+        guard let error = error as? RPCError else {
+            return error as? StellarError ?? StellarError(.unknown, "\(thing): \(error)")
+        }
         switch error.code {
         case .unavailable:
-            return RPCError(.unavailable, unreachable(error.message))
-        case .cancelled:
-            return error
+            return StellarError(.unavailable, unreachable(error.message))
         case .unimplemented:
-            return RPCError(
+            return StellarError(
                 .unimplemented,
                 "\(thing): containerd at \(address) is missing a plugin: \(error.message); "
                     + "check 'ctr plugins ls' and disabled_plugins in containerd's configuration"
             )
         case .deadlineExceeded,
             .unknown where Self.isDeadline(error):
-            return RPCError(.deadlineExceeded, "\(thing): containerd at \(address) did not respond in time")
+            return StellarError(.deadlineExceeded, "\(thing): containerd at \(address) did not respond in time")
         default:
             // containerd's text often names the object already.
             let text = error.message.contains(thing) ? error.message : "\(thing): \(error.message)"
-            return RPCError(error.code, text, metadata: error.metadata)
+            return StellarError(StellarError.Code(rawValue: error.code.rawValue) ?? .unknown, text)
         }
     }
 
@@ -84,7 +86,7 @@ func ifPresent<Response>(
     do { return try await body() } catch  where says(error, .notFound) { return nil }
 }
 
-/// Whether an error is an `RPCError` with this code.
-func says(_ error: any Error, _ code: RPCCode) -> Bool {
-    (error as? RPCError)?.code == code
+/// Whether an error is a `StellarError` or an `RPCError` with this code.
+func says(_ error: any Error, _ code: StellarError.Code) -> Bool {
+    (error as? StellarError)?.code == code || (error as? RPCError)?.code.rawValue == code.rawValue
 }

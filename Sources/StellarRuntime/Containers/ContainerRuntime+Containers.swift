@@ -1,4 +1,5 @@
 import FoundationEssentials
+import StellarCore
 import StellarRPC
 import SwiftProtobuf
 
@@ -7,7 +8,7 @@ extension ContainerRuntime {
     ///
     /// - Parameter filters: containerd filters, such as `labels."stellar.io/application"=="example"`. A container must
     ///   match at least one. An empty list matches all containers.
-    /// - Throws: `RPCError`; `invalidArgument` for a filter that containerd cannot parse.
+    /// - Throws: `StellarError`; `invalidArgument` for a filter that containerd cannot parse.
     package func containers(filters: [String] = []) async throws -> [ContainerInfo] {
         var request = ContainerdContainersListContainersRequest()
         request.filters = filters
@@ -49,7 +50,7 @@ extension ContainerRuntime {
 
     /// Returns a container's containerd record.
     ///
-    /// - Throws: `RPCError` `notFound` if the container does not exist.
+    /// - Throws: `StellarError` `notFound` if the container does not exist.
     func record(_ id: String) async throws -> ContainerdContainersContainer {
         var request = ContainerdContainersGetContainerRequest()
         request.id = id

@@ -13,7 +13,7 @@ extension ContainerRuntime {
     /// Idempotent: an existing Stellar container with this ID is left unchanged. After a crash partway through, call it
     /// again to finish, or call ``delete(_:)`` to undo it.
     ///
-    /// - Throws: `RPCError`:
+    /// - Throws: `StellarError`:
     ///   - `notFound` if the image is missing.
     ///   - `failedPrecondition` if the image is not unpacked, the user does not exist, there is no command to run, or
     ///     the node lacks a capability.
@@ -127,7 +127,7 @@ extension ContainerRuntime {
         } catch  where says(error, .alreadyExists) {
             let present = try await self.record(record.id)
             guard Self.isOurs(present.labels) else {
-                throw RPCError(
+                throw StellarError(
                     .alreadyExists,
                     "container \"\(record.id)\" exists in containerd's namespace \"\(namespace)\" "
                         + "and is not managed by Stellar: choose another name, "
@@ -137,7 +137,7 @@ extension ContainerRuntime {
         }
     }
 
-    /// - Throws: `RPCError` `alreadyExists` if any container has this ID.
+    /// - Throws: `StellarError` `alreadyExists` if any container has this ID.
     func addRecord(_ record: ContainerdContainersContainer) async throws {
         var request = ContainerdContainersCreateContainerRequest()
         request.container = record
@@ -167,7 +167,7 @@ extension ContainerRuntime {
                     groups: service.additionalGroups
                 )
             } catch {
-                throw RPCError(
+                throw StellarError(
                     .failedPrecondition,
                     "service \"\(service.name)\": cannot look up users in snapshotter \"\(service.snapshotter)\" "
                         + "(mounts of type \"\(kind)\"): set uid and gid as numbers"
@@ -181,7 +181,7 @@ extension ContainerRuntime {
             return try ImageUser.resolve(service.process, image: image.user, passwd: passwd, group: group)
                 .adding(groups: service.additionalGroups, file: group)
         } catch {
-            throw RPCError(.failedPrecondition, "service \"\(service.name)\": \(error)")
+            throw StellarError(.failedPrecondition, "service \"\(service.name)\": \(error)")
         }
     }
 
@@ -235,7 +235,7 @@ extension ContainerRuntime {
         do {
             return try body()
         } catch {
-            throw RPCError(.failedPrecondition, "container \"\(specification.id)\": \(error)")
+            throw StellarError(.failedPrecondition, "container \"\(specification.id)\": \(error)")
         }
     }
 

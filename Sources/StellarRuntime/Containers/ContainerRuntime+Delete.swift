@@ -1,4 +1,5 @@
 import Logging
+import StellarCore
 import StellarRPC
 import SwiftProtobuf
 

@@ -1,5 +1,6 @@
 import FoundationEssentials
 import Logging
+import StellarCore
 import StellarRPC
 import SwiftProtobuf
 

@@ -11,7 +11,7 @@ extension ContainerRuntime {
 
     /// The digest that the registry has for a name now, e.g. `sha256:…`.
     ///
-    /// - Throws: `RPCError`, as ``pull(_:options:progress:)``; unavailable after a few seconds without a response.
+    /// - Throws: `StellarError`, as ``pull(_:options:progress:)``; unavailable after a few seconds without a response.
     package func registryDigest(
         _ reference: String,
         options: RegistryOptions = RegistryOptions()

@@ -22,7 +22,7 @@ extension ContainerRuntime {
     /// uses them.
     ///
     /// - Parameter reference: The image's name. Without a digest, it matches all images of that name.
-    /// - Throws: `RPCError` (notFound) if the image does not exist.
+    /// - Throws: `StellarError` (notFound) if the image does not exist.
     package func deleteImage(_ reference: String) async throws {
         try await imageErrors {
             let name = try ImageReference.parsing(reference).description
@@ -75,18 +75,18 @@ extension ContainerRuntime {
     /// The configuration of an image on this node.
     ///
     /// - Parameter reference: The full reference, as in ``ContainerInfo/image``.
-    /// - Throws: `RPCError` `notFound` if the image is missing or incomplete, or `dataLoss` if it is corrupt.
+    /// - Throws: `StellarError` `notFound` if the image is missing or incomplete, or `dataLoss` if it is corrupt.
     package func imageConfiguration(
         _ reference: String,
         platform: Platform = .current
     ) async throws -> ImageConfiguration {
         try await imageErrors {
             guard let record = try await imageRecord(reference), let target = Descriptor(record.target) else {
-                throw RPCError(.notFound, "image \"\(reference)\" is not on this node: pull it first")
+                throw StellarError(.notFound, "image \"\(reference)\" is not on this node: pull it first")
             }
             let store = ContentStore(runtime: self, lease: nil)
             guard let image = try await store.image(target, platform: platform, name: reference) else {
-                throw RPCError(
+                throw StellarError(
                     .notFound,
                     "image \"\(reference)\" is incomplete on this node: pull the image again"
                 )

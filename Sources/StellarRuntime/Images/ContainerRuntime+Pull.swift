@@ -16,7 +16,7 @@ extension ContainerRuntime {
     /// - Parameters:
     ///   - reference: The image's name. Missing parts get defaults (`redis` is `docker.io/library/redis:latest`).
     ///   - progress: Called frequently, from any thread. Must not block.
-    /// - Throws: `RPCError`:
+    /// - Throws: `StellarError`:
     ///   - `invalidArgument` for an invalid name or configuration file.
     ///   - `notFound` if the registry does not have the image, tag or platform.
     ///   - `unauthenticated` if the registry denies access.
@@ -132,16 +132,14 @@ extension ContainerRuntime {
         }
     }
 
-    /// Runs `body` and turns its ``ImageError`` into an `RPCError` with the matching code.
+    /// Runs `body` and turns its ``ImageError`` into a `StellarError` with the matching code.
     func imageErrors<R>(_ body: () async throws -> R) async throws -> R {
         do {
             return try await body()
         } catch let error as ImageError {
-            throw RPCError(error.code, error.message)
+            throw StellarError(error.code, error.message)
         } catch let failure as HTTPFailure {
-            throw RPCError(.unavailable, failure.message)
-        } catch is CancellationError {
-            throw RPCError(.cancelled, "cancelled")
+            throw StellarError(.unavailable, failure.message)
         }
     }
 }

@@ -66,7 +66,7 @@ extension ContainerRuntime {
 
     /// Checks that a registry accepts the credentials in `options`.
     ///
-    /// - Throws: `RPCError`: unauthenticated if it does not, unavailable if it cannot be reached.
+    /// - Throws: `StellarError`: unauthenticated if it does not, unavailable if it cannot be reached.
     package func checkLogin(to reference: ImageReference, options: RegistryOptions) async throws {
         try await imageErrors { try await quickSession(reference, options).checkLogin() }
     }

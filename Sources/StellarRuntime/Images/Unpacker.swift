@@ -1,5 +1,6 @@
 import FoundationEssentials
 import Logging
+import StellarCore
 import StellarRPC
 import StellarRPCProtobuf
 import StellarSystem
@@ -36,8 +37,8 @@ struct Unpacker: Sendable {
             return response.info.kind == .committed
         } catch  where says(error, .notFound) {
             return false
-        } catch let error as RPCError where error.code == .invalidArgument {
-            throw RPCError(
+        } catch let error as StellarError where error.code == .invalidArgument {
+            throw StellarError(
                 .invalidArgument,
                 "containerd has no snapshotter \"\(snapshotter)\"; 'ctr plugins ls' lists the snapshotters"
             )

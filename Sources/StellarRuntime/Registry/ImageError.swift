@@ -1,5 +1,4 @@
 package import StellarCore
-package import StellarRPC
 
 /// A failure with an image; its message names the image and the fix.
 package struct ImageError: Error, Sendable, Hashable, CustomStringConvertible {
@@ -38,7 +37,7 @@ package struct ImageError: Error, Sendable, Hashable, CustomStringConvertible {
     package var description: String { message }
 
     /// The gRPC code that a client receives.
-    package var code: RPCCode {
+    package var code: StellarError.Code {
         switch kind {
         case .invalid: .invalidArgument
         case .notFound: .notFound

@@ -1,5 +1,6 @@
 import FoundationEssentials
 import Logging
+import StellarCore
 import StellarRPC
 import StellarRPCProtobuf
 import SwiftProtobuf
@@ -46,12 +47,12 @@ extension ContainerRuntime {
             try await removeSnapshot(id, snapshotter: snapshotter)
             return try await prepare(request)
         } catch  where says(error, .notFound) {
-            throw RPCError(
+            throw StellarError(
                 .failedPrecondition,
                 "image \"\(image)\" is not unpacked for snapshotter \"\(snapshotter)\": pull it with this snapshotter"
             )
         } catch  where says(error, .invalidArgument) {
-            throw RPCError(
+            throw StellarError(
                 .invalidArgument,
                 "containerd has no snapshotter \"\(snapshotter)\"; `ctr plugins ls` lists its snapshotters"
             )

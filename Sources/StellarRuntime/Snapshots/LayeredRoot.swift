@@ -2,7 +2,6 @@ import CStellarLinux
 import FoundationEssentials
 import Glibc
 import StellarCore
-import StellarRPC
 
 /// Reads a container's root file system directly from its snapshot's layers.
 ///
@@ -60,7 +59,7 @@ struct LayeredRoot {
         guard descriptor >= 0 else { return nil }
         defer { close(descriptor) }
         guard status.st_size <= Self.maximumFileBytes else {
-            throw RPCError(
+            throw StellarError(
                 .failedPrecondition,
                 "the image's \(path) has \(status.st_size) bytes; the limit is \(Self.maximumFileBytes)"
             )

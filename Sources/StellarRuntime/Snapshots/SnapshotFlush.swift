@@ -1,7 +1,7 @@
 import CStellarLinux
 import Glibc
 import NIOPosix
-import StellarRPC
+import StellarCore
 import SystemPackage
 
 /// Writes a snapshot's files to disk.
@@ -10,7 +10,7 @@ import SystemPackage
 /// as complete, and never unpack it again.
 enum SnapshotFlush {
     /// - Parameter name: Names the snapshot in the error.
-    /// - Throws: `RPCError` (dataLoss) if the disk reports a write error.
+    /// - Throws: `StellarError` (dataLoss) if the disk reports a write error.
     static func flush(_ mounts: [ContainerdMount], name: String) async throws {
         let directory = LayeredRoot(mounts: mounts)?.layers.first
         let number = try await NIOThreadPool.singleton.runIfActive { () -> Int32 in
@@ -21,7 +21,10 @@ enum SnapshotFlush {
         }
         guard number == 0 else {
             let reason = Errno(rawValue: number).description
-            throw RPCError(.dataLoss, "cannot write \(name) to disk: \(reason); check the disk of containerd's root")
+            throw StellarError(
+                .dataLoss,
+                "cannot write \(name) to disk: \(reason); check the disk of containerd's root"
+            )
         }
     }
 }

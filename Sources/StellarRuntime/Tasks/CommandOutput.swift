@@ -1,7 +1,7 @@
 import Glibc
 import NIOCore
 import NIOPosix
-import StellarRPC
+import StellarCore
 import Synchronization
 
 /// Drains a command's output and keeps the last few kilobytes in memory.
@@ -18,7 +18,7 @@ final class CommandOutput: Sendable {
     private let channel: any Channel
     private let bytes: EventLoopFuture<[UInt8]>
 
-    /// - Throws: `RPCError` if this process has too many open files.
+    /// - Throws: `StellarError` if this process has too many open files.
     init() async throws {
         let pipe = try ShimPipe()
         path = ShimPipe.path(pipe.writer)

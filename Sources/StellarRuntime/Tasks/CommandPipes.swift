@@ -2,7 +2,7 @@ import CStellarLinux
 import Glibc
 import NIOCore
 import NIOPosix
-import StellarRPC
+import StellarCore
 import Synchronization
 import SystemPackage
 
@@ -11,12 +11,12 @@ struct ShimPipe {
     var reader: Int32
     var writer: Int32
 
-    /// - Throws: `RPCError` if this process has too many open files.
+    /// - Throws: `StellarError` if this process has too many open files.
     init() throws {
         var ends: [Int32] = [-1, -1]
         let result = CStellar_pipe(&ends)
         guard result == 0 else {
-            throw RPCError(.resourceExhausted, "cannot create a pipe: \(Errno(rawValue: -result))")
+            throw StellarError(.resourceExhausted, "cannot create a pipe: \(Errno(rawValue: -result))")
         }
         (reader, writer) = (ends[0], ends[1])
     }

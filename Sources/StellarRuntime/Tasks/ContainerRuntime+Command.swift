@@ -93,7 +93,7 @@ extension ContainerRuntime {
     ///   - name: The exec ID, which must be unique in the container.
     ///   - authorize: Throws to refuse the command. It is called again once the command is bound to the container's
     ///     task, so a container that replaces the checked one never runs the command.
-    /// - Throws: The error from `body`, or `RPCError` (`notFound` if the container is not running or the command cannot
+    /// - Throws: The error from `body`, or `StellarError` (`notFound` if the container is not running or the command cannot
     ///   be executed).
     package func withCommand<Result: Sendable>(
         _ command: ContainerCommand,
@@ -134,10 +134,10 @@ extension ContainerRuntime {
             return result
         } catch {
             await end(name, in: id, pid)
-            guard pid == nil, let reason = (error as? RPCError)?.message, reason.contains("exec failed") else {
+            guard pid == nil, let reason = (error as? StellarError)?.message, reason.contains("exec failed") else {
                 throw error
             }
-            throw RPCError(.notFound, Self.reason(reason))
+            throw StellarError(.notFound, Self.reason(reason))
         }
     }
 
@@ -222,7 +222,7 @@ extension ContainerRuntime {
         do {
             return try ImageUser.resolve(Service.Process(user: name), passwd: passwd, group: group)
         } catch {
-            throw RPCError(
+            throw StellarError(
                 .notFound,
                 "\(error)".replacing("process.user: ", with: "").replacing("the image's ", with: "")
             )

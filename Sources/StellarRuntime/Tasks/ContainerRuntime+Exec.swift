@@ -28,7 +28,7 @@ extension ContainerRuntime {
     ///   - name: The exec ID. A command with this ID left over from a crash is killed first.
     ///   - timeout: The timeout, measured from the command's start.
     /// - Returns: The result. If the command cannot be executed, the status is 127 and the output is the reason.
-    /// - Throws: `RPCError` (`notFound` if the container is not running).
+    /// - Throws: `StellarError` (`notFound` if the container is not running).
     package func run(
         _ command: [String],
         in id: String,
@@ -54,7 +54,7 @@ extension ContainerRuntime {
             return CommandResult(status: status, output: await output.text())
         } catch {
             try? await endCommand(name, in: id, pid: nil)
-            guard let error = error as? RPCError, error.message.contains("exec failed") else { throw error }
+            guard let error = error as? StellarError, error.message.contains("exec failed") else { throw error }
             return CommandResult(status: Self.notRunnable, output: Self.reason(error.message))
         }
     }
@@ -78,7 +78,7 @@ extension ContainerRuntime {
         let document = try JSONReader.read(try secrets?.resolve(stored, container: id) ?? stored, maximumSize: .max)
         guard case .object(let parts) = document.value, let process = parts.first(where: { $0.name == "process" }),
             case .object(var members) = process.node.value
-        else { throw RPCError(.failedPrecondition, "container \"\(id)\" has no process to exec into") }
+        else { throw StellarError(.failedPrecondition, "container \"\(id)\" has no process to exec into") }
         members.removeAll { ["terminal", "commandLine"].contains($0.name) }
         guard !command.isEmpty else { return members }
         members.removeAll { $0.name == "args" }

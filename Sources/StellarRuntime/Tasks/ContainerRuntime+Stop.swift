@@ -18,7 +18,7 @@ extension ContainerRuntime {
     ///   - signal: The signal, or nil for the image's stop signal, which defaults to SIGTERM.
     ///   - grace: The maximum time to wait for the process to exit.
     /// - Returns: The exit status, or nil if there was no task.
-    /// - Throws: `RPCError` (`deadlineExceeded` if the process survives SIGKILL).
+    /// - Throws: `StellarError` (`deadlineExceeded` if the process survives SIGKILL).
     @discardableResult
     package func stop(_ id: String, signal: Int32? = nil, grace: Duration) async throws -> ExitStatus? {
         if let ended = try await stopTask(id, signal: signal, grace: grace) { return ended }
@@ -46,7 +46,7 @@ extension ContainerRuntime {
         do {
             _ = try await wait(id, timeout: Self.killTimeout)
         } catch  where says(error, .deadlineExceeded) {
-            throw RPCError(
+            throw StellarError(
                 .deadlineExceeded,
                 "container \"\(id)\": process \(process.pid) still exists after SIGKILL; "
                     + "it is blocked in the kernel, see /proc/\(process.pid)/stack"
@@ -108,7 +108,7 @@ extension ContainerRuntime {
     /// Waits for a container's process to exit, even across containerd restarts.
     ///
     /// - Returns: its exit status; nil if there is no task.
-    /// - Throws: `RPCError`; deadlineExceeded after `timeout`.
+    /// - Throws: `StellarError`; deadlineExceeded after `timeout`.
     package func wait(_ id: String, timeout: Duration? = nil) async throws -> ExitStatus? {
         let clock = ContinuousClock()
         let deadline = timeout.map { clock.now + $0 }
@@ -136,7 +136,7 @@ extension ContainerRuntime {
     /// Whether the connection to containerd broke, or containerd lost the shim because the task was deleted meanwhile;
     /// a retry shows which.
     private static func isInterruption(_ error: any Error) -> Bool {
-        (error as? RPCError)?.code == .unavailable || isShimGone(error)
+        (error as? StellarError)?.code == .unavailable || isShimGone(error)
     }
 
     /// Retries for 30 seconds in total. containerd restarts in a second or two, or longer with many containers.
@@ -172,7 +172,7 @@ extension ContainerRuntime {
     /// Whether the shim exited. If a task is deleted concurrently, the shim answers the first request and exits, which
     /// closes the other connections.
     private static func isShimGone(_ error: any Error) -> Bool {
-        (error as? RPCError)?.message.contains("ttrpc: closed") == true
+        (error as? StellarError)?.message.contains("ttrpc: closed") == true
     }
 
     /// Retries for two seconds in total. The winning delete needs tens of milliseconds to remove the task from the

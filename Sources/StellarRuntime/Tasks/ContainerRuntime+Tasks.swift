@@ -35,7 +35,7 @@ extension ContainerRuntime {
     ///
     /// - Parameter log: an absolute path, created if missing; the shim appends to it even while the daemon is down.
     /// - Returns: the process id in the node's pid namespace.
-    /// - Throws: `RPCError`; notFound if there is no such container.
+    /// - Throws: `StellarError`; notFound if there is no such container.
     @discardableResult
     package func start(_ id: String, log: String) async throws -> UInt32 {
         let pid = try await createTask(id, log: log)
@@ -79,7 +79,7 @@ extension ContainerRuntime {
         } catch  where says(error, .alreadyExists) {
             return try await takeOver(request)
         } catch {
-            let message = (error as? RPCError)?.message ?? ""
+            let message = (error as? StellarError)?.message ?? ""
             // Runtime v1, which containers from earlier releases may use, does not support log writers.
             if writer != nil, message.contains("namespace is required") {
                 return try await createTask(id, log: log, hasTerminal: hasTerminal)
@@ -112,7 +112,7 @@ extension ContainerRuntime {
 
     /// Runs the process that ``createTask(_:log:)`` has set up. Safe to repeat.
     ///
-    /// - Throws: `RPCError`: `notFound` if there is no task, or runc's error if the command cannot be executed. In that
+    /// - Throws: `StellarError`: `notFound` if there is no task, or runc's error if the command cannot be executed. In that
     ///   case the task is deleted.
     package func startTask(_ id: String) async throws {
         var request = ContainerdTasksStartRequest()
@@ -128,6 +128,7 @@ extension ContainerRuntime {
             // The task may have been started before a crash.
             let status = try? await taskProcess(id)?.status
             if status == .running || status == .paused { return }
+            if error is CancellationError { throw error }
             if says(error, .notFound) || says(error, .unavailable) || says(error, .cancelled) { throw error }
             // Delete the failed task, because it would block the next attempt.
             _ = try? await stop(id, signal: Self.sigkill, grace: .zero)
@@ -146,7 +147,7 @@ extension ContainerRuntime {
     /// Creates the log file and its parent directories, which the shim expects to exist.
     private func makeLog(_ path: String) async throws {
         guard path.hasPrefix("/"), !path.contains("%") else {
-            throw RPCError(.invalidArgument, "log file \"\(path)\": the path must be absolute, without \"%\"")
+            throw StellarError(.invalidArgument, "log file \"\(path)\": the path must be absolute, without \"%\"")
         }
         try await NIOThreadPool.singleton.runIfActive {
             let folder = path.pathParts.dropLast().reduce("") { "\($0)/\($1)" }
@@ -155,7 +156,7 @@ extension ContainerRuntime {
             }
             let descriptor = open(path, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, Self.logMode)
             guard descriptor >= 0 else {
-                throw RPCError(.failedPrecondition, "log file \"\(path)\": \(Errno(rawValue: errno))")
+                throw StellarError(.failedPrecondition, "log file \"\(path)\": \(Errno(rawValue: errno))")
             }
             Glibc.close(descriptor)
         }

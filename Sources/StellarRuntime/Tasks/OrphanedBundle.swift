@@ -4,7 +4,6 @@ import Glibc
 import Logging
 import NIOPosix
 import StellarCore
-import StellarRPC
 import StellarSystem
 import SystemPackage
 
@@ -40,7 +39,7 @@ struct OrphanedBundle: Hashable {
     ///
     /// Removes only the known parts of a bundle: its files and the empty `rootfs` mount point.
     ///
-    /// - Throws: `RPCError`, failedPrecondition, naming the file that cannot be removed.
+    /// - Throws: `StellarError`, failedPrecondition, naming the file that cannot be removed.
     func remove() throws {
         killProcess()
         let parts = path.pathParts
@@ -83,9 +82,9 @@ struct OrphanedBundle: Hashable {
     /// The poll interval in microseconds.
     private static let killPause: useconds_t = 10_000
 
-    private func failure(_ file: String) -> RPCError {
+    private func failure(_ file: String) -> StellarError {
         let reason = Errno(rawValue: errno).description
-        return RPCError(
+        return StellarError(
             .failedPrecondition,
             "container \"\(container)\": cannot remove \(file) of a previous task: \(reason); remove it "
                 + "manually, or restart containerd"

@@ -2,7 +2,6 @@ import FoundationEssentials
 import Glibc
 import Logging
 import StellarCore
-import StellarRPC
 import StellarRuntime
 import StellarTestKit
 import Testing
@@ -118,7 +117,7 @@ struct ContainerLifeTests {
     @Test func otherClientsContainersAreKept() async throws {
         try await Workshop.with { shop in
             try await shop.containerd.ctr("containers", "create", shop.image, "demo.web.0")
-            let error = await #expect(throws: RPCError.self) {
+            let error = await #expect(throws: StellarError.self) {
                 try await shop.runtime.create(shop.specification("demo.web.0", "true"))
             }
             #expect(error?.code == .alreadyExists)
@@ -165,7 +164,7 @@ struct ContainerLifeTests {
             try await eventually("output") { shop.output(id).isEmpty ? nil : true }
             await shop.containerd.stop(crash: true)
 
-            let error = await #expect(throws: RPCError.self) { try await shop.runtime.version() }
+            let error = await #expect(throws: StellarError.self) { try await shop.runtime.version() }
             #expect(error?.code == .unavailable)
             #expect(error?.message.contains(shop.containerd.address) == true)
 
@@ -203,7 +202,7 @@ struct ContainerLifeTests {
         try await Workshop.with { shop in
             let id = "demo.web.0"
             try await shop.runtime.create(shop.specification(id, "") { $0.process.args = ["/no/such/program"] })
-            let error = await #expect(throws: RPCError.self) {
+            let error = await #expect(throws: StellarError.self) {
                 try await shop.runtime.start(id, log: shop.log(id))
             }
             #expect(error?.message.contains("/no/such/program") == true)
@@ -236,12 +235,12 @@ struct ContainerLifeTests {
     }
 
     private func expect(
-        _ code: RPCCode,
+        _ code: StellarError.Code,
         _ text: String,
         sourceLocation: SourceLocation = #_sourceLocation,
         _ body: () async throws -> some Any
     ) async {
-        let error = await #expect(throws: RPCError.self, sourceLocation: sourceLocation) { _ = try await body() }
+        let error = await #expect(throws: StellarError.self, sourceLocation: sourceLocation) { _ = try await body() }
         #expect(error?.code == code, sourceLocation: sourceLocation)
         #expect(error?.message.contains(text) == true, "\(error?.message ?? "")", sourceLocation: sourceLocation)
     }

@@ -1,5 +1,6 @@
 import FoundationEssentials
 import Logging
+import StellarCore
 import StellarRPC
 import Testing
 
@@ -41,8 +42,8 @@ struct LogNameTests {
 struct DeadlineTests {
     @Test func containerdTimeoutsMapToDeadlineExceeded() {
         let runtime = ContainerRuntime(address: "/run/no/such.sock", namespace: "x", logger: Logger(label: "x"))
-        func code(_ code: RPCCode, _ text: String) -> RPCCode {
-            runtime.explained(RPCError(code, text), about: "it").code
+        func code(_ code: RPCCode, _ text: String) -> StellarError.Code? {
+            (runtime.explained(RPCError(code, text), about: "it") as? StellarError)?.code
         }
         #expect(code(.unknown, "context deadline exceeded: unknown") == .deadlineExceeded)
         #expect(code(.deadlineExceeded, "") == .deadlineExceeded)
@@ -53,10 +54,10 @@ struct DeadlineTests {
 
 struct ExplainedErrorTests {
     /// containerd 1.6's error when its runtime of version 1 is disabled: it then loads no task service at all.
-    @Test func missingContainerdServiceErrorSuggestsFix() async {
+    @Test func missingContainerdServiceErrorSuggestsFix() async throws {
         let runtime = ContainerRuntime(address: "/run/x.sock", namespace: "x", logger: Logger(label: "test"))
         let error = RPCError(.unimplemented, "unknown service containerd.services.tasks.v1.Tasks")
-        let explained = runtime.explained(error, about: "container \"a.b.0\"")
+        let explained = try #require(runtime.explained(error, about: "container \"a.b.0\"") as? StellarError)
         #expect(explained.code == .unimplemented)
         #expect(explained.message.hasPrefix("container \"a.b.0\": containerd at /run/x.sock"))
         #expect(explained.message.contains("containerd.services.tasks.v1.Tasks"))

@@ -1,6 +1,5 @@
 import FoundationEssentials
 import StellarCore
-import StellarRPC
 import StellarSystem
 import StellarTestKit
 import Testing
@@ -136,7 +135,7 @@ struct UnifiedCgroupTests {
             $0.resources = Resources(cpuMillis: 500, memory: 64 << 20, pids: 20)
         }
         guard host.controllers.isSuperset(of: ["cpu", "memory", "pids"]) else {
-            let error = await #expect(throws: RPCError.self) { try await shop.runtime.create(specification) }
+            let error = await #expect(throws: StellarError.self) { try await shop.runtime.create(specification) }
             #expect(error?.code == .failedPrecondition)
             #expect(error?.message.contains("this node has no cgroup controller") == true)
             #expect(try await shop.runtime.owned().snapshots.isEmpty)

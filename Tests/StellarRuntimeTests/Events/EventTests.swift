@@ -1,5 +1,5 @@
 import FoundationEssentials
-import StellarRPC
+import StellarCore
 import StellarTestKit
 import SwiftProtobuf
 import Synchronization
@@ -93,7 +93,7 @@ struct RuntimeEventsTests {
             try await eventually("the cached version is dropped") {
                 shop.runtime.subscribedVersion.withLock { $0 } == nil ? true : nil
             }
-            await #expect(throws: RPCError.self) { try await shop.runtime.version() }
+            await #expect(throws: StellarError.self) { try await shop.runtime.version() }
             try await shop.containerd.start()
             #expect(await events.next()?.kind == .resynchronize)
             try await shop.runtime.create(shop.specification("e.b.0", "true"))

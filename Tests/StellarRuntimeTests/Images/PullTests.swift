@@ -1,7 +1,7 @@
 import FoundationEssentials
 import Glibc
 import Logging
-import StellarRPC
+import StellarCore
 import StellarTestKit
 import Testing
 
@@ -176,7 +176,7 @@ struct PullTests {
             #expect(try await setting.runtime.hasImage(name) == nil)
             #expect(try await containerd.ctr("content", "ls", "-q").isEmpty)
             #expect(try await containerd.ctr("snapshots", "ls").split(separator: "\n").count == 1)
-            let error = await #expect(throws: RPCError.self) { try await setting.runtime.deleteImage(name) }
+            let error = await #expect(throws: StellarError.self) { try await setting.runtime.deleteImage(name) }
             #expect(error?.code == .notFound && error?.message.contains(name) == true)
         }
     }
@@ -254,7 +254,7 @@ struct PullTests {
             ]
             for moment in moments {
                 let result = await pull(name, with: setting.runtime, at: moment) { $0.cancel() }
-                #expect(throws: RPCError.self) { try result.get() }
+                #expect(throws: CancellationError.self) { try result.get() }
                 try await setting.expectNothingLeft()
                 #expect(try await setting.runtime.images().isEmpty)
             }
@@ -284,7 +284,7 @@ struct PullTests {
             let second = try #require(other.value)
             #expect(try await second.value.name == name)
             // The first may have ended before the second waited; both orders are fine.
-            if case .failure(let error) = result { #expect((error as? RPCError)?.code == .cancelled, "\(error)") }
+            if case .failure(let error) = result { #expect(error is CancellationError, "\(error)") }
             let check = try await setting.containerd.ctr("images", "check", "name==\(name)")
             #expect(check.contains("complete (2/2)"), "\(check)")
             try await setting.expectNothingLeft()
@@ -301,7 +301,7 @@ struct PullTests {
                 kill(containerd, SIGKILL)
             }
             await setting.containerd.stop(crash: true)
-            let error = #expect(throws: RPCError.self) { try result.get() }
+            let error = #expect(throws: StellarError.self) { try result.get() }
             #expect(error?.code == .unavailable, "\(String(describing: error))")
             try await setting.containerd.start()
             // Leases of the crashed pull are found by their label and removed; another client's lease stays.
@@ -396,8 +396,12 @@ struct PullTests {
             var options = PullOptions()
             options.registry.hostsDirectories = ["\(setting.directory)/certs.d"]
             options.registry.dockerConfigs = ["\(setting.directory)/config.json"]
-            func refused(_ code: RPCCode, _ text: String, sourceLocation: SourceLocation = #_sourceLocation) async {
-                let error = await #expect(throws: RPCError.self, sourceLocation: sourceLocation) {
+            func refused(
+                _ code: StellarError.Code,
+                _ text: String,
+                sourceLocation: SourceLocation = #_sourceLocation
+            ) async {
+                let error = await #expect(throws: StellarError.self, sourceLocation: sourceLocation) {
                     try await setting.runtime.pull(name, options: options)
                 }
                 #expect(error?.code == code, "\(String(describing: error))", sourceLocation: sourceLocation)
@@ -452,7 +456,7 @@ struct PullTests {
             var bytes = try Data(contentsOf: URL(filePath: blob))
             bytes[bytes.count / 2] ^= 1
             try bytes.write(to: URL(filePath: blob))
-            let cases: [(String, RPCCode, [String])] = [
+            let cases: [(String, StellarError.Code, [String])] = [
                 ("\(registry.host)/none:latest", .notFound, ["\(registry.host)/none:latest", "not found in registry"]),
                 (foreign, .notFound, ["linux/s390x, linux/arm/v5"]),
                 (plain, .notFound, [plain, "linux/s390x", ImageBuilder.platform]),
@@ -461,8 +465,8 @@ struct PullTests {
             ]
             var retry = RetryPolicy()
             retry.base = .milliseconds(1)
-            func refused(_ name: String, _ code: RPCCode, _ texts: [String]) async {
-                let error = await #expect(throws: RPCError.self) {
+            func refused(_ name: String, _ code: StellarError.Code, _ texts: [String]) async {
+                let error = await #expect(throws: StellarError.self) {
                     try await runtime.pull(
                         name,
                         options: PullOptions(),
@@ -478,7 +482,7 @@ struct PullTests {
             try await LoopbackPort.withRefusing { port in
                 await refused("127.0.0.1:\(port)/x", .unavailable, ["127.0.0.1:\(port)", "cannot be reached"])
             }
-            let error = await #expect(throws: RPCError.self) {
+            let error = await #expect(throws: StellarError.self) {
                 try await runtime.pull(damaged, options: PullOptions(snapshotter: "none"))
             }
             #expect(error?.message.contains("no snapshotter \"none\"") == true, "\(String(describing: error))")
@@ -544,11 +548,11 @@ struct PullTests {
             // An app file must not be able to adopt it into another repository, where other apps would get it by tag.
             let other = name.replacing("/app", with: "/other")
             #expect(try await runtime.hasImage("\(other)@\(second)") == nil)
-            await #expect(throws: RPCError.self) { try await runtime.pull("\(other)@\(second)") }
+            await #expect(throws: StellarError.self) { try await runtime.pull("\(other)@\(second)") }
             #expect(try await runtime.localDigest(other) == nil)
             try await runtime.deleteImage(name)
             #expect(try await runtime.images().isEmpty)
-            await #expect(throws: RPCError.self) { try await runtime.deleteImage(name) }
+            await #expect(throws: StellarError.self) { try await runtime.deleteImage(name) }
         }
     }
 

@@ -1,7 +1,7 @@
 import CStellarLinux
 import FoundationEssentials
 import Glibc
-import StellarRPC
+import StellarCore
 import StellarTestKit
 import Testing
 
@@ -73,7 +73,7 @@ struct LayeredRootTests {
             #expect(try root.contents("/etc/pipe") == nil)
             try write("", "\(folder)/upper/etc/huge")
             truncate("\(folder)/upper/etc/huge", 5 << 20)
-            #expect(throws: RPCError.self) { try root.contents("/etc/huge") }
+            #expect(throws: StellarError.self) { try root.contents("/etc/huge") }
         }
     }
 

@@ -1,6 +1,6 @@
 import FoundationEssentials
 import Glibc
-import StellarRPC
+import StellarCore
 import StellarTestKit
 import Testing
 
@@ -60,7 +60,7 @@ struct OrphanedBundleTests {
             let (bundle, _) = try bundle(in: folder)
             let file = "\(bundle.path)/rootfs/precious"
             try TemporaryDirectory.write("data".utf8, to: file)
-            let error = #expect(throws: RPCError.self) { try bundle.remove() }
+            let error = #expect(throws: StellarError.self) { try bundle.remove() }
             #expect(error?.message.contains("\(bundle.path)/rootfs") == true)
             #expect(access(file, F_OK) == 0)
         }
