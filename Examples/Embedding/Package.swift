@@ -26,6 +26,6 @@ let package = Package(
         example("LoadCompose", using: "StellarCompose", "StellarCore"),
         example("Embedding", using: "StellarCore"),
         example("AppInCode", using: "StellarCore"),
-        example("AttachNamespace", using: "StellarCore", "StellarNet"),
+        example("RunContainer", using: "StellarCore", "StellarRuntime"),
     ]
 )

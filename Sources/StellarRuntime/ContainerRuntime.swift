@@ -1,4 +1,4 @@
-package import Logging
+public import Logging
 import StellarCore
 package import StellarRPC
 import StellarSystem
@@ -7,15 +7,16 @@ import Synchronization
 
 /// A client for the containers, tasks and images of one containerd namespace.
 ///
-/// All calls share one connection, which opens on first use and reopens if containerd restarts. Every operation is safe
-/// to repeat after a crash: creating an object that exists, or deleting one that does not, is not an error.
+/// All calls share one connection, which opens on first use and reopens if containerd restarts. Call ``close()`` when you
+/// are done.
 ///
-/// Methods throw `StellarError` with the underlying gRPC code and a user-facing message.
-package final class ContainerRuntime: Sendable {
+/// Methods throw `StellarError`, or `CancellationError` if the task is cancelled. The code is `unavailable` if containerd
+/// is unreachable or the runtime is closed.
+public final class ContainerRuntime: Sendable {
     /// The path of containerd's socket.
-    package let address: String
+    public let address: String
     /// The containerd namespace for all operations.
-    package let namespace: String
+    public let namespace: String
 
     package let client: RPCClient
     package let logger: Logger
@@ -35,6 +36,9 @@ package final class ContainerRuntime: Sendable {
     let writing = KeyedLock<String>()
     /// Per-container lock; see ``holdingCommands(in:_:)``.
     let commandStarts = KeyedLock<String>()
+    /// Per-container lock, held while checking that an ID is free and creating the container.
+    let creating = KeyedLock<String>()
+    let lifetime = RuntimeLifetime()
     let storedImages = StoredImageCache()
     /// containerd's version, cached while an event subscription is open.
     let subscribedVersion = Mutex<RuntimeVersion?>(nil)
@@ -43,12 +47,19 @@ package final class ContainerRuntime: Sendable {
     ///
     /// - Parameters:
     ///   - address: The Unix socket's path, such as `/run/containerd/containerd.sock`, with or without `unix://`.
-    ///   - namespace: The containerd namespace, which containerd creates on first use.
-    package convenience init(address: String, namespace: String, secrets: ContainerSecrets? = nil, logger: Logger) {
-        self.init(address: address, namespace: namespace, host: .current(), secrets: secrets, logger: logger)
+    ///   - namespace: The containerd namespace, which containerd creates on first use. It follows the rules of
+    ///     ``ContainerSpecification/id``. The runtime can change everything in it, so avoid those of Stellar (`default`),
+    ///     Docker (`moby`) and Kubernetes (`k8s.io`).
+    ///   - logger: Receives diagnostic messages.
+    public convenience init(
+        address: String = "/run/containerd/containerd.sock",
+        namespace: String = "embedded",
+        logger: Logger = Logger(label: "stellar.runtime")
+    ) {
+        self.init(address: address, namespace: namespace, host: .current(), logger: logger)
     }
 
-    /// Creates a runtime with explicit host properties, for a containerd whose host differs from this process's view.
+    /// Creates a runtime with secrets, or for a containerd whose host differs from this process's view.
     package init(address: String, namespace: String, host: HostFacts, secrets: ContainerSecrets? = nil, logger: Logger)
     {
         let address = address.hasPrefix("unix://") ? String(address.dropFirst(7)) : address
@@ -62,7 +73,7 @@ package final class ContainerRuntime: Sendable {
 
     /// Returns containerd's version. The result is cached while ``events()`` is being read, because replacing
     /// containerd would end that stream.
-    package func version() async throws -> RuntimeVersion {
+    public func version() async throws -> RuntimeVersion {
         if let known = subscribedVersion.withLock({ $0 }) { return known }
         return try await requestVersion()
     }
@@ -77,8 +88,12 @@ package final class ContainerRuntime: Sendable {
         return RuntimeVersion(version: response.version, revision: response.revision)
     }
 
-    /// Closes the connection after the calls in progress finish.
-    package func close() async {
+    /// Closes the connection after the calls in progress finish. Containers keep running. Safe to repeat.
+    ///
+    /// Event sequences end, and calls to ``wait(_:timeout:)`` fail. Let ``run(_:output:)`` and commands finish first, or
+    /// cancel them, because they need the connection to clean up.
+    public func close() async {
+        lifetime.end()
         await client.close()
         await http.shutdown()
     }

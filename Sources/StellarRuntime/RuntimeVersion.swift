@@ -1,9 +1,9 @@
 /// The version of a running containerd.
-package struct RuntimeVersion: Sendable, Hashable {
+public struct RuntimeVersion: Sendable, Hashable {
     /// The version string, such as `1.6.20~ds1` or `v2.1.4`.
-    package var version: String
+    public var version: String
     /// The Git commit, or empty if the distribution omits it.
-    package var revision: String
+    public var revision: String
 
     package init(version: String, revision: String) {
         self.version = version
@@ -11,7 +11,7 @@ package struct RuntimeVersion: Sendable, Hashable {
     }
 
     /// The first number of ``version``; nil if it does not start with one.
-    package var major: Int? {
+    public var major: Int? {
         Int(version.drop { $0 == "v" }.prefix { $0.isNumber })
     }
 }

@@ -45,7 +45,7 @@ extension ContainerRuntime {
         }
         switch error.code {
         case .unavailable:
-            return StellarError(.unavailable, unreachable(error.message))
+            return lifetime.hasEnded ? RuntimeLifetime.closed : StellarError(.unavailable, unreachable(error.message))
         case .unimplemented:
             return StellarError(
                 .unimplemented,
@@ -72,8 +72,8 @@ extension ContainerRuntime {
         if FileManager.default.fileExists(atPath: address) {
             "containerd at \(address) does not respond: \(reason)"
         } else {
-            "containerd is not running at \(address): the socket does not exist; start containerd, or set its socket "
-                + "with --containerd-addr"
+            "containerd is not running at \(address): the socket does not exist; start containerd, or correct the path "
+                + "(for the Stellar daemon, --containerd-addr)"
         }
     }
 }

@@ -1,13 +1,14 @@
-package import FoundationEssentials
+public import FoundationEssentials
 
 /// A containerd container and its task.
-package struct ContainerInfo: Sendable, Hashable {
+public struct ContainerInfo: Sendable, Hashable {
     /// The container's process.
-    package struct Task: Sendable, Hashable {
+    public struct Task: Sendable, Hashable {
         /// The state of the process.
-        package enum Status: Sendable, Hashable {
+        public enum Status: Sendable, Hashable {
             /// The process has been created but not started.
             case created
+            /// The process is running.
             case running
             /// The process has exited and has not been deleted yet.
             case stopped
@@ -18,11 +19,11 @@ package struct ContainerInfo: Sendable, Hashable {
         }
 
         /// Process id in the node's pid namespace; 0 when the process has exited.
-        package var pid: UInt32
+        public var pid: UInt32
         /// The state of the process.
-        package var status: Status
+        public var status: Status
         /// The exit status, or nil unless ``status`` is ``Status/stopped``.
-        package var exit: ExitStatus?
+        public var exit: ExitStatus?
 
         package init(pid: UInt32, status: Status, exit: ExitStatus? = nil) {
             self.pid = pid
@@ -44,24 +45,26 @@ package struct ContainerInfo: Sendable, Hashable {
         }
     }
 
-    package var id: String
+    /// The container's ID, which is unique in its namespace.
+    public var id: String
     /// The container's image reference.
-    package var image: String
-    package var labels: [String: String]
+    public var image: String
+    /// The container's labels.
+    public var labels: [String: String]
     /// The OCI runtime specification: type URL ``specificationTypeURL``, JSON.
     package var specification: Document
     /// The snapshotter of the root file system.
-    package var snapshotter: String
+    public var snapshotter: String
     /// The key of the container's snapshot.
     package var snapshotKey: String
     /// The containerd runtime, `io.containerd.runc.v2`.
-    package var runtime: String
+    public var runtime: String
     /// Documents that clients store with it.
     package var extensions: [String: Document]
     /// The container's creation time.
-    package var created: Date
+    public var created: Date
     /// The container's task, if it has one. A stopped task stays until it is deleted.
-    package var task: Task?
+    public var task: Task?
 
     /// The type of ``specification``.
     package static let specificationTypeURL = "types.containerd.io/opencontainers/runtime-spec/1/Spec"

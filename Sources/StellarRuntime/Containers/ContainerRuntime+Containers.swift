@@ -6,10 +6,10 @@ import SwiftProtobuf
 extension ContainerRuntime {
     /// Returns the namespace's containers with their tasks, sorted by ID.
     ///
-    /// - Parameter filters: containerd filters, such as `labels."stellar.io/application"=="example"`. A container must
+    /// - Parameter filters: containerd filters, such as `labels.team==web`. A container must
     ///   match at least one. An empty list matches all containers.
     /// - Throws: `StellarError`; `invalidArgument` for a filter that containerd cannot parse.
-    package func containers(filters: [String] = []) async throws -> [ContainerInfo] {
+    public func containers(filters: [String] = []) async throws -> [ContainerInfo] {
         var request = ContainerdContainersListContainersRequest()
         request.filters = filters
         let filtered = request
@@ -23,7 +23,7 @@ extension ContainerRuntime {
     }
 
     /// Returns a container with its task, or nil if it does not exist.
-    package func container(_ id: String) async throws -> ContainerInfo? {
+    public func container(_ id: String) async throws -> ContainerInfo? {
         async let process = taskProcess(id)
         guard let record = try await ifPresent({ try await self.record(id) }) else { return nil }
         return ContainerInfo(record, task: try await process)

@@ -7,18 +7,37 @@ import StellarSystem
 import SwiftProtobuf
 
 extension ContainerRuntime {
-    /// Creates a container's snapshot and record, ready for ``start(_:log:)``. The image must already be pulled and
-    /// unpacked for the service's snapshotter.
+    /// Creates a container, ready for ``start(_:log:)``. Pull its image first.
+    ///
+    /// Cancellation does not interrupt a creation that has begun.
+    ///
+    /// - Throws: `StellarError`:
+    ///   - `invalidArgument` if a setting is invalid.
+    ///   - `notFound` if the image is missing.
+    ///   - `failedPrecondition` if the image is not unpacked, the user or a mount's source does not exist, there is no
+    ///     command to run, or the host lacks a capability.
+    ///   - `alreadyExists` if a container has this ID.
+    public func create(_ specification: ContainerSpecification) async throws {
+        if specification.isReplica { return try await createIfMissing(specification) }
+        let valid = try specification.validated()
+        try await uninterrupted { [self] in
+            try await creating.withLock(valid.id) {
+                guard try await ifPresent({ try await record(valid.id) }) == nil else {
+                    throw StellarError(
+                        .alreadyExists,
+                        "container \"\(valid.id)\" exists: delete it, or choose another ID"
+                    )
+                }
+                try await createIfMissing(valid)
+            }
+        }
+    }
+
+    /// Creates a container's snapshot and record.
     ///
     /// Idempotent: an existing Stellar container with this ID is left unchanged. After a crash partway through, call it
     /// again to finish, or call ``delete(_:)`` to undo it.
-    ///
-    /// - Throws: `StellarError`:
-    ///   - `notFound` if the image is missing.
-    ///   - `failedPrecondition` if the image is not unpacked, the user does not exist, there is no command to run, or
-    ///     the node lacks a capability.
-    ///   - `alreadyExists` if a container that Stellar does not manage has this ID.
-    package func create(_ specification: ContainerSpecification) async throws {
+    private func createIfMissing(_ specification: ContainerSpecification) async throws {
         let clock = ContinuousClock()
         let begin = clock.now
         let id = specification.id

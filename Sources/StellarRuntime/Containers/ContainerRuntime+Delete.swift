@@ -7,7 +7,7 @@ extension ContainerRuntime {
     /// Kills a container's task, then removes the task, the snapshot and the record. Idempotent.
     ///
     /// The record goes last, so that the other parts can still be found after a crash.
-    package func delete(_ id: String) async throws {
+    public func delete(_ id: String) async throws {
         _ = prepared.take(id)
         async let ended: ExitStatus? = stopTask(id, signal: Self.sigkill, grace: .zero)
         let present = try await ifPresent { try await record(id) }

@@ -7,7 +7,7 @@ import Synchronization
 
 extension ContainerRuntime {
     /// The events of the namespace's containers, see ``RuntimeEvents``.
-    package func events() -> RuntimeEvents {
+    public func events() -> RuntimeEvents {
         RuntimeEvents(runtime: self)
     }
 
@@ -20,7 +20,7 @@ extension ContainerRuntime {
     /// Delivers events, resubscribing after errors, until the task is cancelled.
     func deliverEvents(to mailbox: EventMailbox) async {
         var pause = Self.eventBackoff.first
-        while !Task.isCancelled {
+        while !Task.isCancelled, Self.isIdentifier(namespace) {
             do {
                 try await subscribe { event in
                     if event.kind == .resynchronize { pause = Self.eventBackoff.first }

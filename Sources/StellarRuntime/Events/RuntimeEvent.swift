@@ -1,9 +1,9 @@
-package import FoundationEssentials
+public import FoundationEssentials
 
 /// An event of a container or its process.
-package struct RuntimeEvent: Sendable, Hashable {
+public struct RuntimeEvent: Sendable, Hashable {
     /// The kinds of events.
-    package enum Kind: Sendable, Hashable {
+    public enum Kind: Sendable, Hashable {
         /// The process started. `pid` is its process ID on the host.
         case started(pid: UInt32)
         /// The process exited.
@@ -20,10 +20,11 @@ package struct RuntimeEvent: Sendable, Hashable {
     }
 
     /// The container's ID.
-    package var id: String
-    package var kind: Kind
+    public var id: String
+    /// The kind of the event.
+    public var kind: Kind
     /// The time of the event, by containerd's clock.
-    package var time: Date
+    public var time: Date
 
     package init(id: String, kind: Kind, time: Date) {
         self.id = id

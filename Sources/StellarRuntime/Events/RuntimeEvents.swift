@@ -1,15 +1,16 @@
-/// An endless sequence of a ``ContainerRuntime``'s container events.
+/// A sequence of a ``ContainerRuntime``'s container events.
 ///
 /// Begins with ``RuntimeEvent/Kind/resynchronize``: a reader that lists the containers after it misses nothing. The
 /// same event follows each interruption (containerd was down, the reader was too slow). Ends when the reading task is
-/// cancelled. Each iterator has its own subscription.
-package struct RuntimeEvents: AsyncSequence, Sendable {
-    package typealias Element = RuntimeEvent
+/// cancelled or the runtime is closed, and is empty if the namespace is invalid. Each iterator has its own subscription.
+public struct RuntimeEvents: AsyncSequence, Sendable {
+    /// The type of the events.
+    public typealias Element = RuntimeEvent
 
     let runtime: ContainerRuntime
 
     /// An iterator that owns a subscription and cancels it when deallocated.
-    package final class AsyncIterator: AsyncIteratorProtocol {
+    public final class AsyncIterator: AsyncIteratorProtocol {
         private let mailbox: EventMailbox
         private let reader: Task<Void, Never>
 
@@ -17,7 +18,7 @@ package struct RuntimeEvents: AsyncSequence, Sendable {
             let mailbox = EventMailbox()
             self.mailbox = mailbox
             // The task is unstructured because an iterator has no scope. `deinit` cancels it.
-            reader = Task { await runtime.deliverEvents(to: mailbox) }
+            reader = Task { try? await runtime.lifetime.run { await runtime.deliverEvents(to: mailbox) } }
         }
 
         deinit {
@@ -25,13 +26,14 @@ package struct RuntimeEvents: AsyncSequence, Sendable {
             mailbox.close()
         }
 
-        package func next() async -> RuntimeEvent? {
+        /// Waits for the next event. Returns nil at the end of the sequence.
+        public func next() async -> RuntimeEvent? {
             await mailbox.next()
         }
     }
 
     /// Starts a new subscription.
-    package func makeAsyncIterator() -> AsyncIterator {
+    public func makeAsyncIterator() -> AsyncIterator {
         AsyncIterator(runtime: runtime)
     }
 }

@@ -8,7 +8,7 @@ extension ContainerRuntime {
     /// Returns the namespace's images, sorted by name.
     ///
     /// - Parameter withSizes: Pass false to skip reading the manifests and report sizes of 0.
-    package func images(withSizes: Bool = true) async throws -> [ImageInfo] {
+    public func images(withSizes: Bool = true) async throws -> [ImageInfo] {
         try await imageErrors {
             var images: [ImageInfo] = []
             for image in try await imageRecords() {
@@ -23,7 +23,7 @@ extension ContainerRuntime {
     ///
     /// - Parameter reference: The image's name. Without a digest, it matches all images of that name.
     /// - Throws: `StellarError` (notFound) if the image does not exist.
-    package func deleteImage(_ reference: String) async throws {
+    public func deleteImage(_ reference: String) async throws {
         try await imageErrors {
             let name = try ImageReference.parsing(reference).description
             var named = try await imageRecords().filter { $0.isNamed(name) }.map(\.name)
@@ -56,12 +56,15 @@ extension ContainerRuntime {
     /// Returns the image if all its content is on this node, unpacking it for `snapshotter` if necessary.
     ///
     /// - Returns: The image, or nil if it must be pulled.
-    package func hasImage(_ reference: String, snapshotter: String = defaultSnapshotter) async throws -> ImageInfo? {
+    public func image(_ reference: String, snapshotter: String = defaultSnapshotter) async throws -> ImageInfo? {
         try await imageErrors {
             guard let record = try await find(reference), let target = Descriptor(record.target) else { return nil }
             let store = ContentStore(runtime: self, lease: nil)
             // No image for this platform, or undecodable content: a pull reports the reason.
-            guard let image = try? await store.image(target, platform: .current, name: record.name) else { return nil }
+            guard let image = try? await store.image(target, platform: .current, name: record.name) else {
+                try Task.checkCancellation()
+                return nil
+            }
             if let top = image.configuration.chainID {
                 let unpacker = Unpacker(store: store, snapshotter: snapshotter, name: record.name)
                 if try await !unpacker.has(top) {
@@ -74,9 +77,11 @@ extension ContainerRuntime {
 
     /// The configuration of an image on this node.
     ///
-    /// - Parameter reference: The full reference, as in ``ContainerInfo/image``.
+    /// - Parameters:
+    ///   - reference: The image's full name, as in ``ImageInfo/name``.
+    ///   - platform: The variant of a multi-platform image.
     /// - Throws: `StellarError` `notFound` if the image is missing or incomplete, or `dataLoss` if it is corrupt.
-    package func imageConfiguration(
+    public func imageConfiguration(
         _ reference: String,
         platform: Platform = .current
     ) async throws -> ImageConfiguration {

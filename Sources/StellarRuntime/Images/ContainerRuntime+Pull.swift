@@ -5,16 +5,17 @@ import StellarRPCProtobuf
 import SwiftProtobuf
 
 extension ContainerRuntime {
-    /// containerd's own default.
-    package static let defaultSnapshotter = "overlayfs"
+    /// containerd's default snapshotter, `overlayfs`.
+    public static let defaultSnapshotter = "overlayfs"
 
-    /// Pulls an image from other nodes or from its registry, and unpacks it.
+    /// Pulls an image from its registry, and unpacks it.
     ///
     /// Content that containerd already has is not fetched again. Concurrent pulls share common content, even across
     /// processes. A cancelled or failed pull leaves no partial content.
     ///
     /// - Parameters:
     ///   - reference: The image's name. Missing parts get defaults (`redis` is `docker.io/library/redis:latest`).
+    ///   - options: The platform, snapshotter and credentials.
     ///   - progress: Called frequently, from any thread. Must not block.
     /// - Throws: `StellarError`:
     ///   - `invalidArgument` for an invalid name or configuration file.
@@ -23,7 +24,7 @@ extension ContainerRuntime {
     ///   - `unavailable` if the registry or containerd is unreachable.
     ///   - `dataLoss` if content does not match its digest.
     @discardableResult
-    package func pull(
+    public func pull(
         _ reference: String,
         options: PullOptions = PullOptions(),
         progress: @escaping @Sendable (PullProgress) -> Void = { _ in }
@@ -92,6 +93,7 @@ extension ContainerRuntime {
         timeouts: HTTPTimeouts,
         retry: RetryPolicy
     ) throws -> RegistrySession {
+        if lifetime.hasEnded { throw RuntimeLifetime.closed }
         try CurlClient.load()
         return try RegistrySession(
             reference: reference,
@@ -140,6 +142,8 @@ extension ContainerRuntime {
             throw StellarError(error.code, error.message)
         } catch let failure as HTTPFailure {
             throw StellarError(.unavailable, failure.message)
+        } catch is CancellationError where lifetime.hasEnded && !Task.isCancelled {
+            throw RuntimeLifetime.closed
         }
     }
 }

@@ -1,20 +1,22 @@
-package import FoundationEssentials
+public import FoundationEssentials
 
 /// An image in containerd.
-package struct ImageInfo: Sendable, Hashable {
+public struct ImageInfo: Sendable, Hashable {
     /// The full name: `docker.io/library/redis:latest`.
-    package var name: String
+    public var name: String
     /// The digest of the manifest or index that the name points to.
-    package var digest: String
-    package var mediaType: String
+    public var digest: String
+    /// The media type of the manifest or index.
+    public var mediaType: String
     /// The total size in bytes of the manifest, configuration and compressed layers for this node's platform, or 0 if
     /// the image has no such variant.
-    package var size: Int64
+    public var size: Int64
     /// The time this name was first pulled on this node.
-    package var created: Date?
+    public var created: Date?
     /// The time this name's digest last changed.
-    package var updated: Date?
-    package var labels: [String: String]
+    public var updated: Date?
+    /// The labels of containerd's record. The builder's are in ``ImageConfiguration/labels``.
+    public var labels: [String: String]
 
     package init(
         name: String,

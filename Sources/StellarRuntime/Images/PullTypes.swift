@@ -1,15 +1,16 @@
 /// The options of a pull.
-package struct PullOptions: Sendable {
+public struct PullOptions: Sendable {
     /// The acceptable platforms, best first.
-    package var platforms: [Platform]
+    public var platforms: [Platform]
     /// The snapshotter that unpacks the layers.
-    package var snapshotter: String
+    public var snapshotter: String
     /// The registry's configuration files.
-    package var registry: RegistryOptions
+    public var registry: RegistryOptions
     /// The nodes to ask before the registry.
     package var peers: (any ImagePeers)?
 
-    package init(
+    /// Creates options that default to this machine's platform.
+    public init(
         platforms: [Platform] = [.current],
         snapshotter: String = ContainerRuntime.defaultSnapshotter,
         registry: RegistryOptions = RegistryOptions()
@@ -21,19 +22,23 @@ package struct PullOptions: Sendable {
 }
 
 /// The progress of one part of an image in a pull.
-package struct PullProgress: Sendable, Hashable {
+public struct PullProgress: Sendable, Hashable {
     /// The kind of part.
-    package enum Kind: String, Sendable, Hashable {
+    public enum Kind: String, Sendable, Hashable {
         /// The image as a whole.
         case image
+        /// The list of manifests, one for each platform.
         case index
+        /// The list of layers for one platform.
         case manifest
+        /// The image's defaults for its containers.
         case configuration
+        /// An archive of files.
         case layer
     }
 
     /// The state of a part.
-    package enum State: String, Sendable, Hashable {
+    public enum State: String, Sendable, Hashable {
         /// The name is being resolved at the registry.
         case resolving
         /// The registry has not responded for some seconds.
@@ -42,25 +47,30 @@ package struct PullProgress: Sendable, Hashable {
         case resolved
         /// The part is queued, or another pull is fetching it.
         case waiting
+        /// The part is being fetched.
         case downloading
         /// The part is already on this node.
         case exists
+        /// The part is stored and matches its digest.
         case downloaded
+        /// The layer is being extracted.
         case unpacking
         /// A layer is unpacked; for the image: the pull is complete.
         case done
     }
 
     /// The image's full name.
-    package var reference: String
+    public var reference: String
     /// The digest of the part; empty until it is known.
-    package var digest: String
-    package var kind: Kind
-    package var state: State
+    public var digest: String
+    /// The kind of the part.
+    public var kind: Kind
+    /// The state of the part.
+    public var state: State
     /// Bytes fetched so far.
-    package var offset: Int64
+    public var offset: Int64
     /// The total size in bytes, or 0 if it is not known yet.
-    package var total: Int64
+    public var total: Int64
 
     package init(reference: String, digest: String, kind: Kind, state: State, offset: Int64 = 0, total: Int64 = 0) {
         self.reference = reference

@@ -1,8 +1,10 @@
 package import FoundationEssentials
 
 /// Credentials for one registry.
-package enum Credentials: Sendable, Hashable {
+public enum Credentials: Sendable, Hashable {
+    /// Anonymous access.
     case none
+    /// A user name and a password.
     case basic(user: String, password: String)
     /// A refresh token, which the registry's token server exchanges for access tokens.
     case identityToken(String)

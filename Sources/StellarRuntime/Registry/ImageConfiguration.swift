@@ -1,32 +1,32 @@
-package import FoundationEssentials
+public import FoundationEssentials
 package import StellarCore
 
 /// An image's defaults for its containers, as its builder wrote them (OCI image specification, "Image Configuration").
-package struct ImageConfiguration: Sendable, Hashable {
+public struct ImageConfiguration: Sendable, Hashable {
     /// The platform of the image's binaries.
-    package var platform: Platform
+    public var platform: Platform
     /// `user`, `uid`, `user:group` or `uid:gid`; empty for root.
-    package var user: String
+    public var user: String
     /// Environment, each entry `NAME=value`.
-    package var environment: [String]
+    public var environment: [String]
     /// The command and its leading arguments.
-    package var entrypoint: [String]
+    public var entrypoint: [String]
     /// The arguments to the entrypoint, or the whole command if there is no entrypoint.
-    package var command: [String]
+    public var command: [String]
     /// The working directory of the process; empty for `/`.
-    package var workingDirectory: String
+    public var workingDirectory: String
     /// The signal to stop the process (`SIGQUIT`, `SIGRTMIN+3`, `15`); nil for SIGTERM.
-    package var stopSignal: String?
+    public var stopSignal: String?
     /// The image's health check (`HEALTHCHECK` in a Dockerfile), if any.
     package var healthCheck: HealthCheck?
     /// The directories that the image declares as volumes.
-    package var volumes: [String]
+    public var volumes: [String]
     /// Ports the process listens on, `6379/tcp`.
-    package var exposedPorts: [String]
+    public var exposedPorts: [String]
     /// The builder's labels.
-    package var labels: [String: String]
+    public var labels: [String: String]
     /// The image's build time.
-    package var created: Date?
+    public var created: Date?
     /// The digests of the uncompressed layers, bottom first.
     package var diffIDs: [ContentDigest]
 

@@ -2,17 +2,17 @@ import StellarCore
 
 /// The platform of a binary, in the terms of an image index: operating system, CPU architecture (Go's names) and
 /// variant.
-package struct Platform: Sendable, Hashable, Codable, CustomStringConvertible {
+public struct Platform: Sendable, Hashable, Codable, CustomStringConvertible {
     /// The operating system, `linux`.
-    package var os: String
+    public var os: String
     /// The architecture as Go names it: `amd64`, `arm64`, `arm`, `386`, `riscv64`, `ppc64le`, `s390x`.
-    package var architecture: String
+    public var architecture: String
     /// The revision of the architecture, for ARM: `v8`, `v7`, `v6`, `v5`.
-    package var variant: String?
+    public var variant: String?
 
     /// Creates a platform and normalizes common aliases: `x86_64` becomes `amd64`, `aarch64` becomes `arm64`, `arm`
     /// defaults to `v7`, and `arm64` drops `v8`.
-    package init(os: String, architecture: String, variant: String? = nil) {
+    public init(os: String, architecture: String, variant: String? = nil) {
         self.os = os.lowercased()
         let variant = variant?.lowercased() ?? ""
         switch architecture.lowercased() {
@@ -45,13 +45,14 @@ package struct Platform: Sendable, Hashable, Codable, CustomStringConvertible {
     }
 
     /// Parses `OS/ARCHITECTURE` or `OS/ARCHITECTURE/VARIANT`.
-    package init?(_ description: String) {
+    public init?(_ description: String) {
         let parts = description.pathParts
         guard (2...3).contains(parts.count) else { return nil }
         self.init(os: parts[0], architecture: parts[1], variant: parts.dropFirst(2).first)
     }
 
-    package init(from decoder: any Decoder) throws {
+    /// Decodes the `platform` object of an OCI image index.
+    public init(from decoder: any Decoder) throws {
         let container = try decoder.container(keyedBy: CodingKeys.self)
         self.init(
             os: try container.decodeIfPresent(String.self, forKey: .os) ?? "",
@@ -61,12 +62,12 @@ package struct Platform: Sendable, Hashable, Codable, CustomStringConvertible {
     }
 
     /// `linux/arm/v7`.
-    package var description: String {
+    public var description: String {
         ([os, architecture] + (variant.map { [$0] } ?? [])).joined(separator: "/")
     }
 
     /// The platform that this binary was built for.
-    package static var current: Platform {
+    public static var current: Platform {
         #if arch(x86_64)
         Platform(os: "linux", architecture: "amd64")
         #elseif arch(arm64)

@@ -1,16 +1,17 @@
 /// The configuration files for registries: mirrors and credentials.
-package struct RegistryOptions: Sendable, Hashable {
+public struct RegistryOptions: Sendable, Hashable {
     /// The directories to search for `<host>/hosts.toml`, in order. Defaults to containerd's.
-    package var hostsDirectories: [String]
+    public var hostsDirectories: [String]
     /// Files in the form of docker's `config.json`, in search order; nil for docker's own (`$DOCKER_CONFIG/config.json`
     /// or `~/.docker/config.json`).
-    package var dockerConfigs: [String]?
+    public var dockerConfigs: [String]?
     /// Registries (`host` or `host:port`) without TLS, in addition to loopback.
-    package var plainHTTP: Set<String>
-    /// The cluster's credentials, by `host` or `host:port`. They take precedence over docker's.
-    package var logins: [String: Credentials] = [:]
+    public var plainHTTP: Set<String>
+    /// Credentials, by `host` or `host:port`. They take precedence over docker's.
+    public var logins: [String: Credentials] = [:]
 
-    package init(
+    /// Creates options that default to containerd's and Docker's files.
+    public init(
         hostsDirectories: [String] = ["/etc/containerd/certs.d", "/etc/docker/certs.d"],
         dockerConfigs: [String]? = nil,
         plainHTTP: Set<String> = []

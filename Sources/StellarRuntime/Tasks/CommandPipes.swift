@@ -3,6 +3,7 @@ import Glibc
 import NIOCore
 import NIOPosix
 import StellarCore
+import StellarRPC
 import Synchronization
 import SystemPackage
 
@@ -32,6 +33,8 @@ final class CommandOutputReader: Sendable {
     private let writer: Mutex<Int32?>
     private let channel: any Channel
     private let reader: ByteReader
+    /// `ByteReader` allows one caller at a time.
+    private let isReading = Atomic(false)
 
     init() async throws {
         let (pipe, reader) = (try ShimPipe(), ByteReader())
@@ -60,7 +63,15 @@ final class CommandOutputReader: Sendable {
     }
 
     /// The next bytes; nil at the end.
-    func next() async throws -> ByteBuffer? { try await reader.next(from: channel) }
+    func next() async throws -> ByteBuffer? {
+        guard !isReading.exchange(true, ordering: .acquiring) else {
+            throw StellarError(.failedPrecondition, "another task is already reading this output")
+        }
+        defer { isReading.store(false, ordering: .releasing) }
+        let bytes = try await reader.next(from: channel)
+        if bytes == nil { try Task.checkCancellation() }
+        return bytes
+    }
 
     /// Makes the command's writes fail. Unlike ``close()``, this keeps ``path`` valid.
     func stopReading() { channel.close(promise: nil) }

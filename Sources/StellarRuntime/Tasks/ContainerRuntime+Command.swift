@@ -1,52 +1,74 @@
 import FoundationEssentials
-package import NIOCore
+public import NIOCore
 import NIOPosix
 import StellarCore
 import StellarRPC
 import SwiftProtobuf
 
 /// A command to execute in a running container.
-package struct ContainerCommand: Sendable, Hashable {
-    package var arguments: [String]
+public struct ContainerCommand: Sendable, Hashable {
+    /// The program and its arguments. Empty runs the container's own command.
+    public var arguments: [String]
     /// `USER[:GROUP]`, names or numbers; nil is the user of the container.
-    package var user: String?
-    package var workdir: String?
+    public var user: String?
+    /// The absolute path of the working directory, or nil for the container's.
+    public var workdir: String?
     /// `NAME=VALUE`, in addition to those of the container.
-    package var environment: [String] = []
-    package var hasInput = false
+    public var environment: [String] = []
+    /// Whether the command has a standard input for ``RunningCommand/write(_:)``.
+    public var hasInput = false
     /// The command gets a terminal of this size, in characters.
-    package var terminal: TerminalSize?
+    public var terminal: TerminalSize?
 
-    package struct TerminalSize: Sendable, Hashable {
-        package var columns: UInt32
-        package var rows: UInt32
+    /// The size of a terminal.
+    public struct TerminalSize: Sendable, Hashable {
+        /// The width in characters, up to 65,535.
+        public var columns: UInt32
+        /// The height in lines, up to 65,535.
+        public var rows: UInt32
 
-        package init(columns: UInt32, rows: UInt32) { (self.columns, self.rows) = (columns, rows) }
+        /// Creates a size.
+        public init(columns: UInt32, rows: UInt32) { (self.columns, self.rows) = (columns, rows) }
     }
 
-    package init(_ arguments: [String]) { self.arguments = arguments }
+    /// Creates a command without input or a terminal.
+    public init(_ arguments: [String]) { self.arguments = arguments }
 }
 
 /// A command that runs in a container, with its streams.
-package struct RunningCommand: Sendable {
+///
+/// Read both output streams concurrently, because the command blocks when either pipe is full.
+public struct RunningCommand: Sendable {
     fileprivate let runtime: ContainerRuntime
     fileprivate let container: String
     fileprivate let name: String
     fileprivate let input: CommandInput?
-    fileprivate let output: CommandOutputReader
+    let output: CommandOutputReader
     /// Nil with a terminal, which merges standard error into standard output.
-    fileprivate let error: CommandOutputReader?
+    let error: CommandOutputReader?
 
     /// The next bytes of standard output; nil at its end.
-    package func nextOutput() async throws -> ByteBuffer? { try await output.next() }
+    public func nextOutput() async throws -> ByteBuffer? { try await output.next() }
 
     /// The next bytes of standard error; nil at its end.
-    package func nextError() async throws -> ByteBuffer? { try await error?.next() }
+    public func nextError() async throws -> ByteBuffer? { try await error?.next() }
 
-    package func write(_ bytes: ByteBuffer) async throws { try await input?.write(bytes) }
+    /// Writes to standard input, and waits while the pipe is full. Does nothing unless ``ContainerCommand/hasInput`` is set.
+    ///
+    /// A full pipe does not drain after the command exits, so cancel a large write once ``status()`` returns.
+    ///
+    /// - Throws: `StellarError` (`failedPrecondition` if the input is closed).
+    public func write(_ bytes: ByteBuffer) async throws {
+        do {
+            try await input?.write(bytes)
+        } catch {
+            try Task.checkCancellation()
+            throw StellarError(.failedPrecondition, "cannot write to the command's input: \(error)")
+        }
+    }
 
     /// Closes the command's standard input.
-    package func endInput() async throws {
+    public func endInput() async throws {
         input?.end()
         var request = ContainerdTasksCloseIORequest()
         (request.containerID, request.execID, request.stdin) = (container, name, true)
@@ -55,7 +77,8 @@ package struct RunningCommand: Sendable {
         }
     }
 
-    package func resize(_ size: ContainerCommand.TerminalSize) async throws {
+    /// Changes the size of the command's terminal.
+    public func resize(_ size: ContainerCommand.TerminalSize) async throws {
         var request = ContainerdTasksResizePtyRequest()
         (request.containerID, request.execID, request.width, request.height) = (
             container, name, size.columns, size.rows
@@ -65,20 +88,24 @@ package struct RunningCommand: Sendable {
         }
     }
 
-    package func signal(_ number: UInt32) async throws {
+    /// Sends a signal, from 1 to 64. Succeeds if the command has already exited.
+    public func signal(_ number: Int32) async throws {
         var request = ContainerdTasksKillRequest()
-        (request.containerID, request.execID, request.signal) = (container, name, number)
+        (request.containerID, request.execID, request.signal) = (
+            container, name, try ContainerRuntime.checked(signal: number)
+        )
         let _: Google_Protobuf_Empty? = try await ifPresent {
             try await runtime.call(TasksMethod.kill, request, naming: "container \"\(container)\"")
         }
     }
 
-    /// Waits for the command to exit and returns its exit status.
-    package func status() async throws -> UInt32 {
+    /// Waits for the command to exit and returns its exit code, as in ``ExitStatus/code``.
+    public func status() async throws -> UInt32 {
         while true {
-            if let status = try await runtime.waitForCommand(name, in: container, timeout: .seconds(3600)) {
-                return status
+            let status = try await runtime.lifetime.run {
+                try await runtime.waitForCommand(name, in: container, timeout: .seconds(3600))
             }
+            if let status { return status }
         }
     }
 }
@@ -89,12 +116,22 @@ extension ContainerRuntime {
     /// The command has the container's capabilities and limits and, by default, its user, environment and working
     /// directory. Its background processes are killed with it, unless they started a new session.
     ///
+    /// - Throws: The error from `body`, or `StellarError` (`notFound` if the container has no task or the command cannot
+    ///   be executed).
+    public func withCommand<Result: Sendable>(
+        _ command: ContainerCommand,
+        in id: String,
+        _ body: (RunningCommand) async throws -> Result
+    ) async throws -> Result {
+        try await withCommand(command, in: id, as: CommandName.next(), authorize: {}, body)
+    }
+
+    /// Like ``withCommand(_:in:_:)``, with an access check.
+    ///
     /// - Parameters:
     ///   - name: The exec ID, which must be unique in the container.
     ///   - authorize: Throws to refuse the command. It is called again once the command is bound to the container's
     ///     task, so a container that replaces the checked one never runs the command.
-    /// - Throws: The error from `body`, or `StellarError` (`notFound` if the container is not running or the command cannot
-    ///   be executed).
     package func withCommand<Result: Sendable>(
         _ command: ContainerCommand,
         in id: String,

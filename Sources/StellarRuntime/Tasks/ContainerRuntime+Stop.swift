@@ -15,12 +15,13 @@ extension ContainerRuntime {
     /// period.
     ///
     /// - Parameters:
-    ///   - signal: The signal, or nil for the image's stop signal, which defaults to SIGTERM.
-    ///   - grace: The maximum time to wait for the process to exit.
+    ///   - id: The container, which you can start again afterwards.
+    ///   - signal: The signal (1 to 64), or nil for the image's stop signal, which defaults to SIGTERM.
+    ///   - grace: The maximum time to wait for the process to exit. Zero or less kills it at once.
     /// - Returns: The exit status, or nil if there was no task.
     /// - Throws: `StellarError` (`deadlineExceeded` if the process survives SIGKILL).
     @discardableResult
-    package func stop(_ id: String, signal: Int32? = nil, grace: Duration) async throws -> ExitStatus? {
+    public func stop(_ id: String, signal: Int32? = nil, grace: Duration = .seconds(10)) async throws -> ExitStatus? {
         if let ended = try await stopTask(id, signal: signal, grace: grace) { return ended }
         try await endOrphanedShim(id)
         return nil
@@ -78,10 +79,12 @@ extension ContainerRuntime {
 
     /// Sends a signal to a container's main process, or to all its processes. Succeeds if the process has already
     /// exited.
-    package func kill(_ id: String, signal: Int32, all: Bool = false) async throws {
+    ///
+    /// - Throws: `StellarError` (`invalidArgument` unless the signal is from 1 to 64; see signal(7)).
+    public func kill(_ id: String, signal: Int32, all: Bool = false) async throws {
         var request = ContainerdTasksKillRequest()
         request.containerID = id
-        request.signal = UInt32(clamping: signal)
+        request.signal = try Self.checked(signal: signal)
         request.all = all
         do {
             let _: Google_Protobuf_Empty = try await call(
@@ -95,6 +98,13 @@ extension ContainerRuntime {
         }
     }
 
+    static func checked(signal: Int32) throws -> UInt32 {
+        guard (1...64).contains(signal) else {
+            throw StellarError(.invalidArgument, "invalid signal \(signal): use a number from 1 to 64")
+        }
+        return UInt32(signal)
+    }
+
     func resume(_ id: String) async throws {
         var request = ContainerdTasksResumeTaskRequest()
         request.containerID = id
@@ -105,13 +115,21 @@ extension ContainerRuntime {
         }
     }
 
-    /// Waits for a container's process to exit, even across containerd restarts.
+    /// Waits for a container's process to exit, even across a containerd restart of up to 30 seconds.
     ///
-    /// - Returns: its exit status; nil if there is no task.
+    /// - Returns: its exit status; nil if the container does not exist, was not started, or was stopped with
+    ///   ``stop(_:signal:grace:)``.
     /// - Throws: `StellarError`; deadlineExceeded after `timeout`.
-    package func wait(_ id: String, timeout: Duration? = nil) async throws -> ExitStatus? {
+    public func wait(_ id: String, timeout: Duration? = nil) async throws -> ExitStatus? {
+        try await lifetime.run { try await self.waitForExit(id, timeout: timeout) }
+    }
+
+    /// Ten years, which keeps deadlines from overflowing.
+    private static let longestWait = Duration.seconds(10 * 365 * 86400)
+
+    private func waitForExit(_ id: String, timeout: Duration?) async throws -> ExitStatus? {
         let clock = ContinuousClock()
-        let deadline = timeout.map { clock.now + $0 }
+        let deadline = timeout.map { clock.now + min(max($0, .zero), Self.longestWait) }
         var request = ContainerdTasksWaitRequest()
         request.containerID = id
         var failures = 0

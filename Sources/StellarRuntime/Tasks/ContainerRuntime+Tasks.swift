@@ -31,16 +31,24 @@ extension ContainerRuntime {
         )
     }
 
-    /// Starts a container's process and appends its output to a file: ``createTask(_:log:)``, then ``startTask(_:)``.
+    /// Starts a container's process, which keeps running after this program exits.
     ///
-    /// - Parameter log: an absolute path, created if missing; the shim appends to it even while the daemon is down.
-    /// - Returns: the process id in the node's pid namespace.
-    /// - Throws: `StellarError`; notFound if there is no such container.
+    /// A running container is left unchanged, and one that has exited starts again. Cancellation does not interrupt a start
+    /// that has begun, because containerd could lose track of the process.
+    ///
+    /// - Parameters:
+    ///   - id: The container.
+    ///   - log: The file that standard output and standard error are appended to, without a size limit. It is created if
+    ///     missing. The path must be absolute and must not contain `%`.
+    /// - Returns: The process ID on the host.
+    /// - Throws: `StellarError`: `notFound` if there is no such container, or runc's error if the command cannot be executed.
     @discardableResult
-    package func start(_ id: String, log: String) async throws -> UInt32 {
-        let pid = try await createTask(id, log: log)
-        try await startTask(id)
-        return pid
+    public func start(_ id: String, log: String = "/dev/null") async throws -> UInt32 {
+        try await uninterrupted {
+            let pid = try await self.createTask(id, log: log)
+            try await self.startTask(id)
+            return pid
+        }
     }
 
     /// Creates a container's task (shim, namespaces, mounts and cgroups) without starting its process.
@@ -58,19 +66,8 @@ extension ContainerRuntime {
         writer: LogWriter? = nil,
         hasTerminal: Bool = false
     ) async throws -> UInt32 {
-        var request = ContainerdTasksCreateTaskRequest()
-        request.containerID = id
+        var request = try await taskRequest(id)
         request.terminal = hasTerminal
-        if let mounts = prepared.take(id) {
-            request.rootfs = mounts
-        } else {
-            let record = try await record(id)
-            request.rootfs = try await mounts(of: record.snapshotKey, snapshotter: record.snapshotter)
-            if record.labels[Self.mappingLabel] != nil { request.rootfs = OwnerShift.mounts(request.rootfs) }
-        }
-        if let secrets, secrets.hasEnvironment(id) {
-            try await secrets.writeSpecification(Array(try await record(id).spec.value), container: id)
-        }
         try await makeLog(log)
         (request.stdout, request.stderr) =
             writer.map { ($0.address(of: log), $0.address(of: log)) } ?? Self.outputs(log)
@@ -92,6 +89,23 @@ extension ContainerRuntime {
         }
     }
 
+    /// Prepares the request for a task, except for its output.
+    func taskRequest(_ id: String) async throws -> ContainerdTasksCreateTaskRequest {
+        var request = ContainerdTasksCreateTaskRequest()
+        request.containerID = id
+        if let mounts = prepared.take(id) {
+            request.rootfs = mounts
+        } else {
+            let record = try await record(id)
+            request.rootfs = try await mounts(of: record.snapshotKey, snapshotter: record.snapshotter)
+            if record.labels[Self.mappingLabel] != nil { request.rootfs = OwnerShift.mounts(request.rootfs) }
+        }
+        if let secrets, secrets.hasEnvironment(id) {
+            try await secrets.writeSpecification(Array(try await record(id).spec.value), container: id)
+        }
+        return request
+    }
+
     /// Reuses the existing task, or replaces it if it has exited.
     private func takeOver(_ request: ContainerdTasksCreateTaskRequest) async throws -> UInt32 {
         guard let present = try await taskProcess(request.containerID) else { return try await requestTask(request) }
@@ -100,7 +114,7 @@ extension ContainerRuntime {
         return try await requestTask(request)
     }
 
-    private func requestTask(_ request: ContainerdTasksCreateTaskRequest) async throws -> UInt32 {
+    func requestTask(_ request: ContainerdTasksCreateTaskRequest) async throws -> UInt32 {
         let response: ContainerdTasksCreateTaskResponse = try await call(
             TasksMethod.create,
             request,
@@ -152,9 +166,12 @@ extension ContainerRuntime {
         try await NIOThreadPool.singleton.runIfActive {
             let folder = path.pathParts.dropLast().reduce("") { "\($0)/\($1)" }
             if !folder.isEmpty, access(folder, F_OK) != 0 {
-                try FileManager.default.createDirectory(atPath: folder, withIntermediateDirectories: true)
+                do { try FileManager.default.createDirectory(atPath: folder, withIntermediateDirectories: true) } catch
+                {
+                    throw StellarError(.failedPrecondition, "log file \"\(path)\": \(error)")
+                }
             }
-            let descriptor = open(path, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, Self.logMode)
+            let descriptor = open(path, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC | O_NONBLOCK, Self.logMode)
             guard descriptor >= 0 else {
                 throw StellarError(.failedPrecondition, "log file \"\(path)\": \(Errno(rawValue: errno))")
             }

@@ -1,12 +1,12 @@
-package import FoundationEssentials
+public import FoundationEssentials
 
 /// The exit status of a container's process.
-package struct ExitStatus: Sendable, Hashable {
+public struct ExitStatus: Sendable, Hashable {
     /// The exit code (0 to 255), or 128 plus the signal number if the process was killed. 255 can also mean that the
     /// shim was lost.
-    package var code: UInt32
+    public var code: UInt32
     /// The time the process exited.
-    package var exitedAt: Date
+    public var exitedAt: Date
 
     package init(code: UInt32, exitedAt: Date) {
         self.code = code
@@ -14,5 +14,5 @@ package struct ExitStatus: Sendable, Hashable {
     }
 
     /// The signal that killed the process, by the shell's convention, or nil for a normal exit.
-    package var signal: Int32? { code > 128 && code < 128 + 65 ? Int32(code) - 128 : nil }
+    public var signal: Int32? { code > 128 && code < 128 + 65 ? Int32(code) - 128 : nil }
 }

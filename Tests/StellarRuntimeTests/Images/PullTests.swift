@@ -165,7 +165,7 @@ struct PullTests {
             let again = Recorded<[PullProgress]>([])
             #expect(try await setting.runtime.pull(name) { progress in again.update { $0.append(progress) } } == image)
             #expect(!again.value.contains { $0.state == .downloading || $0.state == .unpacking })
-            #expect(try await setting.runtime.hasImage(name) == image)
+            #expect(try await setting.runtime.image(name) == image)
             #expect(try await setting.runtime.images() == [image])
             let configuration = try await setting.runtime.imageConfiguration(name)
             #expect(configuration.command == ["/bin/cat", "/etc/motd"])
@@ -173,7 +173,7 @@ struct PullTests {
 
             try await setting.runtime.deleteImage(name)
             #expect(try await setting.runtime.images().isEmpty)
-            #expect(try await setting.runtime.hasImage(name) == nil)
+            #expect(try await setting.runtime.image(name) == nil)
             #expect(try await containerd.ctr("content", "ls", "-q").isEmpty)
             #expect(try await containerd.ctr("snapshots", "ls").split(separator: "\n").count == 1)
             let error = await #expect(throws: StellarError.self) { try await setting.runtime.deleteImage(name) }
@@ -518,7 +518,7 @@ struct PullTests {
             (builder.command, builder.format, builder.compression) = (["/x"], .docker, .zstd)
             let name = try await builder.build(in: setting.directory).push(to: setting.registry, "docker/zstd")
             try await setting.runtime.pull(name)
-            #expect(try await setting.runtime.hasImage(name) != nil)
+            #expect(try await setting.runtime.image(name) != nil)
         }
     }
 
@@ -539,15 +539,15 @@ struct PullTests {
             let second = try await runtime.registryDigest(name)
             let local = try await runtime.localDigest(name)
             #expect(second != first && local == first)
-            #expect(try await runtime.hasImage("\(name)@\(second)") == nil)
+            #expect(try await runtime.image("\(name)@\(second)") == nil)
             // After a user pulls the image by tag, an app can use it by digest without another pull.
             try await runtime.pull(name)
-            #expect(try await runtime.hasImage("\(name)@\(second)")?.digest == second)
-            #expect(try await runtime.hasImage("\(name)@\(first)")?.digest == first)
+            #expect(try await runtime.image("\(name)@\(second)")?.digest == second)
+            #expect(try await runtime.image("\(name)@\(first)")?.digest == first)
             #expect(try await runtime.localDigest(name) == second)
             // An app file must not be able to adopt it into another repository, where other apps would get it by tag.
             let other = name.replacing("/app", with: "/other")
-            #expect(try await runtime.hasImage("\(other)@\(second)") == nil)
+            #expect(try await runtime.image("\(other)@\(second)") == nil)
             await #expect(throws: StellarError.self) { try await runtime.pull("\(other)@\(second)") }
             #expect(try await runtime.localDigest(other) == nil)
             try await runtime.deleteImage(name)
@@ -574,11 +574,11 @@ struct PullTests {
             let runtime = setting.runtime
             let names = try await runtime.images().map(\.name)
             let name = try #require(names.first { $0.hasPrefix("imported.example/app") }, "\(names)")
-            let image = try #require(try await runtime.hasImage(name, snapshotter: "native"))
+            let image = try #require(try await runtime.image(name, snapshotter: "native"))
             #expect(image.mediaType == MediaType.ociIndex && image.size > 500_000)
             #expect(try await setting.containerd.ctr("snapshots", "--snapshotter", "native", "ls").contains("sha256:"))
             #expect(!(try await setting.containerd.ctr("snapshots", "ls").contains("sha256:")))
-            #expect(try await runtime.hasImage(name) != nil)
+            #expect(try await runtime.image(name) != nil)
             #expect(try await setting.containerd.ctr("snapshots", "ls").contains("sha256:"))
             #expect(try await runtime.imageConfiguration(name).labels == ["from": "archive"])
             try await setting.expectNothingLeft()

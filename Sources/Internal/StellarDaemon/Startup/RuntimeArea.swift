@@ -61,6 +61,7 @@ struct RuntimeArea: Sendable {
         let runtime = ContainerRuntime(
             address: context.configuration.containerdAddress,
             namespace: context.configuration.namespace,
+            host: .current(),
             secrets: context.containerSecrets,
             logger: context.logger("runtime")
         )

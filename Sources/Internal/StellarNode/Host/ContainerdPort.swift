@@ -80,7 +80,7 @@ package struct ContainerdPort: RuntimePort {
     package func localDigest(_ reference: String) async throws -> String? { try await runtime.localDigest(reference) }
 
     package func hasImage(_ reference: String, snapshotter: String) async throws -> Bool {
-        try await runtime.hasImage(reference, snapshotter: snapshotter) != nil
+        try await runtime.image(reference, snapshotter: snapshotter) != nil
     }
 
     package func declaredVolumes(_ reference: String) async throws -> [String] {

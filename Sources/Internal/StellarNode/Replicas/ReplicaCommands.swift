@@ -123,7 +123,7 @@ package struct ReplicaCommands: Sendable {
             case .input(let bytes): try await command.write(ByteBuffer(bytes: bytes))
             case .end: try await command.endInput()
             case .size(let size): try await command.resize(.init(columns: size.columns, rows: size.rows))
-            case .signal(let number): try await command.signal(number)
+            case .signal(let number): try await command.signal(Int32(clamping: number))
             case .start, nil: throw StellarError(.invalidArgument, "the command has already started")
             }
         }
