@@ -42,7 +42,7 @@ line "a change on another node appears after" "$(median "${changes[@]}")" ms "ta
 ticks() { awk '{print $14 + $15}' "/proc/$1/stat"; }
 sleep 15
 daemon=$(cat "$work/lab/0/pid")
-caddy=$(on 0 proxy status -o json | awk '/"pid"/ {print $2 + 0}')
+caddy=$(on 0 proxy list --status -o json | awk '/"pid"/ {print $2 + 0}')
 before=("$(ticks "$daemon")" "$(ticks "$caddy")")
 in_host 0 wrk -t 1 -c 16 -d 30 -H 'Host: shop.test' http://127.0.0.1/hosts > "$work/wrk"
 counted=$(on 0 metrics | awk '/^stellar_http_request_duration_seconds_count/ {print $2}')

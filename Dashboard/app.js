@@ -189,5 +189,5 @@ function explanation(name) {
   const { value, error } = load(path`/v1/apps/${name}/why`, { seconds: 10, live: true });
   const lines = (value ?? [error ?? '']).map(line =>
     h(line.startsWith(' ') ? 'pre' : 'p', line.replace(/(sha256:\w{12})\w+/g, '$1')));
-  return card('Explanation', h('code', `sctl why ${name}`), h('div.why', lines));
+  return card('Explanation', h('code', `sctl why ${name} --verbose`), h('div.why', lines));
 }

@@ -223,7 +223,7 @@ struct AccessAttackTests {
                 return try await thief.inside([BuiltProduct.path("sctl")] + connection + arguments)
             }
             await thief.stop()
-            let removal = try await node.run("cluster", "remove", thief.name)
+            let removal = try await node.run("node", "remove", "--gone", "--force", thief.name)
             #expect(removal.status == 0 && removal.errors.contains("sctl cluster rotate"), "\(removal)")
 
             let pki = "\(thief.dataDirectory)/pki"
@@ -259,8 +259,11 @@ struct AccessAttackTests {
             #expect(try await sctl(on: laptop, "cluster", "token", "create").status == 0)
             try await node.sctl("cluster", "token", "create")
             try await node.sctl("cluster", "access", "revoke", "eve")
-            let tokens = try await node.sctl("cluster", "token", "list")
+            let tokens = try await node.sctl("cluster", "access", "list", "--tokens")
             #expect(tokens.contains("root") && !tokens.contains("eve"), "\(tokens)")
+            let id = try await node.sctl("cluster", "access", "list", "--tokens", "-o", "name").dropLast()
+            try await node.sctl("cluster", "access", "revoke", String(id))
+            #expect(try await node.run("cluster", "access", "revoke", String(id)).status == 4)
         }
     }
 
@@ -271,10 +274,11 @@ struct AccessAttackTests {
             second.flags = ["--peer", first.address]
             for node in [first, second] { try await node.start() }
             // Add a key that the node coordinating the rotation does not have.
-            await first.stop()
-            _ = try await second.run("cluster", "keys", "add", String(repeating: "ab", count: 16))
-            #expect(try await second.run("cluster", "keys", "list").output.split(separator: "\n").count == 3)
-            try await first.start()
+            await second.stop()
+            let keys = try second.gossipKeys() + [Data(repeating: 0xAB, count: 16)]
+            try JSONEncoder().encode(keys).write(to: URL(filePath: "\(second.dataDirectory)/gossip-keys.json"))
+            try await second.start()
+            #expect(try second.gossipKeys().count == 2)
             for node in [first, second] { try await node.sees([(first, "alive"), (second, "alive")]) }
 
             let pki = "\(second.dataDirectory)/pki"
@@ -290,7 +294,7 @@ struct AccessAttackTests {
             try await first.sctl("cluster", "rotate")
             _ = try await eventually("the call ends") { open.status }
             #expect(try !saw("rotated the certificate authority"))
-            #expect(try await first.sctl("cluster", "keys", "list").split(separator: "\n").count == 2)
+            #expect(try Set(first.gossipKeys() + second.gossipKeys()).count == 1)
         }
     }
 
@@ -302,16 +306,12 @@ struct AccessAttackTests {
             let (first, away) = (cluster.nodes[0], Array(cluster.nodes.suffix(2)))
             try await cluster.split([away])
             try await first.sees(away.map { ($0, "dead") })
-            try await first.sctl("cluster", "keys", "rotate")
-            func keys() async throws -> [Substring] {
-                try await first.run("cluster", "keys", "list").output.split(separator: "\n").dropFirst().map {
-                    $0.prefix(8)
-                }
-            }
-            let new = try await keys()
+            try await first.sctl("cluster", "rotate", "--gossip-key")
+            let new = try first.gossipKeys()
             try await cluster.heal()
             try await cluster.seeEachOther()
-            #expect(try await keys() == new && new.count == 1)
+            #expect(new.count == 1)
+            for node in cluster.nodes { #expect(try node.gossipKeys() == new) }
         }
     }
 
@@ -322,9 +322,10 @@ struct AccessAttackTests {
             let (first, away) = (cluster.nodes[0], Array(cluster.nodes.suffix(2)))
             let files = away.map { "\($0.dataDirectory)/gossip-keys.json" }
             let old = try String(contentsOfFile: files[0], encoding: .utf8)
-            try await first.sctl("cluster", "keys", "rotate")
+            try await first.sctl("cluster", "rotate", "--gossip-key")
             try await eventually("all nodes have the record") {
-                try await first.run("cluster", "status").output.ranges(of: "converged").count == 4 ? true : nil
+                try await first.run("cluster", "health", "--verbose").output.ranges(of: "converged").count == 4
+                    ? true : nil
             }
             for node in away { try await node.remembers(cluster.nodes.filter { $0 !== node }) }
             for node in away { await node.stop() }

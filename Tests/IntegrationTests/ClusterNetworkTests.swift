@@ -57,11 +57,11 @@ struct ClusterNetworkTests {
             second.flags = ["--insecure", "--peer", "seed.test"]
             try await second.start()
             try await eventually("the wrong address was tried") {
-                try await second.sctl("cluster", "peers").contains("10.77.0.99:7946") ? true : nil
+                try await second.run("cluster", "health", "--verbose").output.contains("10.77.0.99:7946") ? true : nil
             }
             try second.setHosts("127.0.0.1 localhost\n\(first.address) seed.test\n")
             try await cluster.seeEachOther()
-            let peers = try await second.sctl("cluster", "peers", "--output", "json")
+            let peers = try await second.run("cluster", "health", "--verbose", "--output", "json").output
             #expect(peers.contains("\"seed.test:7946\"") && peers.contains("\"node\": \"\(first.name)\""), "\(peers)")
         }
     }

@@ -2,7 +2,7 @@ import FoundationEssentials
 import StellarTestKit
 import Testing
 
-/// `sctl cluster status` and `--wait converged` on real daemons.
+/// `sctl cluster health --verbose` and `--wait converged` on real daemons.
 @Suite(.requires(.root, .netns), .timeLimit(.minutes(30)))
 struct ClusterStatusTests {
     private struct Row: Decodable {
@@ -22,9 +22,13 @@ struct ClusterStatusTests {
         var behind: [Lag]?
     }
 
+    private struct Health: Decodable {
+        var stores: [Row]
+    }
+
     private func status(_ node: StellarCluster.Node) async throws -> [Row] {
-        let text = try await node.sctl("cluster", "status", "--output", "json")
-        return try JSONDecoder().decode([Row].self, from: Data(text.utf8))
+        let text = try await node.run("cluster", "health", "--verbose", "--output", "json").output
+        return try JSONDecoder().decode(Health.self, from: Data(text.utf8)).stores
     }
 
     @Test func statusShowsConvergenceAndWaitReportsDeadNodes() async throws {
@@ -58,7 +62,7 @@ struct ClusterStatusTests {
                 }
                 return true
             }
-            let table = try await nodes[1].sctl("cluster", "status")
+            let table = try await nodes[1].run("cluster", "health", "--verbose").output
             #expect(table.split(separator: "\n").first?.hasPrefix("NAME") ?? false, "\(table)")
             #expect(table.split(separator: "\n").count { $0.contains(" converged ") } == 3, "\(table)")
 
@@ -81,7 +85,7 @@ struct ClusterStatusTests {
             let rows = try await status(nodes[0])
             #expect(rows.first { $0.node.id == "node-2" }?.store?.entries == nil)
             #expect(rows.first { $0.node.id == "node-2" }?.node.status == "dead")
-            #expect(try await nodes[0].sctl("cluster", "status").contains(" unknown "))
+            #expect(try await nodes[0].run("cluster", "health", "--verbose").output.contains(" unknown "))
         }
     }
 }

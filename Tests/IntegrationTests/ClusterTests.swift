@@ -102,33 +102,39 @@ struct ClusterTests {
         }
     }
 
-    @Test func nodeLeavesAndIsForgotten() async throws {
-        try await StellarCluster.with(3) { cluster in
-            try await cluster.form()
-            let (first, second, third) = (cluster.nodes[0], cluster.nodes[1], cluster.nodes[2])
-            let alive = try await first.run("cluster", "forget", third.name)
-            #expect(
-                alive.status == 7 && alive.errors.contains(third.name) && alive.errors.contains("alive"),
-                "\(alive)"
+    @Test(arguments: [true, false]) func nodesAreRemovedWithoutSSH(isSecured: Bool) async throws {
+        try await StellarCluster.with(4) { cluster in
+            try await cluster.form(isSecured ? [] : ["--insecure"])
+            let (first, second, dead, live) = (cluster.nodes[0], cluster.nodes[1], cluster.nodes[2], cluster.nodes[3])
+            let alive = try await first.run("node", "remove", "--gone", live.name)
+            #expect(alive.status == 7 && alive.errors.contains("\(live.name) is alive"), "\(alive)")
+            #expect(try await first.run("node", "remove", "--gone", "nobody").status == 4)
+            #expect(try await first.run("node", "remove", "nobody").status == 4)
+
+            // sctl switches to another node, for which a secured cluster needs a login.
+            let own = try await live.inside(
+                BuiltProduct.path("sctl"),
+                "--addr",
+                live.socket,
+                "node",
+                "remove",
+                live.name
             )
-            #expect(try await first.run("cluster", "forget", "nobody").status == 4)
+            #expect(own.status == (isSecured ? 7 : 0), "\(own)")
+            if isSecured {
+                #expect(try await first.sctl("node", "remove", live.name) == "\(live.name) removed\n")
+                #expect(try await !first.sctl("cluster", "access", "list").contains(live.name))
+            }
+            #expect(try await live.listed().map(\.node.status) == ["left"])
 
-            #expect(try await third.sctl("cluster", "leave") == "left the cluster\n")
-            try await first.sees([(third, "left")])
-            let alone = try await third.listed()
-            #expect(alone.map(\.node.status) == ["left"])
-            #expect(try await third.run("version").status == 0)
-            // The node rejoins after a restart.
-            #expect(await third.stop() == 0)
-            try await third.start()
-            try await cluster.seeEachOther()
-
-            third.kill()
-            try await first.sees([(third, "dead")])
-            try await second.sees([(third, "dead")])
-            #expect(try await first.sctl("cluster", "forget", third.name) == "\(third.name) forgotten by 2 nodes\n")
-            #expect(try await first.listed().map(\.node.id) == [first.name, second.name])
-            #expect(try await second.listed().map(\.node.id) == [first.name, second.name])
+            dead.kill()
+            for node in [first, second] { try await node.sees([(dead, "dead")]) }
+            let undrained = try await first.run("node", "remove", dead.name)
+            #expect(undrained.status == 5 && undrained.errors.contains("--gone"), "\(undrained)")
+            #expect(try await first.sctl("node", "remove", "--gone", dead.name) == "\(dead.name) removed\n")
+            for node in [first, second] {
+                #expect(try await node.listed().map(\.node.id) == [first.name, second.name])
+            }
         }
     }
 
@@ -137,9 +143,11 @@ struct ClusterTests {
             try await cluster.form()
             let names = cluster.nodes.map(\.name)
             let rows = try await eventually("all have pinged all", every: .milliseconds(500)) { () -> [[Substring]]? in
-                let lines = try await cluster.nodes[1].sctl("cluster", "rtt").split(separator: "\n")
-                let cells = lines.map { $0.split(separator: " ") }
-                return cells.dropFirst().allSatisfy { $0.count == 4 } ? cells : nil
+                let lines = try await cluster.nodes[1].run("cluster", "health", "--verbose").output.split(
+                    separator: "\n"
+                )
+                let cells = lines.drop { !$0.hasPrefix("FROM") }.map { $0.split(separator: " ") }
+                return cells.count == 4 && cells.dropFirst().allSatisfy { $0.count == 4 } ? cells : nil
             }
             #expect(rows[0] == ["FROM", "\\", "TO"] + names.map { $0[...] })
             for (index, row) in rows.dropFirst().enumerated() {

@@ -44,7 +44,7 @@ struct ContainerSecurityTests {
             #expect(try await sctl("apps", "create", "-f", plain).status == 8)
             #expect(try await sctl("apps", "delete", "tool").status == 8)
             #expect(try await sctl("apps", "scale", "tool", "2").status == 0)
-            #expect(try await node.sctl("why", "tool").contains("app/tool"))
+            #expect(try await node.sctl("why", "--verbose", "tool").contains("app/tool"))
             try await node.sctl("apps", "delete", "tool")
             try await eventually("no socket is left") {
                 try await ChildProcess.check("ls", ["\(node.stateDirectory)/app-sockets"]).isEmpty ? true : nil

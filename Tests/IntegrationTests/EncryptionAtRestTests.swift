@@ -26,7 +26,7 @@ struct EncryptionAtRestTests {
                 try await first.listed().filter { $0.node.status == "alive" }.count == 1 ? true : nil
             }
             #expect(try await first.run("cluster", "rotate").status != 0)
-            try await first.sctl("cluster", "keys", "rotate")
+            try await first.sctl("cluster", "rotate", "--gossip-key")
             try await deploy("during", image: image, on: first)
             try await second.start()
             try await cluster.seeEachOther()

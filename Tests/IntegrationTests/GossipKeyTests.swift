@@ -12,35 +12,22 @@ struct GossipKeyTests {
         try await StellarCluster.with(3) { cluster in
             try await cluster.form(["--gossip-key", Self.old])
             let (first, second, third) = (cluster.nodes[0], cluster.nodes[1], cluster.nodes[2])
-            // Run each step on a different node.
-            let added = try await first.agreed("cluster", "keys", "add", Self.new)
-            #expect(added.hasSuffix(" added on 3 nodes\n"))
-            let fingerprint = String(added.prefix(16))
-            let used = try await second.agreed("cluster", "keys", "use", fingerprint)
-            #expect(used == "\(fingerprint) in use on 3 nodes\n")
+            let old = try first.gossipKeys()
+            try await second.sctl("cluster", "rotate", "--gossip-key")
             try await cluster.seeEachOther()
-            let early = try await third.run("cluster", "keys", "remove", fingerprint)
-            #expect(early.status == 7 && early.errors.contains(fingerprint), "\(early)")
-            try await third.sctl("cluster", "keys", "remove", Self.old)
-            let list = try await second.sctl("cluster", "keys", "list").split(separator: "\n")
-            #expect(list.count == 2, "\(list)")
-            #expect(list[1].split(separator: " ") == [fingerprint[...], "AES-256", "3", "of", "3", "3", "of", "3"])
+            let new = try first.gossipKeys()
+            #expect(new != old && new.map(\.count) == [32])
+            for node in cluster.nodes { #expect(try node.gossipKeys() == new) }
 
-            // A dead node misses the change, and the error names that node.
             third.kill()
             try await first.sees([(third, "dead")])
-            let partly = try await first.run("cluster", "keys", "add", String(repeating: "2d", count: 24))
-            #expect(
-                partly.status == 5 && partly.errors.contains(third.name) && partly.errors.contains("node is down"),
-                "\(partly)"
-            )
             // The flag contains a removed key. The daemon uses its stored keyring instead, and logs a warning.
             try await third.start()
             try await cluster.seeEachOther()
             #expect(third.logs(" warning ", "--gossip-key", "gossip-keys.json"))
             for node in cluster.nodes {
                 let log = node.logged()
-                #expect(!log.contains(Self.old) && !log.contains(Self.new))
+                #expect(!log.contains(Self.old) && !new.contains { log.contains($0.base64EncodedString()) })
                 let keyring = "\(node.directory)/data/gossip-keys.json"
                 #expect(try FileManager.default.attributesOfItem(atPath: keyring)[.posixPermissions] as? Int == 0o600)
             }
@@ -92,19 +79,15 @@ extension StellarCluster.Node {
         var last_error: String?
     }
 
-    /// Retries an `sctl` command until it succeeds on all nodes, because a busy node may time out.
-    fileprivate func agreed(_ arguments: String...) async throws -> String {
-        try await eventually(arguments.joined(separator: " "), every: .milliseconds(200)) {
-            let result = try await ChildProcess.run(BuiltProduct.path("sctl"), ["--addr", socket] + arguments)
-            return result.status == 0 ? result.output : nil
-        }
+    private struct Health: Decodable {
+        var peers: [Peer]
     }
 
-    /// Waits until `cluster peers` shows why a declared peer is not joined.
+    /// Waits until `cluster health --verbose` shows why a declared peer is not joined.
     fileprivate func hasPeerError(_ address: String) async throws {
         try await eventually("\(name) shows why it cannot join \(address)", every: .milliseconds(200)) { () -> Bool? in
-            let text = try await sctl("cluster", "peers", "--output", "json")
-            let peers = try JSONDecoder().decode([Peer].self, from: Data(text.utf8))
+            let text = try await run("cluster", "health", "--verbose", "--output", "json").output
+            let peers = try JSONDecoder().decode(Health.self, from: Data(text.utf8)).peers
             let peer = peers.first { $0.address.hasPrefix(address) }
             return peer?.declared == true && peer?.status == "unreachable" && peer?.last_error?.isEmpty == false
                 ? true : nil

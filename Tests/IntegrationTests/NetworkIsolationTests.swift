@@ -40,7 +40,10 @@ struct NetworkIsolationTests {
             for (networks, expected) in [(shared, "cache"), ("", ""), (shared, "cache")] {
                 try await deploy("cache", on: far, image: image, networks: networks)
                 try await blogGets(expected)
-                #expect(try await far.sctl("why", "cache").contains("reached by blog.main") == (networks == shared))
+                #expect(
+                    try await far.sctl("why", "--verbose", "cache").contains("reached by blog.main")
+                        == (networks == shared)
+                )
             }
             // An update of the rules that fails is hidden by a complete reload, which gives the table a new handle.
             let table = ["nft", "--handle", "list", "table", "ip", "stellar-stellar0"]

@@ -10,7 +10,9 @@ struct NodeKeyTests {
     private func call(_ nodes: [StellarCluster.Node]) async throws {
         for node in nodes {
             try await eventually("\(node.name) calls all nodes") {
-                try await node.run("cluster", "keys", "list").output.contains("\(nodes.count) of \(nodes.count)")
+                // A node has a store state only if it responded.
+                let table = try await node.run("cluster", "health", "--verbose").output
+                return table.matches(of: #/ (converged|behind) /#).count == nodes.count
                     ? true : nil
             }
         }

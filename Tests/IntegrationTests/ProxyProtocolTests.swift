@@ -163,8 +163,8 @@ struct ProxyProtocolTests {
         }
     }
 
-    /// The nodes start with `--insecure` from a copy of the binaries, so that the restart is also an upgrade.
-    @Test func insecureClusterIsSecuredUnderLoadDespiteFailures() async throws {
+    /// The nodes start from a copy of the binaries, so that the restart is also an upgrade.
+    @Test func upgradeUnderLoadKeepsProxiesAndContainers() async throws {
         try await StellarCluster.with(3, containerd: .shared) { cluster in
             let image = try await cluster.push("webapp", WebApp.image())
             let (first, late) = (cluster.nodes[0], cluster.nodes[2])
@@ -186,12 +186,8 @@ struct ProxyProtocolTests {
             let caddies = try proxies()
             let upgrade = try await WebApp.load("web.test", socketsTo: "web.test", from: first) {
                 for node in cluster.nodes {
-                    // Fails in the first step, at the nodes that still have the flag.
-                    let errors = try await first.run("cluster", "secure").errors
-                    #expect(errors.contains("--insecure"), "\(errors)")
                     await node.stop()
                     node.usePrograms(in: nil)
-                    node.flags.removeAll { $0 == "--insecure" }
                     try await node.start()
                     try await cluster.seeEachOther()
                 }
@@ -206,28 +202,9 @@ struct ProxyProtocolTests {
                 let upgraded = BuiltProduct.path("stellar")
                 return commands.count == 3 && commands.allSatisfy { $0.contains(upgraded) } ? true : nil
             }
-            #expect(try await first.run("cluster", "health").errors.contains("cluster secure"))
-            let securing = try await WebApp.load("web.test", socketsTo: "web.test", from: first) {
-                // One node fails the second step, and the command is not repeated.
-                let obstacle = "\(late.dataDirectory)/gossip-keys.json"
-                try FileManager.default.createDirectory(atPath: obstacle, withIntermediateDirectories: false)
-                #expect(try await first.run("cluster", "secure").errors.contains("has not switched yet"))
-                try FileManager.default.removeItem(atPath: obstacle)
-                try await eventually("all nodes are secured") {
-                    try await late.run("cluster", "keys", "list").output.contains("3 of 3") ? true : nil
-                }
-                // Each proxy created its own CA for private names. Wait for a reconcile pass in which they adopt the
-                // oldest one.
-                try await Task.sleep(for: .seconds(6))
-            }
-            #expect(securing.failed == 0 && securing.closed == 0, "\(securing)")
             #expect(try await tasks() == before)
             #expect(try proxies() == caddies)
-            for node in cluster.nodes { try await node.sctl("proxy", "reload") }
-            try await eventually("the proxies have one authority") {
-                let files = cluster.nodes.map { "\($0.dataDirectory)/proxy/storage/pki/authorities/local/root.crt" }
-                return Set(files.map { try? String(contentsOfFile: $0, encoding: .utf8) }).count == 1 ? true : nil
-            }
+
         }
     }
 
@@ -251,7 +228,7 @@ struct ProxyProtocolTests {
                 }
             }
             await removed.stop()
-            try await first.sctl("cluster", "remove", "--rotate", removed.name)
+            try await first.sctl("node", "remove", "--gone", "--force", "--rotate", removed.name)
             for node in cluster.nodes.dropLast() {
                 try await eventually("\(node.name) uses the new CA") { () -> Bool? in
                     guard try await !isTrusted(node, byRootOf: removed) else { return nil }
@@ -303,7 +280,9 @@ struct ProxyProtocolTests {
             node.useSandbox(["env", "PATH=\(node.directory):/usr/sbin"])
             try await node.start()
             func says(_ text: String) async throws {
-                try await eventually(text) { try await "\(node.run("proxy", "status"))".contains(text) ? true : nil }
+                try await eventually(text) {
+                    try await "\(node.run("proxy", "list", "--status"))".contains(text) ? true : nil
+                }
             }
             let app = shellApp("web", image, "exec /webapp serve 8080", #", "endpoints": ["web.test:8080/https"]"#)
             let deploy = try await node.run("deploy", "-f", node.file("web.json", app))

@@ -12,7 +12,7 @@ struct ProxyTests {
             try await cluster.form()
             try await cluster.haveRoutes()
             let before = try await [first.steadyLeftovers(), second.steadyLeftovers()]
-            #expect(try await first.sctl("proxy", "status").contains("no app has an http endpoint"))
+            #expect(try await first.sctl("proxy", "list", "--status").contains("no app has an http endpoint"))
             let app = try first.file("web.json", Self.app("web", image, host: "plain.test", replicas: 2))
             let safe = try first.file("safe.json", Self.app("safe", image, host: "*.safe.test", isSecure: true))
             try await first.sctl("apps", "create", "-f", app)
@@ -73,7 +73,7 @@ struct ProxyTests {
                 #expect(try await node.visit("http://plain.test\(place)").status != 200, "\(place)")
             }
             #expect(try await node.visit("http://plain.test/administration").status == 404, "the page's own")
-            let list = try await node.sctl("proxy", "status")
+            let list = try await node.sctl("proxy", "list", "--status")
             #expect(list.contains("plain.test/admin "), "\(list)")
 
             // Raw Caddy directives cover settings that have no field in the app file.
@@ -195,7 +195,7 @@ struct ProxyTests {
             let deploy = try await node.run("apps", "create", "-f", app)
             #expect(deploy.errors.contains("port 80 is in use by busybox"), "\(deploy)")
             try await eventually("the status names the other server") {
-                try await node.sctl("proxy", "status").contains("port 80 is in use by busybox") ? true : nil
+                try await node.sctl("proxy", "list", "--status").contains("port 80 is in use by busybox") ? true : nil
             }
             let health = try await node.run("cluster", "health")
             #expect(health.status != 0 && health.errors.contains("port 80 is in use by busybox"), "\(health)")
@@ -213,7 +213,7 @@ struct ProxyTests {
             }
             other.kill()
             try await eventually("the status has Caddy's error") {
-                try await node.sctl("proxy", "status").contains("address already in use") ? true : nil
+                try await node.sctl("proxy", "list", "--status").contains("address already in use") ? true : nil
             }
             for command in [try await node.run("cluster", "health"), try await node.run("apps", "create", "-f", app)] {
                 #expect(command.errors.contains("address already in use"), "\(command)")

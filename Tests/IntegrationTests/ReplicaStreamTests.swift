@@ -44,49 +44,6 @@ struct ReplicaStreamTests {
         }
     }
 
-    @Test func subscribersReceiveMessagesFromOtherNodes() async throws {
-        try await StellarCluster.with(2) { cluster in
-            try await cluster.form()
-            let (first, second) = (cluster.nodes[0], cluster.nodes[1])
-            let sockets = (first.socket, second.socket)
-            let received = try await withThrowingTaskGroup(of: Set<String>.self) { group in
-                group.addTask {
-                    try await APIClient.connected(to: StellarEndpoint(sockets.1)) { client in
-                        var subjects: Set<String> = []
-                        do {
-                            try await client.events.subscribe(to: ">") { message in
-                                subjects.insert(message.subject)
-                                if subjects.count == 2 { throw CancellationError() }
-                            }
-                        } catch is CancellationError {}
-                        do {
-                            try await client.events.subscribe(to: "stellar.services.events.v1") { message in
-                                let event = try ReplicaLogRecord(unpackingAny: message.data)
-                                #expect(String(decoding: event.text, as: UTF8.self).contains("shop.internal"))
-                                throw CancellationError()
-                            }
-                        } catch is CancellationError {}
-                        return subjects
-                    }
-                }
-                // Messages are not stored, and the subscriber may not have connected yet.
-                group.addTask {
-                    try await APIClient.connected(to: StellarEndpoint(sockets.0)) { client in
-                        while true {
-                            try await client.events.publish(.with { $0.subject = "shop.orders" })
-                            let record = NameserverRecord.with { ($0.type, $0.value) = (.a, "10.0.0.1") }
-                            try await client.nameserver.create("shop.internal", [record])
-                            try await Task.sleep(for: .milliseconds(300))
-                        }
-                    }
-                }
-                defer { group.cancelAll() }
-                return try await group.next()
-            }
-            #expect(received == ["shop.orders", "stellar.services.nameserver.v1"])
-        }
-    }
-
     private typealias Node = StellarCluster.Node
 
     private func logs(_ first: Node, _ second: Node, _ ids: [String]) async throws {

@@ -52,7 +52,25 @@ struct RolloutTests {
             }
             let text = try await cluster.nodes[1].sctl("apps", "inspect", "shop")
             #expect(text.contains("Rolled back: shop.web.2 failed") && !text.contains("Rollout:"), "\(text)")
-            #expect(try await node.run("apps", "rollout", "undo", "shop").status == 7)
+            #expect(try await node.run("apps", "rollout", "resume", "shop").status == 7)
+        }
+    }
+
+    @Test func rollbackCancelsARollout() async throws {
+        try await StellarCluster.with(1, containerd: .shared) { cluster in
+            let (image, node) = (try await cluster.push("busybox", .busybox()), cluster.nodes[0])
+            try await cluster.form()
+            try await node.sctl("apps", "create", "-f", node.file("1.json", app(image, 1)))
+            #expect(try await node.sctl("why", "shop").split(separator: "\n").count == 1)
+            let file = try node.file("2.json", app(image, 2, time: "2m"))
+            async let update = node.run("apps", "create", "-f", file)
+            try await eventually("the rollout has started") {
+                try await node.sctl("why", "shop").hasPrefix("A rollout is in progress") ? true : nil
+            }
+            try await node.sctl("rollback", "shop")
+            #expect(try await update.status != 0)
+            #expect(try await Set(versions(cluster).values) == ["1"])
+            #expect(try await node.sctl("why", "shop").contains("undone by a user"))
         }
     }
 
@@ -65,15 +83,16 @@ struct RolloutTests {
             let file = try first.file("2.json", app(image, 2, time: "3s"))
             async let created = first.run("apps", "create", "-f", file)
             try await eventually("a replica has the new version") {
-                let status = try await second.sctl("apps", "rollout", "status", "shop")
-                return status.hasPrefix("running\n") && status.contains("new") && status.contains("old") ? true : nil
+                let status = try await second.sctl("apps", "inspect", "shop", "-o", "json")
+                let isMixed = status.contains(#""former": true"#) && status.contains(#""former": false"#)
+                return try await second.sctl("why", "shop").contains("A rollout is in progress") && isMixed ? true : nil
             }
             first.kill()
             _ = try await created
             // The killed node's containers keep running. The other node updates its own replicas, and leaves the rest
             // pending until the first node returns.
             try await eventually("the other node has completed it", within: .seconds(90)) {
-                try await second.sctl("apps", "rollout", "status", "shop").contains("shop has no rolling") ? true : nil
+                try await second.sctl("apps", "inspect", "shop").contains("Rollout:") ? nil : true
             }
             try await first.start()
             try await eventually("all have the new version", within: .seconds(60)) {

@@ -68,7 +68,8 @@ struct SecretsTests {
             #expect(try await front.run("secrets", "rm", "shop.pw").errors.contains("is used by shop.web"))
 
             printed += failed.errors + front.logged() + home.logged()
-            for verb in ["history", "why", "events"] { printed += try await front.sctl(verb, "shop") }
+            for verb in ["history", "events"] { printed += try await front.sctl(verb, "shop") }
+            printed += try await front.sctl("why", "--verbose", "shop")
             printed += try await front.sctl("secrets", "list", "-o", "json")
             printed += try await front.sctl("apps", "inspect", "shop", "-o", "json")
             printed += try await home.ctr("containers", "info", "shop.other.0")

@@ -31,7 +31,7 @@ struct SecuredClusterTests {
             let nobody = ["setpriv", "--reuid=65534", "--clear-groups"]
             #expect(try await first.inside(nobody + dualStack).status == Self.refused)
             // The cluster's keys are readable only by root, and gossip is encrypted.
-            #expect(try await first.sctl("cluster", "keys", "list").contains("AES-256"))
+            #expect(try first.gossipKeys().map(\.count) == [32])
         }
     }
 
@@ -144,7 +144,7 @@ struct SecuredClusterTests {
             let login = try await sctl("login", path)
             #expect(login.status == 0, "\(login)")
             #expect(try await sctl("cluster", "nodes").output.contains(second.name))
-            #expect(try await sctl("cluster", "keys", "add", String(repeating: "1c", count: 32)).status == Self.refused)
+            #expect(try await sctl("cluster", "rotate", "--gossip-key").status == Self.refused)
             // The other node accepts the login too.
             await first.stop()
             #expect(try await sctl("apps", "list").status == 0)
@@ -159,17 +159,17 @@ struct SecuredClusterTests {
             let (first, second, third) = (cluster.nodes[0], cluster.nodes[1], cluster.nodes[2])
             third.kill()
             try await first.sees([(third, "dead")])
-            try await second.sctl("cluster", "keys", "rotate")
-            #expect(try await first.sctl("cluster", "keys", "list").split(separator: "\n").count == 2)
+            try await second.sctl("cluster", "rotate", "--gossip-key")
+            #expect(try Set(first.gossipKeys() + second.gossipKeys()).count == 1)
             try await third.start()
             try await cluster.seeEachOther()
 
-            #expect(try await third.run("cluster", "remove", third.name).status != 0)
+            #expect(try await third.run("node", "remove", "--gone", "--force", third.name).status != 0)
             let own = "\(third.dataDirectory)/pki/node"
             let call = [BuiltProduct.path("sctl"), "--addr", "\(second.address):9000", "cluster", "nodes"]
             let files = ["--cert", "\(own).pem", "--key", "\(own).key", "--skip-verify"]
             #expect(try await third.inside(call + files).status == 0)
-            let removed = try await first.run("cluster", "remove", third.name)
+            let removed = try await first.run("node", "remove", "--gone", "--force", third.name)
             #expect(removed.status == 0, "\(removed)")
             try await eventually("another node refuses its certificate") {
                 try await third.inside(call + files).status == Self.refused ? true : nil
@@ -211,11 +211,11 @@ struct SecuredClusterTests {
             try await third.start()
             try await cluster.seeEachOther()
             try await second.sctl("cluster", "token", "create")
-            let keys = try await first.sctl("cluster", "keys", "list")
+            let keys = try first.gossipKeys()
             try await second.sctl("cluster", "rotate")
-            #expect(try await first.sctl("cluster", "keys", "list") != keys)
+            #expect(try first.gossipKeys() != keys)
             #expect(try await !counts())
-            #expect(try await first.sctl("cluster", "token", "list").split(separator: "\n").count <= 1)
+            #expect(try await first.sctl("cluster", "access", "list", "--tokens").split(separator: "\n").count <= 1)
             // New connections, and new processes, use the new certificates.
             for node in cluster.nodes {
                 await node.stop()
@@ -226,7 +226,7 @@ struct SecuredClusterTests {
         }
     }
 
-    /// After a theft, the operator must be able to rotate without waiting for `cluster remove` to forget the node.
+    /// After a theft, the operator must be able to rotate without waiting for `node remove --gone` to forget the node.
     @Test func removedNodeDoesNotDelayRotation() async throws {
         try await StellarCluster.with(3) { cluster in
             try await cluster.form()
@@ -235,7 +235,7 @@ struct SecuredClusterTests {
                 try cluster.nodes.map { try Data(contentsOf: URL(filePath: "\($0.dataDirectory)/pki/authority.pem")) }
             }
             let before = try authorities()
-            let command = ["--addr", first.socket, "cluster", "remove", stolen.name]
+            let command = ["--addr", first.socket, "node", "remove", "--gone", "--force", stolen.name]
             let removal = try BackgroundProcess(BuiltProduct.path("sctl"), command, log: "\(first.directory)/removal")
             defer { removal.kill() }
             try await eventually("the node is refused") {
@@ -274,37 +274,16 @@ struct SecuredClusterTests {
         }
     }
 
-    /// Starts from an insecure cluster, as earlier versions created.
-    @Test func insecureClusterCanBeSecured() async throws {
-        try await StellarCluster.with(3) { cluster in
+    @Test func joinTokenDoesNotSecureANodeOfAnInsecureCluster() async throws {
+        try await StellarCluster.with(2) { cluster in
             try await cluster.form(["--insecure"])
             let first = cluster.nodes[0]
-            #expect(try await first.run("cluster", "secure").errors.contains("--insecure"))
-            // A join token does not secure a node of an insecure cluster.
             await first.stop()
-            let flags = first.flags
             first.flags = ["--peer", cluster.nodes[1].address, "--join", "stl1-token"]
             try first.launch()
             #expect(try await eventually("it ends") { first.daemon?.status } == 78)
             #expect(first.logs("contains the data of an unsecured cluster"))
-            first.flags = flags
-            for node in cluster.nodes {
-                await node.stop()
-                node.flags.removeAll { $0 == "--insecure" }
-                try await node.start()
-            }
-            try await cluster.seeEachOther()
-            let stranger = ["nsenter", "--net=/run/netns/\(cluster.nodes[1].namespace)", BuiltProduct.path("sctl")]
-            let call = Array(stranger.dropFirst()) + ["--addr", "\(first.address):9000", "cluster", "nodes"]
-            #expect(try await ChildProcess.run(stranger[0], call).status == 0)
-            try await first.write("before", "kept")
-            try await cluster.nodes[1].sctl("cluster", "secure")
-            try await eventually("strangers are refused") {
-                try await ChildProcess.run(stranger[0], call).status == Self.refused ? true : nil
-            }
-            try await cluster.seeEachOther()
-            try await cluster.agree(on: ["before": ["kept"]])
-            #expect(try await first.sctl("cluster", "keys", "list").contains("3 of 3"))
+
         }
     }
 }

@@ -10,7 +10,7 @@ struct StreamFaultTests {
             let script = "while :; do echo line; usleep 100000; done"
             try await host.sctl("apps", "create", "-f", host.file("talk.json", shellApp("talk", image, script)))
             let client = "\(BuiltProduct.path("sctl")) --addr unix://\(host.stateDirectory)/stellar.sock"
-            for stream in ["logs -f talk", "attach talk", "exec talk -- sh -c '\(script)'"] {
+            for stream in ["logs -f talk", "exec talk -- sh -c '\(script)'"] {
                 // The reader closes the pipe.
                 let first = try await ChildProcess.run(
                     "timeout",
@@ -18,7 +18,7 @@ struct StreamFaultTests {
                 )
                 #expect(first.status == 0 && first.output.split(separator: "\n").count == 1, "\(stream): \(first)")
             }
-            for stream in ["logs -f talk", "events -f", "attach talk", "exec talk -- sh -c '\(script)'"] {
+            for stream in ["logs -f talk", "events -f", "exec talk -- sh -c '\(script)'"] {
                 // Ctrl-C.
                 let interrupted = try await ChildProcess.run(
                     "timeout",

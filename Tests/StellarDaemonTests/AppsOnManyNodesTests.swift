@@ -374,6 +374,12 @@ struct AppsOnManyNodesTests {
                 },
                 "\(here)"
             )
+            let short = try await nodes["n1"].view.why("demo", isVerbose: false)
+            #expect(short.first?.hasPrefix("demo.job.0 on n2 will restart in ") == true, "\(short)")
+            #expect(short.dropFirst().first?.hasSuffix("sctl logs demo.job.0") == true, "\(short)")
+            #expect(
+                try await nodes["n1"].view.why("demo.web", isVerbose: false) == ["demo.web: 1 of 1 replica running."]
+            )
             let there = try await nodes["n2"].view.why("demo.job")
             #expect(there.contains { $0.hasPrefix("n2 ") && $0.contains("received this change at 20") }, "\(there)")
             try await nodes["n1"].apps.delete("demo") { _ in }

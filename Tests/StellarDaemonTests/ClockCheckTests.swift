@@ -27,7 +27,7 @@ struct ClockCheckTests {
         #expect(ClockCheck.problem(lead: .seconds(86_400 * 400))?.contains("1 year") == true)
         // The correction waits for every node.
         let problem = ClockCheck.problem(lead: .seconds(900), absent: ["old"])
-        #expect(problem?.contains("sctl cluster forget old") == true)
+        #expect(problem?.contains("sctl node remove --gone old") == true)
     }
 }
 

@@ -151,7 +151,7 @@ struct ClusterServiceTests {
 
     @Test func leaveAffectsTheCalledNode() async throws {
         try await FakeClusterNode.with(["a", "b"]) { nodes in
-            try await nodes["b"]?.client.cluster.leave()
+            try await nodes["a"]?.client.cluster.evict(.with { $0.node = "b" })
             #expect(nodes["b"]?.gossip.done == ["leave"] && nodes["a"]?.gossip.done == [])
         }
     }
@@ -203,10 +203,10 @@ struct ClusterKeysTests {
     private static let new = key(2)
 
     private static func request(
-        _ change: ClusterChangeKeysRequest.Change,
+        _ change: PeerNodeChangeKeysRequest.Change,
         _ key: GossipKey,
         byFingerprint: Bool = false
-    ) -> ClusterChangeKeysRequest {
+    ) -> PeerNodeChangeKeysRequest {
         .with {
             $0.change = change
             if byFingerprint { $0.fingerprint = key.fingerprint } else { $0.key = Data(key.bytes) }
@@ -217,17 +217,13 @@ struct ClusterKeysTests {
         let rings = ["a": Keyring(Self.old), "b": Keyring(Self.old)]
         try await FakeClusterNode.with(["a", "b"], keys: rings) { nodes in
             let a = try #require(nodes["a"])
-            let added = try await a.client.cluster.changeKeys(Self.request(.add, Self.new))
+            let added = try await a.changeKey(Self.request(.add, Self.new))
             #expect(added.fingerprint == Self.new.fingerprint)
             #expect(added.nodes.map(\.node) == ["a", "b"] && added.nodes.allSatisfy(\.error.isEmpty))
-            _ = try await nodes["b"]?.client.cluster.changeKeys(Self.request(.use, Self.new, byFingerprint: true))
-            let between = try await a.client.cluster.keys()
-            #expect(between.keys.map(\.fingerprint) == [Self.new.fingerprint, Self.old.fingerprint])
-            #expect(between.keys.map(\.size) == [32, 16])
-            #expect(between.keys.map(\.nodes) == [["a", "b"], ["a", "b"]])
-            #expect(between.keys.map(\.primaryOn) == [["a", "b"], []])
-            _ = try await a.client.cluster.changeKeys(Self.request(.remove, Self.old))
-            #expect(try await a.client.cluster.keys().keys.map(\.fingerprint) == [Self.new.fingerprint])
+            _ = try await nodes["b"]?.changeKey(Self.request(.use, Self.new, byFingerprint: true))
+            let between = await a.cluster.keys().rings.map { $0.keys.map(\.fingerprint) }
+            #expect(between == Array(repeating: [Self.new.fingerprint, Self.old.fingerprint], count: 2))
+            _ = try await a.changeKey(Self.request(.remove, Self.old))
             for node in nodes.values {
                 #expect(
                     node.gossip.done == [
@@ -247,7 +243,7 @@ struct ClusterKeysTests {
             try FakeClusterNode.member("left", api: nowhere, state: .left),
         ]
         try await FakeClusterNode.with(["a"], keys: ["a": Keyring(Self.old)], others: others) { nodes in
-            let response = try #require(try await nodes["a"]?.client.cluster.changeKeys(Self.request(.add, Self.new)))
+            let response = try #require(try await nodes["a"]?.changeKey(Self.request(.add, Self.new)))
             #expect(response.nodes.map(\.node) == ["a", "gone", "dead"])
             #expect(response.nodes[1].error.contains(nowhere))
             #expect(response.nodes[2].error.contains("node is down"))
@@ -270,7 +266,7 @@ struct ClusterKeysTests {
                 ),
                 (.init(), .invalidArgument, "add, use or remove"),
             ] {
-                let error = await #expect(throws: RPCError.self) { try await a.client.cluster.changeKeys(request) }
+                let error = await #expect(throws: RPCError.self) { try await a.changeKey(request) }
                 #expect(error?.code == code && error?.message.contains(text) == true, "\(error)")
             }
             #expect(nodes.values.allSatisfy { $0.gossip.done.isEmpty })
@@ -280,7 +276,7 @@ struct ClusterKeysTests {
     @Test func keyChangeWithoutEncryptionSuggestsGossipKeyFlag() async throws {
         try await FakeClusterNode.with(["a", "b"], keys: ["b": Keyring(Self.old)]) { nodes in
             let error = await #expect(throws: RPCError.self) {
-                try await nodes["b"]?.client.cluster.changeKeys(Self.request(.add, Self.new))
+                try await nodes["b"]?.changeKey(Self.request(.add, Self.new))
             }
             #expect(error?.message.contains("not encrypted on a") == true, "\(error)")
             #expect(error?.message.contains("--gossip-key") == true)
@@ -291,12 +287,27 @@ struct ClusterKeysTests {
         try await FakeClusterNode.with(["a"], keys: ["a": Keyring(Self.old)]) { nodes in
             let a = try #require(nodes["a"])
             for number in 2...KeyringKeeper.maximumKeys {
-                _ = try await a.client.cluster.changeKeys(Self.request(.add, Self.key(UInt8(number))))
+                _ = try await a.changeKey(Self.request(.add, Self.key(UInt8(number))))
             }
             let error = await #expect(throws: RPCError.self) {
-                try await a.client.cluster.changeKeys(Self.request(.add, Self.key(200)))
+                try await a.changeKey(Self.request(.add, Self.key(200)))
             }
             #expect(error?.code == .resourceExhausted)
+        }
+    }
+}
+
+extension FakeClusterNode {
+    fileprivate func changeKey(
+        _ request: PeerNodeChangeKeysRequest
+    ) async throws -> (fingerprint: String, nodes: [ClusterNodeOutcome]) {
+        do {
+            let result = try await cluster.changeKey(
+                GossipKeyChange(request.change, key: request.key, fingerprint: request.fingerprint)
+            )
+            return (result.fingerprint, result.outcomes.map(ClusterNodeOutcome.init))
+        } catch {
+            throw RPCError(of: error)
         }
     }
 }

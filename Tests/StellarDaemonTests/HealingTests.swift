@@ -142,7 +142,10 @@ struct HealingTests {
             try await nodes["n1"].apps.create(app(1) { $0.node = "n2" }) { _ in }
             nodes.takeDown("n2")
             let advice = try await nodes["n1"].view.why("demo").last ?? ""
-            #expect(advice.hasSuffix("If n2 is gone for good, run: sctl cluster forget --move-apps n2."), "\(advice)")
+            #expect(
+                advice.hasSuffix("If n2 is gone for good, run: sctl node remove --gone --move-apps n2."),
+                "\(advice)"
+            )
             for value in [[UInt8(1)], nil] {
                 try await nodes["n1"].store.write([StoreChange(Tables.nodeInfo.storeKey("n2"), value)])
             }

@@ -24,7 +24,10 @@ extension Route {
                 .versions
         },
         .json("GET", "/v1/apps/{name}/why", summary: "Explains the state of an app, service or replica.") { call in
-            let request = ApplicationWhyRequest.with { $0.name = call["name"] }
+            let request = ApplicationWhyRequest.with {
+                $0.name = call["name"]
+                $0.verbose = true
+            }
             return try await call.call(Methods.Application.why, request, returning: ApplicationWhyResponse.self).lines
         },
         .json("GET", "/v1/jobs", summary: "Lists the jobs and their recent runs.") { try await $0.jobs() },

@@ -191,7 +191,7 @@ extension ClusterSnapshot {
 /// The kinds of alerts. `make reference` copies their comments to `Docs/Reference/Metrics.md`.
 extension Alert {
     /// Critical. A node is down or unreachable, or its daemon has been stopped for over a minute. Drained nodes are
-    /// excluded. If the node is gone permanently, run `sctl cluster remove NODE`.
+    /// excluded. If the node is gone permanently, run `sctl node remove --gone NODE`.
     static let nodeDown = "node_down"
     /// Critical. The reporting node has lost contact with two or more nodes, and no longer has a majority.
     static let partition = "partition"

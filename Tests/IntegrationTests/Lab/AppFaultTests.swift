@@ -93,7 +93,8 @@ struct AppFaultTests {
         }
         #expect(try await node.running().isEmpty)
         #expect(try await node.apps().isEmpty)
-        for command in [["network", "list"], ["cluster", "status"], ["cluster", "nodes"], ["nameserver", "list"]] {
+        #expect(try await node.run("cluster", "health", "--verbose").output.contains("converged"))
+        for command in [["network", "list"], ["cluster", "nodes"], ["nameserver", "list"]] {
             try await node.sctl(command[0], command[1])
         }
     }

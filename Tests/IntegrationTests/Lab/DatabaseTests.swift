@@ -194,7 +194,7 @@ struct DatabaseTests {
         // Forgetting the node does not choose between the copy and an empty volume.
         await home.stop()
         try await eventually("the node is forgotten", every: .milliseconds(300)) {
-            try await spare.sctl("cluster", "forget", "--move-apps", home.name)
+            try await spare.sctl("node", "remove", "--gone", "--move-apps", home.name)
         }
         try await lab.expectWaiting(because: "volumes promote", askedOn: spare)
         try await promote(lab, on: spare, keeping: copied)

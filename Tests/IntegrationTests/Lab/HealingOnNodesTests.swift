@@ -32,7 +32,7 @@ struct HealingOnNodesTests {
             try await cluster.connected("web", among: [first, second], "\(third.name) has no power")
             let moved = home.filter { $0.node === third }
             for (id, _) in moved {
-                let why = try await second.sctl("why", id)
+                let why = try await second.sctl("why", "--verbose", id)
                 #expect(why.contains(" from \(third.name) "), "\(why)")
             }
 

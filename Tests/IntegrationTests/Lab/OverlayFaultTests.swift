@@ -1,4 +1,5 @@
 import FoundationEssentials
+import StellarAPI
 import StellarCore
 import StellarTestKit
 import Testing
@@ -146,7 +147,9 @@ struct OverlayFaultTests {
         await forgotten.stop()
         try await first.sees([(forgotten, "left")])
         #expect(try await first.leftovers() == before)
-        try await first.sctl("cluster", "forget", forgotten.name)
+        // `sctl node remove` would also revoke its key.
+        let name = forgotten.name
+        _ = try await APIClient.connected(to: StellarEndpoint(first.socket)) { try await $0.cluster.forget(name) }
         try await eventually("nothing of \(forgotten.name) is left") {
             let now = try await first.leftovers()
             return !now.contains(subnet) && !now.contains(forgotten.address) ? true : nil
@@ -206,7 +209,7 @@ struct OverlayFaultTests {
             #expect(try await third.ownSubnet() == subnets[1])
             third.kill()
             try await first.sees([(third, "dead")])
-            try await first.sctl("cluster", "forget", third.name)
+            try await first.sctl("node", "remove", "--gone", third.name)
             try await eventually("the route is withdrawn") { try await installed() == [true, false] ? true : nil }
             #expect(try await first.network().claims.count == 2)
 
@@ -337,7 +340,7 @@ struct OverlayFaultTests {
     }
 }
 
-/// The output of `sctl network inspect --output json`.
+/// The output of `sctl network list --verbose --output json`.
 private struct ListedNetwork: Decodable {
     struct Claim: Decodable {
         struct Route: Decodable {
@@ -363,7 +366,7 @@ private struct ListedNetwork: Decodable {
 
 extension StellarCluster.Node {
     fileprivate func network() async throws -> ListedNetwork {
-        let text = try await sctl("network", "inspect", "--output", "json")
+        let text = try await sctl("network", "list", "--verbose", "--output", "json")
         return try JSONDecoder().decode(ListedNetwork.self, from: Data(text.utf8))
     }
 

@@ -1,3 +1,4 @@
+import ArgumentParser
 import Testing
 
 @testable import StellarCLI
@@ -34,6 +35,17 @@ struct HelpTests {
         let text = transcript.out
         let sections = text.split(separator: "\n\n").map { $0.prefix { $0 != ":" } }
         #expect(sections.suffix(2) == ["OPTIONS", "GLOBAL OPTIONS"] && text.contains("--help"))
+    }
+
+    /// A command with two paths, such as `sctl scale` and `sctl apps scale`, counts once.
+    @Test func listsAtMost90Commands() {
+        func leaves(_ command: any ParsableCommand.Type) -> [String] {
+            let configuration = command.configuration
+            guard configuration.shouldDisplay else { return [] }
+            return configuration.subcommands.isEmpty
+                ? [configuration.abstract + configuration.discussion] : configuration.subcommands.flatMap(leaves)
+        }
+        #expect(Set(leaves(Sctl.self)).count <= 90)
     }
 
     @Test("The root's help lists every exit code")

@@ -98,7 +98,7 @@ struct ProcessTests {
                 #expect(
                     try said().hasSuffix(
                         "interrupted; the operation continues on the cluster (see: sctl why, sctl events)\n"
-                            + "to manage a rolling update: sctl apps rollout status|pause|undo APP\n"
+                            + "to manage a rolling update: sctl apps rollout pause APP, or sctl rollback APP\n"
                     )
                 )
             }

@@ -40,6 +40,14 @@ final class ScriptedDaemon: Sendable {
         unary(method) { (_: Request) in Google_Protobuf_Empty() }
     }
 
+    /// Lists nodes with the given statuses.
+    func lists(nodes: KeyValuePairs<String, String>) -> (RPCMethod, RPCMethodHandler) {
+        let listed = nodes.map { name, status in ClusterNode.with { ($0.id, $0.status) = (name, status) } }
+        return unary(StellarMethods.Cluster.nodes) { (_: ClusterNodesRequest) in
+            ClusterNodesResponse.with { $0.nodes = listed }
+        }
+    }
+
     /// A server streaming method that records its request.
     func streaming<Request: Message & Sendable, Response: Message & Sendable>(
         _ method: RPCMethod,

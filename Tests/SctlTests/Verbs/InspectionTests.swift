@@ -148,15 +148,16 @@ struct InspectionTests {
                     Self.container("example.redis.0") {
                         $0.status.state = "running"
                         $0.status.nodeStatus = "alive"
+                        $0.endpoints = [.with { ($0.protocol, $0.host) = (.http, "example.test") }]
                     }
                 ]
             },
         ]
         #expect(
             ApplicationsList.table(apps, now: 1000) == """
-                NAME                SERVICES            STATUS                               LAST SEEN
-                example             1                   running                              now
-                web                 1                   1 of 3 running, 1 on ctr-02 (dead)   3 minutes ago
+                NAME                SERVICES            STATUS                               LAST SEEN       READY   URL
+                example             1                   running                              now             1/1     http://example.test/
+                web                 1                   1 of 3 running, 1 on ctr-02 (dead)   3 minutes ago   1/3     \("")
 
                 """
         )

@@ -7,24 +7,14 @@ import Testing
 
 @testable import StellarCLI
 
-@Suite("cluster leave, forget, peers, rtt")
+@Suite("node remove, peers and round trips")
 struct MembershipVerbTests {
-    @Test("leave")
-    func leave() async throws {
-        try await ScriptedDaemon.with { daemon in
-            [daemon.accepts(StellarMethods.Cluster.leave, Google_Protobuf_Empty.self)]
-        } _: { address, daemon in
-            let transcript = Transcript()
-            #expect(await transcript.sctl("-a", address, "cluster", "leave") == .ok)
-            #expect(transcript.out == "left the cluster\n")
-            #expect(daemon.requests.count == 1)
-        }
-    }
 
-    @Test("forget: the number of nodes, and the error of each node that failed")
+    @Test("--gone: the error of each node that failed")
     func forget() async throws {
         try await ScriptedDaemon.with { daemon in
             [
+                daemon.lists(nodes: [:]),
                 daemon.unary(StellarMethods.Cluster.forget) {
                     (request: ClusterForgetRequest) -> ClusterForgetResponse in
                     switch request.node {
@@ -41,58 +31,47 @@ struct MembershipVerbTests {
                         }
                     default: throw RPCError(.notFound, "there is no node \(request.node)")
                     }
-                }
+                },
             ]
         } _: { address, _ in
             let good = Transcript()
-            #expect(await good.sctl("-a", address, "cluster", "forget", "gone") == .ok)
-            #expect(good.out == "gone forgotten by 2 nodes\n")
+            #expect(await good.sctl("-a", address, "node", "remove", "--gone", "gone") == .ok)
+            #expect(good.out == "gone removed\n")
             let half = Transcript()
-            #expect(await half.sctl("-a", address, "cluster", "forget", "half") == .unavailable)
+            #expect(await half.sctl("-a", address, "node", "remove", "--gone", "half") == .unavailable)
             #expect(half.error.contains("b: no response within 3s"), "\(half.error)")
             let wrong = Transcript()
-            #expect(await wrong.sctl("-a", address, "cluster", "forget", "x") == .notFound)
+            #expect(await wrong.sctl("-a", address, "node", "remove", "--gone", "x") == .notFound)
             let none = Transcript()
-            #expect(await none.sctl("-a", address, "cluster", "forget") == .failure)
+            #expect(await none.sctl("-a", address, "node", "remove", "--gone") == .failure)
             #expect(none.error.contains("you must specify a node"), "\(none.error)")
         }
     }
 
-    @Test(
-        "forget: all dead nodes, or those that never wrote",
-        arguments: [("--all-dead", ["dead", "ghost"]), ("--never-seen", ["ghost"])]
-    )
-    func forgetSeveral(_ option: String, _ expected: [String]) async throws {
+    @Test(arguments: ["alive", "left"]) func nodeWithAVolumeOrReplicaIsNotRemoved(status: String) async throws {
         try await ScriptedDaemon.with { daemon in
             [
-                daemon.unary(StellarMethods.Cluster.status) { (_: ClusterStatusRequest) -> ClusterStatusResponse in
-                    .with { response in
-                        response.nodes = [("a", "alive"), ("dead", "dead"), ("ghost", "dead"), ("gone", "left")].map {
-                            name,
-                            status in
-                            .with {
-                                $0.node.id = name
-                                $0.node.status = status
-                                if name == "a" {
-                                    $0.store.seen = ["a", "dead"].map { name in .with { $0.origin = name } }
-                                }
-                            }
-                        }
+                daemon.lists(nodes: ["a": "alive", "b": status]),
+                daemon.unary(StellarMethods.Cluster.schedule) { (_: ClusterScheduleRequest) in
+                    ClusterScheduleResponse.with { $0.replicas = status == "left" ? [.init()] : [] }
+                },
+                daemon.unary(StellarMethods.Volumes.list) { (_: VolumeListRequest) in
+                    VolumeListResponse.with {
+                        $0.volumes = [.with { ($0.id, $0.role, $0.use) = ("shop.data", .primary, .unused) }]
                     }
                 },
-                daemon.unary(StellarMethods.Cluster.forget) { (_: ClusterForgetRequest) -> ClusterForgetResponse in
-                    .with { $0.nodes = [.with { $0.node = "a" }] }
-                },
             ]
-        } _: { address, daemon in
+        } _: { address, _ in
             let transcript = Transcript()
-            #expect(await transcript.sctl("-a", address, "cluster", "forget", option) == .ok)
-            #expect(transcript.out == expected.map { "\($0) forgotten by 1 node\n" }.joined())
+            #expect(await transcript.sctl("-a", address, "node", "remove", "b") != .ok)
+            #expect(
+                transcript.error.contains(status == "left" ? "cannot be drained" : "still has the volumes shop.data")
+            )
         }
     }
 
     /// Services pinned to the lost node are unpinned, and one failing app does not block the others.
-    @Test("forget --move-apps: apps are created again without the node, also when it is forgotten already")
+    @Test("--move-apps: apps are created again without the node, also when it is forgotten already")
     func moveApps() async throws {
         func app(_ name: String, on node: String) -> ApplicationApp {
             .with { app in
@@ -104,6 +83,7 @@ struct MembershipVerbTests {
         let apps = [app("bad", on: "dead"), app("good", on: "dead"), app("other", on: "a")]
         try await ScriptedDaemon.with { daemon in
             [
+                daemon.lists(nodes: [:]),
                 daemon.unary(StellarMethods.Cluster.forget) { (_: ClusterForgetRequest) -> ClusterForgetResponse in
                     throw RPCError(.notFound, "there is no node dead")
                 },
@@ -124,7 +104,9 @@ struct MembershipVerbTests {
             ]
         } _: { address, daemon in
             let transcript = Transcript()
-            #expect(await transcript.sctl("-a", address, "cluster", "forget", "dead", "--move-apps") == .notRunning)
+            #expect(
+                await transcript.sctl("-a", address, "node", "remove", "--gone", "dead", "--move-apps") == .notRunning
+            )
             #expect(
                 daemon.requests.filter { $0.hasPrefix("CreateStream:") }
                     == ["bad", "good"].map {
@@ -133,7 +115,7 @@ struct MembershipVerbTests {
                     }
             )
             #expect(transcript.error.contains("bad: no node has room"), "\(transcript.error)")
-            #expect(transcript.error.contains("sctl cluster forget --move-apps dead"), "\(transcript.error)")
+            #expect(transcript.error.contains("sctl node remove --gone --move-apps dead"), "\(transcript.error)")
         }
     }
 

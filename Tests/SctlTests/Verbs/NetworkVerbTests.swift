@@ -48,9 +48,9 @@ struct NetworkVerbTests {
         )
     }
 
-    @Test("inspect: the whole network, with desired and observed routes")
+    @Test("--verbose: the whole network, with desired and observed routes")
     func inspect() {
-        let lines = lines(NetworkInspect.text(Self.overview, now: 1000))
+        let lines = lines(NetworkList.text(Self.overview, now: 1000))
         for line in [
             "network 172.16.0.0/12", "overlay vxlan, id 5461068, UDP port 4789, MTU 1450",
             "waiting try again in a moment", "172.16.4.0/22 b", "state held, claimed 1 minute ago",

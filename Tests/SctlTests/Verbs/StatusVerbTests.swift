@@ -62,13 +62,16 @@ struct StatusVerbTests {
         )
         try await ScriptedDaemon.with { daemon in
             [
+                daemon.accepts(StellarMethods.Cluster.health, ClusterHealthRequest.self),
+                daemon.accepts(StellarMethods.Cluster.peers, ClusterPeersRequest.self),
+                daemon.accepts(StellarMethods.Cluster.roundTrips, ClusterRoundTripsRequest.self),
                 daemon.unary(StellarMethods.Cluster.status) { (_: ClusterStatusRequest) -> ClusterStatusResponse in
                     .with { $0.nodes = Self.nodes.reversed() }
-                }
+                },
             ]
         } _: { address, _ in
             let transcript = Transcript()
-            #expect(await transcript.sctl("-a", address, "cluster", "status", "-o", "json") == .ok)
+            #expect(await transcript.sctl("-a", address, "cluster", "health", "--verbose", "-o", "json") == .ok)
             #expect(transcript.out.contains(#""quarantined": ["#) && transcript.out.contains(#""origin": "c""#))
             #expect(transcript.error.contains("no results from c (dead): it does not respond to pings\n"))
         }

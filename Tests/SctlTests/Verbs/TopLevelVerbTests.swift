@@ -105,7 +105,9 @@ struct TopLevelVerbTests {
         try await withDaemon { address, _ in
             let transcript = Transcript()
             #expect(await transcript.sctl("-a", address, "ls") == .ok)
-            #expect(transcript.out.split(separator: "\n").last?.split(separator: " ") == ["shop", "2", "running"])
+            #expect(
+                transcript.out.split(separator: "\n").last?.split(separator: " ") == ["shop", "2", "running", "2/2"]
+            )
             #expect(await transcript.sctl("-a", address, "ps", "shop.job") == .ok)
             #expect(transcript.out.contains(" completed "))
         }

@@ -61,6 +61,7 @@ struct VolumeVerbTests {
         try await ScriptedDaemon.with { daemon in
             [
                 listing([row("shop.data", .unreachable)], problems: [Self.problem], on: daemon),
+                daemon.lists(nodes: [:]),
                 daemon.unary(StellarMethods.Cluster.forget) { (_: ClusterForgetRequest) in ClusterForgetResponse() },
             ]
         } _: { address, daemon in
@@ -69,9 +70,9 @@ struct VolumeVerbTests {
             #expect(list.out == "shop.data\n")
             #expect(list.error == Self.problem + "\n")
             let forget = Transcript()
-            #expect(await forget.sctl("-a", address, "cluster", "forget", "a") == .ok)
+            #expect(await forget.sctl("-a", address, "node", "remove", "--gone", "a") == .ok)
             #expect(forget.error == Self.problem + "\n")
-            #expect(daemon.requests == [#"List: names: "shop""#, #"Forget: node: "a""#, #"List: node: "a""#])
+            #expect(daemon.requests == [#"List: names: "shop""#, "Nodes", #"Forget: node: "a""#, #"List: node: "a""#])
         }
     }
 

@@ -182,7 +182,7 @@ struct SubnetClaimsTests {
             Issue.record("\(machine.standing)")
             return
         }
-        #expect(reason.contains("cluster forget"))
+        #expect(reason.contains("node remove --gone"))
         let next = machine.evaluate(.init(claims: Array(claims.dropFirst(3))), now: .seconds(60))
         #expect(next?.description == "172.16.0.0/22")
     }

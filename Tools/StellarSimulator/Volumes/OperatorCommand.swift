@@ -53,7 +53,7 @@ extension ClusterSimulation {
                 // If the last command was refused, its error may say what to do first.
                 if case .failed(let error) = ledger.commands.last(where: { $0.app == name })?.outcome {
                     suggestions += error.message.split(separator: "sctl volumes ").dropFirst()
-                    if error.message.contains("sctl apps rollout undo") { suggestions.append("rollout undo") }
+                    if error.message.contains("sctl rollback") { suggestions.append("rollout undo") }
                 }
                 let choice = suggestions[Int(draw() % UInt64(suggestions.count))]
                 guard let kind = command(suggestedBy: choice) else { continue }

@@ -38,7 +38,7 @@ public enum MethodAccess: Sendable, Hashable {
             Methods.Images.list, Methods.Images.platforms, Methods.Images.logins,
             Methods.Cluster.info, Methods.Cluster.containers, Methods.Cluster.images, Methods.Cluster.nodes,
             Methods.Cluster.health, Methods.Cluster.peers, Methods.Cluster.roundTrips, Methods.Cluster.status,
-            Methods.Cluster.converge, Methods.Cluster.quarantine, Methods.Cluster.keys,
+            Methods.Cluster.converge, Methods.Cluster.quarantine,
             Methods.Node.info, Methods.Node.containers, Methods.Node.container, Methods.Node.images,
             Methods.Nameserver.info, Methods.Nameserver.lookup, Methods.Nameserver.list, Methods.Nameserver.ask,
             Methods.Network.info, Methods.Network.getSubnet, Methods.Network.subnets, Methods.Network.getIP,
@@ -47,7 +47,7 @@ public enum MethodAccess: Sendable, Hashable {
             Methods.Proxy.logs,
             Methods.Health.info, Methods.Health.health, Methods.Version.version, Methods.Datastore.info,
             Methods.Replicas.logs, Methods.Replicas.events, Methods.Replicas.usage, Methods.Access.credentials,
-            Methods.Volumes.list, Methods.Events.info, Methods.Events.endpoint, Methods.Events.subscribe,
+            Methods.Volumes.list,
             Methods.Monitor.metrics, Methods.Monitor.history, Methods.Monitor.risks, Methods.Monitor.alerts,
             Methods.Dashboard.createLink, Methods.Dashboard.tunnel,
             RPCMethod("grpc.health.v1.Health", "Check"), RPCMethod("grpc.health.v1.Health", "Watch"),
@@ -68,7 +68,7 @@ public enum MethodAccess: Sendable, Hashable {
             Methods.Volumes.create, Methods.Volumes.delete, Methods.Volumes.copy, Methods.Volumes.move,
             Methods.Volumes.backup, Methods.Volumes.undelete, Methods.Volumes.rename, Methods.Volumes.promote,
             Methods.Volumes.reset,
-            Methods.Node.pullImage, Methods.Scheduler.schedule, Methods.Events.publish,
+            Methods.Node.pullImage, Methods.Scheduler.schedule,
         ]
     }()
 
@@ -78,9 +78,8 @@ public enum MethodAccess: Sendable, Hashable {
             Methods.Access.status, Methods.Access.admit, Methods.Access.changeWindow, Methods.Access.createToken,
             Methods.Access.revokeToken, Methods.Access.grant, Methods.Access.revoke,
             Methods.Access.removeNode, Methods.Access.changeGossipKey, Methods.Access.changeAuthority,
-            Methods.Access.secureCluster,
             Methods.Application.rebalance,
-            Methods.Cluster.leave, Methods.Cluster.forget, Methods.Cluster.changeKeys, Methods.Cluster.changeQuarantine,
+            Methods.Cluster.evict, Methods.Cluster.forget, Methods.Cluster.changeQuarantine,
             Methods.Cluster.schedule,
             Methods.Datastore.acquireLock, Methods.Datastore.releaseLock, Methods.Datastore.createBucket,
             Methods.Datastore.set, Methods.Datastore.get, Methods.Datastore.search, Methods.Datastore.delete,

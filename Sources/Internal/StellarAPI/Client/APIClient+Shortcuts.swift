@@ -194,15 +194,6 @@ extension APIClient.Datastore {
     public func restore(_ data: Data) async throws { try await restore(.with { $0.data = data }) }
 }
 
-extension APIClient.Events {
-    /// Passes each new event to `body` until the task is cancelled.
-    ///
-    /// In `subject`, `*` matches one word, and a trailing `>` matches all remaining words.
-    public func subscribe(to subject: String, _ body: (EventsMessage) async throws -> Void) async throws {
-        try await subscribe(.with { $0.subject = subject }, body)
-    }
-}
-
 extension APIClient.Health {
     /// Returns the health of the called node.
     public func health() async throws -> HealthNodeHealth { try await health(.init()).health }

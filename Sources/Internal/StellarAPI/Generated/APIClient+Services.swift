@@ -80,11 +80,6 @@ extension APIClient {
         public func changeAuthority(_ request: Google_Protobuf_Empty = .init()) async throws {
             try await client.send(StellarMethods.Access.changeAuthority, request)
         }
-
-        /// Secures an open cluster. All daemons restart.
-        public func secureCluster(_ request: Google_Protobuf_Empty = .init()) async throws {
-            try await client.send(StellarMethods.Access.secureCluster, request)
-        }
     }
 
     /// The methods of `stellar.services.application.v1.Application`.
@@ -217,24 +212,14 @@ extension APIClient {
             try await client.call(StellarMethods.Cluster.health, request)
         }
 
-        /// Makes the called node leave the cluster until its daemon restarts.
-        public func leave(_ request: Google_Protobuf_Empty = .init()) async throws {
-            try await client.send(StellarMethods.Cluster.leave, request)
+        /// Makes a live node leave the cluster until its daemon restarts. Its containers keep running.
+        public func evict(_ request: ClusterEvictRequest) async throws {
+            try await client.send(StellarMethods.Cluster.evict, request)
         }
 
         /// Makes all nodes forget a node that is down or has left.
         public func forget(_ request: ClusterForgetRequest) async throws -> ClusterForgetResponse {
             try await client.call(StellarMethods.Cluster.forget, request)
-        }
-
-        /// Lists the fingerprints of the gossip keys on all nodes. It never returns the keys themselves.
-        public func keys(_ request: ClusterKeysRequest = .init()) async throws -> ClusterKeysResponse {
-            try await client.call(StellarMethods.Cluster.keys, request)
-        }
-
-        /// Adds, activates or removes a gossip key on all nodes.
-        public func changeKeys(_ request: ClusterChangeKeysRequest) async throws -> ClusterChangeKeysResponse {
-            try await client.call(StellarMethods.Cluster.changeKeys, request)
         }
 
         /// Lists the called node's configured and remembered peers, with the results of its attempts to join them.
@@ -361,35 +346,6 @@ extension APIClient {
         /// Syncs the called node's store with another node's.
         public func peerSync(_ request: DatastorePeerSyncRequest) async throws {
             try await client.send(StellarMethods.Datastore.peerSync, request)
-        }
-    }
-
-    /// The methods of `stellar.services.events.v1.Events`.
-    public var events: Events { .init(client: self) }
-
-    /// A client of `stellar.services.events.v1.Events`.
-    public struct Events: Sendable {
-        let client: APIClient
-
-        /// Returns the service's package name.
-        public func info(_ request: EventsInfoRequest = .init()) async throws -> EventsInfoResponse {
-            try await client.call(StellarMethods.Events.info, request)
-        }
-
-        /// Always fails with UNIMPLEMENTED: the original Stellar's message server does not exist.
-        public func endpoint(_ request: EventsEndpointRequest = .init()) async throws -> EventsEndpointResponse {
-            try await client.call(StellarMethods.Events.endpoint, request)
-        }
-
-        /// Streams the messages that are published from now on. A node accepts up to 16 subscribers. The stream fails with
-        /// RESOURCE_EXHAUSTED if the subscriber falls 256 messages behind.
-        public func subscribe(_ request: EventsSubscribeRequest, _ body: (EventsMessage) async throws -> Void) async throws {
-            try await client.stream(StellarMethods.Events.subscribe, request, body)
-        }
-
-        /// Sends a message of at most 16 KiB to the subscribers on all nodes.
-        public func publish(_ request: EventsMessage) async throws {
-            try await client.send(StellarMethods.Events.publish, request)
         }
     }
 
@@ -793,6 +749,11 @@ extension APIClient {
             try await client.call(StellarMethods.PeerNode.images, request)
         }
 
+        /// Leaves the cluster until the daemon restarts.
+        package func leave(_ request: Google_Protobuf_Empty = .init()) async throws {
+            try await client.send(StellarMethods.PeerNode.leave, request)
+        }
+
         /// Removes a node that is down or has left from the gossip member list.
         package func forget(_ request: PeerNodeForgetRequest) async throws {
             try await client.send(StellarMethods.PeerNode.forget, request)
@@ -864,16 +825,6 @@ extension APIClient {
             try await client.send(StellarMethods.PeerNode.changeAuthority, request)
         }
 
-        /// In an open cluster: obtains a certificate from the future CA.
-        package func secure(_ request: PeerNodeSecureRequest) async throws {
-            try await client.send(StellarMethods.PeerNode.secure, request)
-        }
-
-        /// Switches to that certificate, and restarts the daemon.
-        package func switchToSecured(_ request: Google_Protobuf_Empty = .init()) async throws {
-            try await client.send(StellarMethods.PeerNode.switchToSecured, request)
-        }
-
         /// Returns the resource usage of the replicas.
         package func usage(_ request: Google_Protobuf_Empty = .init()) async throws -> ReplicaUsageResponse {
             try await client.call(StellarMethods.PeerNode.usage, request)
@@ -887,11 +838,6 @@ extension APIClient {
         /// Returns the disk usage of volumes, in bytes.
         package func volumeSizes(_ request: PeerNodeVolumeSizesRequest) async throws -> PeerNodeVolumeSizesResponse {
             try await client.call(StellarMethods.PeerNode.volumeSizes, request)
-        }
-
-        /// Delivers a message to the local subscribers.
-        package func deliver(_ request: EventsMessage) async throws {
-            try await client.send(StellarMethods.PeerNode.deliver, request)
         }
     }
 

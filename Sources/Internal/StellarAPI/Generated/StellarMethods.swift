@@ -22,7 +22,6 @@ public enum StellarMethods {
         public static let removeNode = RPCMethod(serviceName, "RemoveNode")
         public static let changeGossipKey = RPCMethod(serviceName, "ChangeGossipKey")
         public static let changeAuthority = RPCMethod(serviceName, "ChangeAuthority")
-        public static let secureCluster = RPCMethod(serviceName, "SecureCluster")
     }
 
     /// `stellar.services.application.v1.Application`.
@@ -58,10 +57,8 @@ public enum StellarMethods {
         public static let images = RPCMethod(serviceName, "Images")
         public static let nodes = RPCMethod(serviceName, "Nodes")
         public static let health = RPCMethod(serviceName, "Health")
-        public static let leave = RPCMethod(serviceName, "Leave")
+        public static let evict = RPCMethod(serviceName, "Evict")
         public static let forget = RPCMethod(serviceName, "Forget")
-        public static let keys = RPCMethod(serviceName, "Keys")
-        public static let changeKeys = RPCMethod(serviceName, "ChangeKeys")
         public static let peers = RPCMethod(serviceName, "Peers")
         public static let roundTrips = RPCMethod(serviceName, "RoundTrips")
         public static let status = RPCMethod(serviceName, "Status")
@@ -96,16 +93,6 @@ public enum StellarMethods {
         public static let restore = RPCMethod(serviceName, "Restore")
         public static let sync = RPCMethod(serviceName, "Sync")
         public static let peerSync = RPCMethod(serviceName, "PeerSync")
-    }
-
-    /// `stellar.services.events.v1.Events`.
-    public enum Events {
-        public static let packageName = "stellar.services.events.v1"
-        public static let serviceName = "stellar.services.events.v1.Events"
-        public static let info = RPCMethod(serviceName, "Info")
-        public static let endpoint = RPCMethod(serviceName, "Endpoint")
-        public static let subscribe = RPCMethod(serviceName, "Subscribe")
-        public static let publish = RPCMethod(serviceName, "Publish")
     }
 
     /// `stellar.services.health.v1.Health`.
@@ -230,6 +217,7 @@ public enum StellarMethods {
         package static let health = RPCMethod(serviceName, "Health")
         package static let containers = RPCMethod(serviceName, "Containers")
         package static let images = RPCMethod(serviceName, "Images")
+        package static let leave = RPCMethod(serviceName, "Leave")
         package static let forget = RPCMethod(serviceName, "Forget")
         package static let keys = RPCMethod(serviceName, "Keys")
         package static let changeKeys = RPCMethod(serviceName, "ChangeKeys")
@@ -244,12 +232,9 @@ public enum StellarMethods {
         package static let admit = RPCMethod(serviceName, "Admit")
         package static let gossipKeys = RPCMethod(serviceName, "GossipKeys")
         package static let changeAuthority = RPCMethod(serviceName, "ChangeAuthority")
-        package static let secure = RPCMethod(serviceName, "Secure")
-        package static let switchToSecured = RPCMethod(serviceName, "SwitchToSecured")
         package static let usage = RPCMethod(serviceName, "Usage")
         package static let history = RPCMethod(serviceName, "History")
         package static let volumeSizes = RPCMethod(serviceName, "VolumeSizes")
-        package static let deliver = RPCMethod(serviceName, "Deliver")
     }
 
     /// `io.stellar.peer.v1.Store`.

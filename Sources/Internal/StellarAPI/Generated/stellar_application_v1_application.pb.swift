@@ -562,7 +562,7 @@ public nonisolated struct ApplicationRollbackRequest: Sendable {
   public var name: String = String()
 
   /// The number of a Version, or at least the first four digits of its id. Empty selects the last fully deployed version
-  /// before the current one.
+  /// before the current one, or undoes the rollout if one is in progress.
   public var version: String = String()
 
   /// As in CreateRequest.
@@ -824,6 +824,9 @@ public nonisolated struct ApplicationWhyRequest: Sendable {
 
   /// app, app.service or app.service.replica.
   public var name: String = String()
+
+  /// Also describes healthy replicas, the latest command, moves and networks.
+  public var verbose: Bool = false
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
@@ -2094,7 +2097,7 @@ nonisolated extension ApplicationDowntime: SwiftProtobuf.Message, SwiftProtobuf.
 
 nonisolated extension ApplicationWhyRequest: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".WhyRequest"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0\u{1}verbose\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -2103,6 +2106,7 @@ nonisolated extension ApplicationWhyRequest: SwiftProtobuf.Message, SwiftProtobu
       // enabled. https://github.com/apple/swift-protobuf/issues/1034
       switch fieldNumber {
       case 1: try { try decoder.decodeSingularStringField(value: &self.name) }()
+      case 2: try { try decoder.decodeSingularBoolField(value: &self.verbose) }()
       default: break
       }
     }
@@ -2112,11 +2116,15 @@ nonisolated extension ApplicationWhyRequest: SwiftProtobuf.Message, SwiftProtobu
     if !self.name.isEmpty {
       try visitor.visitSingularStringField(value: self.name, fieldNumber: 1)
     }
+    if self.verbose != false {
+      try visitor.visitSingularBoolField(value: self.verbose, fieldNumber: 2)
+    }
     try unknownFields.traverse(visitor: &visitor)
   }
 
   public static func ==(lhs: ApplicationWhyRequest, rhs: ApplicationWhyRequest) -> Bool {
     if lhs.name != rhs.name {return false}
+    if lhs.verbose != rhs.verbose {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }

@@ -10,11 +10,6 @@
 
 /// Inspects and manages the cluster's nodes, gossip and replicated store.
 
-#if canImport(FoundationEssentials)
-public import FoundationEssentials
-#else
-public import Foundation
-#endif
 public import SwiftProtobuf
 
 // If the compiler emits an error on this type, it is because this file
@@ -347,6 +342,20 @@ public nonisolated struct ClusterNodeOutcome: Sendable {
   public init() {}
 }
 
+/// The request for Cluster.Evict.
+public nonisolated struct ClusterEvictRequest: Sendable {
+  // SwiftProtobuf.Message conformance is added in an extension below. See the
+  // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
+  // methods supported on all messages.
+
+  /// The node's name.
+  public var node: String = String()
+
+  public var unknownFields = SwiftProtobuf.UnknownStorage()
+
+  public init() {}
+}
+
 /// The request for Cluster.Forget.
 public nonisolated struct ClusterForgetRequest: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
@@ -368,145 +377,6 @@ public nonisolated struct ClusterForgetResponse: Sendable {
   // methods supported on all messages.
 
   /// The outcome on each remaining node. Nodes that are down are left out; they forget the node when they return.
-  public var nodes: [ClusterNodeOutcome] = []
-
-  public var unknownFields = SwiftProtobuf.UnknownStorage()
-
-  public init() {}
-}
-
-/// The metadata of a gossip key.
-public nonisolated struct ClusterKey: Sendable {
-  // SwiftProtobuf.Message conformance is added in an extension below. See the
-  // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
-  // methods supported on all messages.
-
-  /// The first 8 bytes of the key's SHA-256 hash, in hexadecimal.
-  public var fingerprint: String = String()
-
-  /// 16, 24 or 32 bytes.
-  public var size: UInt32 = 0
-
-  /// The nodes that can decrypt with the key.
-  public var nodes: [String] = []
-
-  /// The nodes that encrypt with the key.
-  public var primaryOn: [String] = []
-
-  public var unknownFields = SwiftProtobuf.UnknownStorage()
-
-  public init() {}
-}
-
-/// The request for Cluster.Keys.
-public nonisolated struct ClusterKeysRequest: Sendable {
-  // SwiftProtobuf.Message conformance is added in an extension below. See the
-  // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
-  // methods supported on all messages.
-
-  public var unknownFields = SwiftProtobuf.UnknownStorage()
-
-  public init() {}
-}
-
-/// The response from Cluster.Keys.
-public nonisolated struct ClusterKeysResponse: Sendable {
-  // SwiftProtobuf.Message conformance is added in an extension below. See the
-  // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
-  // methods supported on all messages.
-
-  /// Sorted by the number of nodes that encrypt with the key, highest first. Empty if gossip is not encrypted.
-  public var keys: [ClusterKey] = []
-
-  /// The outcome on each node. The keys of a node that has an error are not included.
-  public var nodes: [ClusterNodeOutcome] = []
-
-  public var unknownFields = SwiftProtobuf.UnknownStorage()
-
-  public init() {}
-}
-
-/// The request for Cluster.ChangeKeys.
-public nonisolated struct ClusterChangeKeysRequest: Sendable {
-  // SwiftProtobuf.Message conformance is added in an extension below. See the
-  // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
-  // methods supported on all messages.
-
-  /// Required.
-  public var change: ClusterChangeKeysRequest.Change = .unknown
-
-  /// The key itself: 16, 24 or 32 bytes. Only ADD needs it; the other changes can use fingerprint instead.
-  public var key: Data = Data()
-
-  /// The fingerprint of an installed key, as in Key.fingerprint. Ignored if key is set.
-  public var fingerprint: String = String()
-
-  public var unknownFields = SwiftProtobuf.UnknownStorage()
-
-  /// The action to take on the key.
-  public nonisolated enum Change: SwiftProtobuf.Enum, Swift.CaseIterable {
-    public typealias RawValue = Int
-
-    /// Not valid: the call fails with INVALID_ARGUMENT.
-    case unknown // = 0
-
-    /// Adds the key for decryption.
-    case add // = 1
-
-    /// Uses the key for encryption. Fails unless all nodes that respond have the key.
-    case use // = 2
-
-    /// Removes the key. Fails if a node that responds still encrypts with it.
-    case remove // = 3
-    case UNRECOGNIZED(Int)
-
-    public init() {
-      self = .unknown
-    }
-
-    public init?(rawValue: Int) {
-      switch rawValue {
-      case 0: self = .unknown
-      case 1: self = .add
-      case 2: self = .use
-      case 3: self = .remove
-      default: self = .UNRECOGNIZED(rawValue)
-      }
-    }
-
-    public var rawValue: Int {
-      switch self {
-      case .unknown: return 0
-      case .add: return 1
-      case .use: return 2
-      case .remove: return 3
-      case .UNRECOGNIZED(let i): return i
-      }
-    }
-
-    // The compiler won't synthesize support with the UNRECOGNIZED case.
-    public static let allCases: [ClusterChangeKeysRequest.Change] = [
-      .unknown,
-      .add,
-      .use,
-      .remove,
-    ]
-
-  }
-
-  public init() {}
-}
-
-/// The response from Cluster.ChangeKeys.
-public nonisolated struct ClusterChangeKeysResponse: Sendable {
-  // SwiftProtobuf.Message conformance is added in an extension below. See the
-  // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
-  // methods supported on all messages.
-
-  /// The fingerprint of the key that was added, activated or removed.
-  public var fingerprint: String = String()
-
-  /// The outcome on each node. A node that has an error may have missed the change.
   public var nodes: [ClusterNodeOutcome] = []
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -1702,6 +1572,36 @@ nonisolated extension ClusterNodeOutcome: SwiftProtobuf.Message, SwiftProtobuf._
   }
 }
 
+nonisolated extension ClusterEvictRequest: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
+  public static let protoMessageName: String = _protobuf_package + ".EvictRequest"
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}node\0")
+
+  public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
+    while let fieldNumber = try decoder.nextFieldNumber() {
+      // The use of inline closures is to circumvent an issue where the compiler
+      // allocates stack space for every case branch when no optimizations are
+      // enabled. https://github.com/apple/swift-protobuf/issues/1034
+      switch fieldNumber {
+      case 1: try { try decoder.decodeSingularStringField(value: &self.node) }()
+      default: break
+      }
+    }
+  }
+
+  public func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
+    if !self.node.isEmpty {
+      try visitor.visitSingularStringField(value: self.node, fieldNumber: 1)
+    }
+    try unknownFields.traverse(visitor: &visitor)
+  }
+
+  public static func ==(lhs: ClusterEvictRequest, rhs: ClusterEvictRequest) -> Bool {
+    if lhs.node != rhs.node {return false}
+    if lhs.unknownFields != rhs.unknownFields {return false}
+    return true
+  }
+}
+
 nonisolated extension ClusterForgetRequest: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".ForgetRequest"
   public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}node\0\u{b}local\0\u{c}\u{2}\u{1}")
@@ -1756,184 +1656,6 @@ nonisolated extension ClusterForgetResponse: SwiftProtobuf.Message, SwiftProtobu
   }
 
   public static func ==(lhs: ClusterForgetResponse, rhs: ClusterForgetResponse) -> Bool {
-    if lhs.nodes != rhs.nodes {return false}
-    if lhs.unknownFields != rhs.unknownFields {return false}
-    return true
-  }
-}
-
-nonisolated extension ClusterKey: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
-  public static let protoMessageName: String = _protobuf_package + ".Key"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}fingerprint\0\u{1}size\0\u{1}nodes\0\u{3}primary_on\0")
-
-  public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
-    while let fieldNumber = try decoder.nextFieldNumber() {
-      // The use of inline closures is to circumvent an issue where the compiler
-      // allocates stack space for every case branch when no optimizations are
-      // enabled. https://github.com/apple/swift-protobuf/issues/1034
-      switch fieldNumber {
-      case 1: try { try decoder.decodeSingularStringField(value: &self.fingerprint) }()
-      case 2: try { try decoder.decodeSingularUInt32Field(value: &self.size) }()
-      case 3: try { try decoder.decodeRepeatedStringField(value: &self.nodes) }()
-      case 4: try { try decoder.decodeRepeatedStringField(value: &self.primaryOn) }()
-      default: break
-      }
-    }
-  }
-
-  public func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
-    if !self.fingerprint.isEmpty {
-      try visitor.visitSingularStringField(value: self.fingerprint, fieldNumber: 1)
-    }
-    if self.size != 0 {
-      try visitor.visitSingularUInt32Field(value: self.size, fieldNumber: 2)
-    }
-    if !self.nodes.isEmpty {
-      try visitor.visitRepeatedStringField(value: self.nodes, fieldNumber: 3)
-    }
-    if !self.primaryOn.isEmpty {
-      try visitor.visitRepeatedStringField(value: self.primaryOn, fieldNumber: 4)
-    }
-    try unknownFields.traverse(visitor: &visitor)
-  }
-
-  public static func ==(lhs: ClusterKey, rhs: ClusterKey) -> Bool {
-    if lhs.fingerprint != rhs.fingerprint {return false}
-    if lhs.size != rhs.size {return false}
-    if lhs.nodes != rhs.nodes {return false}
-    if lhs.primaryOn != rhs.primaryOn {return false}
-    if lhs.unknownFields != rhs.unknownFields {return false}
-    return true
-  }
-}
-
-nonisolated extension ClusterKeysRequest: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
-  public static let protoMessageName: String = _protobuf_package + ".KeysRequest"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{b}local\0\u{c}\u{1}\u{1}")
-
-  public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
-    // Load everything into unknown fields
-    while try decoder.nextFieldNumber() != nil {}
-  }
-
-  public func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
-    try unknownFields.traverse(visitor: &visitor)
-  }
-
-  public static func ==(lhs: ClusterKeysRequest, rhs: ClusterKeysRequest) -> Bool {
-    if lhs.unknownFields != rhs.unknownFields {return false}
-    return true
-  }
-}
-
-nonisolated extension ClusterKeysResponse: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
-  public static let protoMessageName: String = _protobuf_package + ".KeysResponse"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}keys\0\u{1}nodes\0")
-
-  public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
-    while let fieldNumber = try decoder.nextFieldNumber() {
-      // The use of inline closures is to circumvent an issue where the compiler
-      // allocates stack space for every case branch when no optimizations are
-      // enabled. https://github.com/apple/swift-protobuf/issues/1034
-      switch fieldNumber {
-      case 1: try { try decoder.decodeRepeatedMessageField(value: &self.keys) }()
-      case 2: try { try decoder.decodeRepeatedMessageField(value: &self.nodes) }()
-      default: break
-      }
-    }
-  }
-
-  public func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
-    if !self.keys.isEmpty {
-      try visitor.visitRepeatedMessageField(value: self.keys, fieldNumber: 1)
-    }
-    if !self.nodes.isEmpty {
-      try visitor.visitRepeatedMessageField(value: self.nodes, fieldNumber: 2)
-    }
-    try unknownFields.traverse(visitor: &visitor)
-  }
-
-  public static func ==(lhs: ClusterKeysResponse, rhs: ClusterKeysResponse) -> Bool {
-    if lhs.keys != rhs.keys {return false}
-    if lhs.nodes != rhs.nodes {return false}
-    if lhs.unknownFields != rhs.unknownFields {return false}
-    return true
-  }
-}
-
-nonisolated extension ClusterChangeKeysRequest: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
-  public static let protoMessageName: String = _protobuf_package + ".ChangeKeysRequest"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}change\0\u{1}key\0\u{1}fingerprint\0\u{b}local\0\u{c}\u{4}\u{1}")
-
-  public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
-    while let fieldNumber = try decoder.nextFieldNumber() {
-      // The use of inline closures is to circumvent an issue where the compiler
-      // allocates stack space for every case branch when no optimizations are
-      // enabled. https://github.com/apple/swift-protobuf/issues/1034
-      switch fieldNumber {
-      case 1: try { try decoder.decodeSingularEnumField(value: &self.change) }()
-      case 2: try { try decoder.decodeSingularBytesField(value: &self.key) }()
-      case 3: try { try decoder.decodeSingularStringField(value: &self.fingerprint) }()
-      default: break
-      }
-    }
-  }
-
-  public func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
-    if self.change != .unknown {
-      try visitor.visitSingularEnumField(value: self.change, fieldNumber: 1)
-    }
-    if !self.key.isEmpty {
-      try visitor.visitSingularBytesField(value: self.key, fieldNumber: 2)
-    }
-    if !self.fingerprint.isEmpty {
-      try visitor.visitSingularStringField(value: self.fingerprint, fieldNumber: 3)
-    }
-    try unknownFields.traverse(visitor: &visitor)
-  }
-
-  public static func ==(lhs: ClusterChangeKeysRequest, rhs: ClusterChangeKeysRequest) -> Bool {
-    if lhs.change != rhs.change {return false}
-    if lhs.key != rhs.key {return false}
-    if lhs.fingerprint != rhs.fingerprint {return false}
-    if lhs.unknownFields != rhs.unknownFields {return false}
-    return true
-  }
-}
-
-nonisolated extension ClusterChangeKeysRequest.Change: SwiftProtobuf._ProtoNameProviding {
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{2}\0UNKNOWN\0\u{1}ADD\0\u{1}USE\0\u{1}REMOVE\0")
-}
-
-nonisolated extension ClusterChangeKeysResponse: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
-  public static let protoMessageName: String = _protobuf_package + ".ChangeKeysResponse"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}fingerprint\0\u{1}nodes\0")
-
-  public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
-    while let fieldNumber = try decoder.nextFieldNumber() {
-      // The use of inline closures is to circumvent an issue where the compiler
-      // allocates stack space for every case branch when no optimizations are
-      // enabled. https://github.com/apple/swift-protobuf/issues/1034
-      switch fieldNumber {
-      case 1: try { try decoder.decodeSingularStringField(value: &self.fingerprint) }()
-      case 2: try { try decoder.decodeRepeatedMessageField(value: &self.nodes) }()
-      default: break
-      }
-    }
-  }
-
-  public func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
-    if !self.fingerprint.isEmpty {
-      try visitor.visitSingularStringField(value: self.fingerprint, fieldNumber: 1)
-    }
-    if !self.nodes.isEmpty {
-      try visitor.visitRepeatedMessageField(value: self.nodes, fieldNumber: 2)
-    }
-    try unknownFields.traverse(visitor: &visitor)
-  }
-
-  public static func ==(lhs: ClusterChangeKeysResponse, rhs: ClusterChangeKeysResponse) -> Bool {
-    if lhs.fingerprint != rhs.fingerprint {return false}
     if lhs.nodes != rhs.nodes {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true

@@ -52,21 +52,6 @@ public nonisolated struct PeerNodeVolumeSizesResponse: Sendable {
   public init() {}
 }
 
-public nonisolated struct PeerNodeSecureRequest: Sendable {
-  // SwiftProtobuf.Message conformance is added in an extension below. See the
-  // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
-  // methods supported on all messages.
-
-  /// The host:port of the node that admits this one.
-  public var address: String = String()
-
-  public var token: String = String()
-
-  public var unknownFields = SwiftProtobuf.UnknownStorage()
-
-  public init() {}
-}
-
 public nonisolated struct PeerNodeChangeAuthorityRequest: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
@@ -406,7 +391,7 @@ public nonisolated struct PeerNodeChangeKeysRequest: Sendable {
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
-  public var change: ClusterChangeKeysRequest.Change = .unknown
+  public var change: PeerNodeChangeKeysRequest.Change = .unknown
 
   /// The key itself, which only ADD needs.
   public var key: Data = Data()
@@ -415,6 +400,52 @@ public nonisolated struct PeerNodeChangeKeysRequest: Sendable {
   public var fingerprint: String = String()
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
+
+  public nonisolated enum Change: SwiftProtobuf.Enum, Swift.CaseIterable {
+    public typealias RawValue = Int
+    case unknown // = 0
+
+    /// Adds the key for decryption.
+    case add // = 1
+
+    /// Uses the key for encryption.
+    case use // = 2
+    case remove // = 3
+    case UNRECOGNIZED(Int)
+
+    public init() {
+      self = .unknown
+    }
+
+    public init?(rawValue: Int) {
+      switch rawValue {
+      case 0: self = .unknown
+      case 1: self = .add
+      case 2: self = .use
+      case 3: self = .remove
+      default: self = .UNRECOGNIZED(rawValue)
+      }
+    }
+
+    public var rawValue: Int {
+      switch self {
+      case .unknown: return 0
+      case .add: return 1
+      case .use: return 2
+      case .remove: return 3
+      case .UNRECOGNIZED(let i): return i
+      }
+    }
+
+    // The compiler won't synthesize support with the UNRECOGNIZED case.
+    public static let allCases: [PeerNodeChangeKeysRequest.Change] = [
+      .unknown,
+      .add,
+      .use,
+      .remove,
+    ]
+
+  }
 
   public init() {}
 }
@@ -538,41 +569,6 @@ nonisolated extension PeerNodeVolumeSizesResponse: SwiftProtobuf.Message, SwiftP
 
   public static func ==(lhs: PeerNodeVolumeSizesResponse, rhs: PeerNodeVolumeSizesResponse) -> Bool {
     if lhs.sizes != rhs.sizes {return false}
-    if lhs.unknownFields != rhs.unknownFields {return false}
-    return true
-  }
-}
-
-nonisolated extension PeerNodeSecureRequest: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
-  public static let protoMessageName: String = _protobuf_package + ".NodeSecureRequest"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}address\0\u{1}token\0")
-
-  public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
-    while let fieldNumber = try decoder.nextFieldNumber() {
-      // The use of inline closures is to circumvent an issue where the compiler
-      // allocates stack space for every case branch when no optimizations are
-      // enabled. https://github.com/apple/swift-protobuf/issues/1034
-      switch fieldNumber {
-      case 1: try { try decoder.decodeSingularStringField(value: &self.address) }()
-      case 2: try { try decoder.decodeSingularStringField(value: &self.token) }()
-      default: break
-      }
-    }
-  }
-
-  public func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
-    if !self.address.isEmpty {
-      try visitor.visitSingularStringField(value: self.address, fieldNumber: 1)
-    }
-    if !self.token.isEmpty {
-      try visitor.visitSingularStringField(value: self.token, fieldNumber: 2)
-    }
-    try unknownFields.traverse(visitor: &visitor)
-  }
-
-  public static func ==(lhs: PeerNodeSecureRequest, rhs: PeerNodeSecureRequest) -> Bool {
-    if lhs.address != rhs.address {return false}
-    if lhs.token != rhs.token {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }
@@ -1237,6 +1233,10 @@ nonisolated extension PeerNodeChangeKeysRequest: SwiftProtobuf.Message, SwiftPro
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }
+}
+
+nonisolated extension PeerNodeChangeKeysRequest.Change: SwiftProtobuf._ProtoNameProviding {
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{2}\0UNKNOWN\0\u{1}ADD\0\u{1}USE\0\u{1}REMOVE\0")
 }
 
 nonisolated extension PeerNodeRoundTripsResponse: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {

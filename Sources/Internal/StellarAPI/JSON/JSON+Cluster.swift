@@ -22,20 +22,6 @@ extension ClusterNodeOutcome: JSONMessage {
     package var members: KeyValuePairs<String, any JSONValue> { ["node": node, "error": error] }
 }
 
-extension ClusterKey: JSONMessage {
-    package var members: KeyValuePairs<String, any JSONValue> {
-        ["fingerprint": fingerprint, "size": size, "nodes": nodes, "primary_on": primaryOn]
-    }
-}
-
-extension ClusterKeysResponse: JSONMessage {
-    package var members: KeyValuePairs<String, any JSONValue> { ["keys": keys, "nodes": nodes] }
-}
-
-extension ClusterChangeKeysResponse: JSONMessage {
-    package var members: KeyValuePairs<String, any JSONValue> { ["fingerprint": fingerprint, "nodes": nodes] }
-}
-
 extension ClusterPeer: JSONMessage {
     package var members: KeyValuePairs<String, any JSONValue> {
         [

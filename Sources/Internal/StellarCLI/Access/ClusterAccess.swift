@@ -2,6 +2,7 @@ import ArgumentParser
 import StellarAPI
 import StellarCore
 import StellarPlatform
+import StellarRPC
 import SwiftProtobuf
 
 struct ClusterAccessGroup: AsyncParsableCommand {
@@ -90,15 +91,18 @@ struct ClusterAccessList: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "list",
         abstract: "List the nodes and users that have a certificate or token.",
-        usage: "sctl [global options] cluster access list"
+        usage: "sctl [global options] cluster access list [--tokens]"
     )
 
     @OptionGroup(title: "Global options") var globals: GlobalOptions
 
+    @Flag(help: "List the join and login tokens that can still be used instead.")
+    var tokens = false
+
     func run() async throws {
+        if tokens { return try await listTokens() }
         let credentials = try await withClient { try await $0.access.credentials() }
-        switch globals.output {
-        case .table:
+        render(credentials) {
             var table = Table("NAME", "ROLE", "EXPIRES", "GRANTED BY", "APPS")
             let now = Int64(time(nil))
             for credential in credentials {
@@ -111,8 +115,25 @@ struct ClusterAccessList: Verb {
                     credential.apps.isEmpty ? "all" : credential.apps.joined(separator: ",")
                 )
             }
-            console.writeOut(table.text)
-        case .json: console.print(credentials.jsonText)
+            return table.text
+        }
+    }
+
+    private func listTokens() async throws {
+        let tokens = try await withClient { try await $0.access.status() }.tokens
+        render(tokens) {
+            var table = Table("TOKEN", "USES LEFT", "EXPIRES", "CREATED BY", "FOR")
+            let now = Int64(time(nil))
+            for token in tokens {
+                table.add(
+                    token.id,
+                    "\(token.uses)",
+                    expiry(token.expiry.seconds, now: now),
+                    token.createdBy,
+                    token.hasLogin ? "\(token.login.role) \(token.login.name)" : "nodes"
+                )
+            }
+            return table.text
         }
     }
 }
@@ -120,10 +141,11 @@ struct ClusterAccessList: Verb {
 struct ClusterAccessRevoke: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "revoke",
-        abstract: "Revoke a user's access.",
+        abstract: "Revoke a user's access, or a join or login token.",
         usage: "sctl [global options] cluster access revoke <name>",
         discussion: """
-            Revokes the user's login files, API tokens and dashboard sessions.
+            Revokes the user's login files, API tokens and dashboard sessions. If you revoke a join or login \
+            token, the nodes and users that have already used it keep their access.
 
             EXAMPLES:
               sctl cluster access revoke alice
@@ -131,10 +153,18 @@ struct ClusterAccessRevoke: Verb {
     )
 
     @OptionGroup(title: "Global options") var globals: GlobalOptions
-    @Argument(help: "The user's name, from 'sctl cluster access list'.") var name: String
+    @Argument(help: "The user's name or the token's ID, from 'sctl cluster access list'.") var name: String
 
     func run() async throws {
-        try await withClient { try await $0.access.revoke(name) }
+        try await withClient { client in
+            do {
+                try await client.access.revoke(name)
+            } catch let error as RPCError where error.code == .notFound {
+                do { try await client.access.revokeToken(name) } catch let other as RPCError
+                    where other.code == .notFound
+                { throw error }
+            }
+        }
         report(name, "revoked", "revoked access for \(name)")
     }
 }

@@ -57,10 +57,7 @@ struct ClusterAdmission: Verb {
             if let length { try await client.access.changeWindow(length: length) }
             return try await client.access.status()
         }
-        switch globals.output {
-        case .table: console.writeOut(Self.text(status, now: Int64(time(nil))))
-        case .json: console.print(status.jsonText())
-        }
+        render(status) { Self.text(status, now: Int64(time(nil))) }
     }
 
     static func text(_ status: AccessStatusResponse, now: Int64) -> String {

@@ -5,7 +5,7 @@ struct ClusterRotate: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "rotate",
         abstract: "Replace the cluster's CA, gossip key, proxy CA and database keys.",
-        usage: "sctl [global options] cluster rotate",
+        usage: "sctl [global options] cluster rotate [--gossip-key]",
         discussion: """
             Run this after removing a node, or if someone may have copied a node's keys. All nodes must be reachable. All \
             logins and tokens stop working, and the admission window closes. The proxies restart, and clients that trust \
@@ -18,7 +18,14 @@ struct ClusterRotate: Verb {
 
     @OptionGroup(title: "Global options") var globals: GlobalOptions
 
+    @Flag(help: "Replace only the gossip key. Logins keep working, and nodes may be down.")
+    var gossipKey = false
+
     func run() async throws {
+        if gossipKey {
+            try await withClient { try await $0.access.changeGossipKey() }
+            return report("", "rotated", "the cluster has a new gossip key")
+        }
         try await withClient { try await $0.access.changeAuthority() }
         report("", "rotated", Self.summary)
     }

@@ -7,9 +7,9 @@ import SwiftProtobuf
 struct ClusterTokenGroup: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "token",
-        abstract: "Manage tokens for joining the cluster or logging in.",
+        abstract: "Create tokens for joining the cluster or logging in.",
         discussion: "To join with a token, run this on the new node: stellar server --peer ADDRESS --join TOKEN",
-        subcommands: [ClusterTokenCreate.self, ClusterTokenList.self, ClusterTokenRevoke.self]
+        subcommands: [ClusterTokenCreate.self]
     )
 }
 
@@ -20,7 +20,8 @@ struct ClusterTokenCreate: Verb {
         usage: "sctl [global options] cluster token create [options]",
         discussion: """
             The token is printed only once. Use a join token with 'stellar server --peer ADDRESS --join TOKEN'. With \
-            --role and --name, the token is for 'sctl login --addr ADDRESS TOKEN' instead.
+            --role and --name, the token is for 'sctl login --addr ADDRESS TOKEN' instead. To list tokens, use \
+            'sctl cluster access list --tokens'.
 
             EXAMPLES:
               sctl cluster token create --uses 5 --ttl 1h
@@ -60,10 +61,7 @@ struct ClusterTokenCreate: Verb {
         let response = try await withClient {
             try await $0.access.createToken(lifetime: lifetime, uses: uses, login: login)
         }
-        switch globals.output {
-        case .table: console.print(response.text)
-        case .json: console.print(response.jsonText())
-        }
+        render(response) { response.text + "\n" }
     }
 }
 
@@ -80,59 +78,7 @@ func lifetime(_ text: String?) throws -> Duration? {
     return lifetime
 }
 
-struct ClusterTokenList: Verb {
-    static let configuration = CommandConfiguration.verb(
-        commandName: "list",
-        abstract: "List the tokens that can still be used.",
-        usage: "sctl [global options] cluster token list"
-    )
-
-    @OptionGroup(title: "Global options") var globals: GlobalOptions
-
-    func run() async throws {
-        let tokens = try await withClient { try await $0.access.status() }.tokens
-        switch globals.output {
-        case .table:
-            var table = Table("TOKEN", "USES LEFT", "EXPIRES", "CREATED BY", "FOR")
-            let now = Int64(time(nil))
-            for token in tokens {
-                table.add(
-                    token.id,
-                    "\(token.uses)",
-                    expiry(token.expiry.seconds, now: now),
-                    token.createdBy,
-                    token.hasLogin ? "\(token.login.role) \(token.login.name)" : "nodes"
-                )
-            }
-            console.writeOut(table.text)
-        case .json: console.print(tokens.jsonText)
-        }
-    }
-}
-
 /// Formats an expiry time as `in 3 days` or `expired`. Both arguments are seconds since 1970.
 func expiry(_ seconds: Int64, now: Int64) -> String {
     seconds > now ? "in \(RelativeTime.format(.seconds(seconds - now)))" : "expired"
-}
-
-struct ClusterTokenRevoke: Verb {
-    static let configuration = CommandConfiguration.verb(
-        commandName: "revoke",
-        abstract: "Revoke a join token or a login token.",
-        usage: "sctl [global options] cluster token revoke <token>",
-        discussion: """
-            Nodes and users that have already used the token keep their access.
-
-            EXAMPLES:
-              sctl cluster token revoke ID
-            """
-    )
-
-    @OptionGroup(title: "Global options") var globals: GlobalOptions
-    @Argument(help: "The token's ID, from the TOKEN column of 'sctl cluster token list'.") var token: String
-
-    func run() async throws {
-        try await withClient { try await $0.access.revokeToken(token) }
-        report(token, "revoked")
-    }
 }

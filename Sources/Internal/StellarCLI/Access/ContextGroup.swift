@@ -45,14 +45,11 @@ struct ContextList: ParsableCommand {
 
     func run() {
         let current = SavedContext.current()?.name
-        let console = globals.style.printing(to: .current, quiet: globals.quiet)
         let rows = SavedContext.all().map { Row(context: $0, isUsed: $0.name == current) }
-        switch globals.output {
-        case .table:
+        globals.render(rows) {
             var table = Table(["NAME", "IN USE", "ADDRESS"], minimumWidth: 8)
             for row in rows { table.add(row.context.name, row.isUsed ? "*" : "", row.context.target) }
-            console.writeOut(table.text)
-        case .json: console.print(rows.jsonText)
+            return table.text
         }
     }
 }

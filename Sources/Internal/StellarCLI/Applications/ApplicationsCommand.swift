@@ -91,10 +91,7 @@ extension Verb {
             console.note("A dry run does not upload secrets, so it assumes that their values are unchanged.")
         }
         let plan = try await plan(request)
-        switch globals.output {
-        case .table: console.writeOut(PlanTable.text(plan))
-        case .json: console.print(plan.jsonText())
-        }
+        render(plan) { PlanTable.text(plan) }
     }
 }
 

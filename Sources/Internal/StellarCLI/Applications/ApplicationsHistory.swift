@@ -30,10 +30,7 @@ struct ApplicationsHistory: Verb {
     func run() async throws {
         let name = ApplicationName.app(of: try ApplicationName.required(name))
         let versions = try await withClient { try await $0.application.history(name) }
-        switch globals.output {
-        case .table: console.writeOut(Self.table(versions, now: Int64(time(nil))))
-        case .json: console.print(versions.jsonText)
-        }
+        render(versions) { Self.table(versions, now: Int64(time(nil))) }
     }
 
     /// Formats the revision table. `now` is in seconds since 1970.
@@ -64,6 +61,8 @@ struct ApplicationsRollback: Verb {
         discussion: """
             A rollback is a rolling update, like a deploy. Replicas get the exact images of that version, even if the \
             tags have changed since. The number of replicas stays the same.
+
+            During a rolling update, a rollback without a version cancels the update and restores the previous settings.
 
             EXAMPLES:
               sctl rollback shop    # Roll back to the previous version

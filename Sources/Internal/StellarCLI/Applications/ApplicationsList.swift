@@ -12,18 +12,21 @@ struct ApplicationsList: Verb {
         discussion: """
             STATUS is 'running' if all replicas are running, and 'stopped' if all services are scaled to 0. An app \
             that has only jobs is 'completed', 'scheduled' or 'idle'. LAST SEEN is when all of the app's nodes were \
-            last known to be alive. To list replicas, use 'sctl ps'.
+            last known to be alive. READY counts the replicas that run and pass their health checks, without jobs. \
+            To list replicas, use 'sctl ps'.
             """
     )
 
     @OptionGroup(title: "Global options") var globals: GlobalOptions
 
     func run() async throws {
-        let apps = try await withClient { try await $0.application.list() }
-        switch globals.output {
-        case .table: console.writeOut(Self.table(apps, now: Int64(time(nil))))
-        case .json: console.print(apps.jsonText)
+        let (apps, proxy) = try await withClient { client in
+            let apps: [ApplicationApp] = try await client.application.list()
+            let needsPorts = globals.output == .table && apps.contains { !Self.url(of: $0, proxy: nil).isEmpty }
+            let proxy: ProxyStatusResponse? = needsPorts ? try? await client.proxy.status() : nil
+            return (apps, proxy)
         }
+        render(apps) { Self.table(apps, proxy: proxy, now: Int64(time(nil))) }
         console.noteVolumeProblems(of: apps.flatMap(\.services))
     }
 
@@ -31,14 +34,44 @@ struct ApplicationsList: Verb {
     ///
     /// SERVICES counts the services that have replicas. STATUS is `running` if all containers are running, and
     /// empty if the daemon reports no status. LAST SEEN is the oldest last-seen time among the app's nodes.
-    static func table(_ apps: [ApplicationApp], now: Int64) -> String {
-        var table = Table("NAME", "SERVICES", "STATUS", "LAST SEEN")
+    static func table(_ apps: [ApplicationApp], proxy: ProxyStatusResponse? = nil, now: Int64) -> String {
+        // The first two columns keep the widths that they have in the original.
+        var table = Table(
+            ["NAME             ", "SERVICES         ", "STATUS", "LAST SEEN", "READY", "URL"],
+            minimumWidth: 0
+        )
         for app in apps.sorted(by: { $0.name < $1.name }) {
             // The API has one entry for each replica.
             let services = Set(app.services.map { ContainerID($0.name)?.service ?? $0.name })
-            table.add(app.name, "\(services.count)", app.statusSummary, lastSeen(app, now: now))
+            table.add(
+                app.name,
+                "\(services.count)",
+                app.statusSummary,
+                lastSeen(app, now: now),
+                ready(app),
+                url(of: app, proxy: proxy)
+            )
         }
         return table.text
+    }
+
+    private static func ready(_ app: ApplicationApp) -> String {
+        let spec = app.definition.decodedSpec
+        let replicas = app.services.filter { replica in
+            let service = ContainerID(replica.name).flatMap { spec?.service(named: $0.service) } ?? replica.decodedSpec
+            return replica.hasStatus && replica.status.replicaState != .stopped && service?.job == nil
+        }.map(\.status)
+        let ready = replicas.count {
+            $0.replicaState == .running && !$0.isNodeUnavailable && ($0.health.isEmpty || $0.replicaHealth == .healthy)
+        }
+        return replicas.isEmpty ? "-" : "\(ready)/\(replicas.count)"
+    }
+
+    /// The app's first URL, and the number of others.
+    private static func url(of app: ApplicationApp, proxy: ProxyStatusResponse?) -> String {
+        let urls = app.services.flatMap(\.endpoints).compactMap { $0.url(at: proxy) }
+        let others = Set(urls).count - 1
+        return (urls.first ?? "") + (others > 0 ? " (+\(others))" : "")
     }
 
     private static func lastSeen(_ app: ApplicationApp, now: Int64) -> String {

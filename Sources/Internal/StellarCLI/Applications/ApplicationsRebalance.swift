@@ -28,9 +28,7 @@ struct ApplicationsRebalance: Verb {
     func run() async throws {
         let (name, isDry) = (name ?? "", dry.dryRun)
         let steps = try await withClient { try await $0.application.rebalance(name, dryRun: isDry) }
-        switch globals.output {
-        case .table: steps.isEmpty ? console.note("nothing to move") : console.writeOut(PlanTable.text(steps))
-        case .json: console.print(steps.jsonText)
-        }
+        render(steps) { steps.isEmpty ? "" : PlanTable.text(steps) }
+        if steps.isEmpty { console.note("nothing to move") }
     }
 }

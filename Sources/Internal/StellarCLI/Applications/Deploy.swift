@@ -6,11 +6,11 @@ import StellarCore
 import StellarRPC
 import SwiftProtobuf
 
-struct ApplicationsCreate: Verb {
+struct Deploy: Verb {
     static let configuration = CommandConfiguration.verb(
-        commandName: "create",
+        commandName: "deploy",
         abstract: "Deploy or update an app, and wait until it is ready.",
-        usage: "sctl [global options] applications create [--file <path> ...] [options]",
+        usage: "sctl [global options] deploy [--file <path> ...] [options]",
         discussion: """
             Checks the file, builds any images, and deploys the app. Changes to a running app are applied as a \
             rolling update. By default, Stellar rolls back if the new version does not become ready. Ctrl-C does not \
@@ -48,7 +48,7 @@ struct ApplicationsCreate: Verb {
     )
     var yes = false
 
-    func run() async throws { try await deploy(likeOriginal: true) }
+    func run() async throws { try await deploy(likeOriginal: false) }
 
     /// - Parameter likeOriginal: whether to behave like the original `apps create`, which asks no questions and does not watch the
     ///   replicas of a new app.

@@ -5,7 +5,7 @@ struct TopLevelVerb<Command: Verb>: Verb {
     static var configuration: CommandConfiguration {
         let original = Command.configuration
         let longName = original.commandName ?? ""
-        let name = ["create": "deploy", "list": "ls", "delete": "rm"][longName] ?? longName
+        let name = ["list": "ls", "delete": "rm"][longName] ?? longName
         return CommandConfiguration(
             commandName: name,
             _superCommandName: "sctl",
@@ -20,8 +20,5 @@ struct TopLevelVerb<Command: Verb>: Verb {
 
     var globals: GlobalOptions { command.globals }
 
-    mutating func run() async throws {
-        guard let create = command as? ApplicationsCreate else { return try await command.run() }
-        try await create.deploy(likeOriginal: false)
-    }
+    mutating func run() async throws { try await command.run() }
 }

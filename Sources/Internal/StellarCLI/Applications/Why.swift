@@ -1,6 +1,7 @@
 import ArgumentParser
 import StellarAPI
 import StellarCore
+import SwiftProtobuf
 
 struct Why: Verb {
     static let configuration = CommandConfiguration.verb(
@@ -8,8 +9,8 @@ struct Why: Verb {
         abstract: "Explain why an app is or is not running.",
         usage: "sctl [global options] why <name>",
         discussion: """
-            Shows the last command that changed the app, and the state of each replica. If a replica is not running, \
-            shows the reason and what it is waiting for. The contacted node answers from its own copy of the store, \
+            Shows each problem and what to do about it, and the progress of a rolling update. \
+            The contacted node answers from its own copy of the store, \
             so this works even if other nodes are unreachable.
 
             EXAMPLES:
@@ -19,6 +20,9 @@ struct Why: Verb {
     )
 
     @OptionGroup(title: "Global options") var globals: GlobalOptions
+
+    @Flag(help: "Also show healthy replicas, the latest command, and which services can connect.")
+    var verbose = false
 
     @Argument(
         help: ArgumentHelp("The app, service or replica: APP, APP.SERVICE or APP.SERVICE.REPLICA.", valueName: "name"),
@@ -30,10 +34,14 @@ struct Why: Verb {
 
     func run() async throws {
         let name = try ApplicationName.required(name)
-        let lines = try await withClient { try await $0.application.why(name) }
-        switch globals.output {
-        case .table: for line in lines { console.print(line.singleLine) }
-        case .json: console.print(JSONNode(lines.json).text(indent: 2))
+        let lines = try await withClient { client in
+            try await client.application.why(
+                .with {
+                    $0.name = name
+                    $0.verbose = verbose
+                }
+            ).lines
         }
+        render(lines) { lines.terminated }
     }
 }

@@ -3,14 +3,12 @@ import ArgumentParser
 struct ClusterGroup: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "cluster",
-        abstract: "Create, upgrade, inspect and secure the cluster.",
+        abstract: "Create, upgrade and inspect the cluster, and manage access.",
         subcommands: [
-            ClusterInit.self, ClusterUpgrade.self, ClusterNodes.self, ClusterInfo.self, ClusterStatus.self,
+            ClusterInit.self, ClusterUpgrade.self, ClusterNodes.self, ClusterInfo.self,
             ClusterHealth.self, ClusterContainers.self,
-            ClusterPeers.self, ClusterRTT.self, ClusterKeysGroup.self,
             ClusterQuarantineGroup.self, ClusterAdmission.self, ClusterAdmit.self, ClusterTokenGroup.self,
-            ClusterAccessGroup.self, ClusterLeave.self, ClusterForget.self, ClusterRemove.self, ClusterRotate.self,
-            ClusterSecure.self,
+            ClusterAccessGroup.self, ClusterRotate.self,
         ]
     )
 }

@@ -7,15 +7,23 @@ struct ClusterHealth: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "health",
         abstract: "Check all nodes and volumes for problems.",
-        usage: "sctl [global options] cluster health",
+        usage: "sctl [global options] cluster health [--verbose]",
         discussion: """
-            Exits with 5 if there is a problem. A node that is down is a problem until you forget it, but a node that \
+            Exits with 5 if there is a problem. A node that is down is a problem until you remove it, but a node that \
             has left is not. A volume is a problem if a service uses it and its primary is missing or unreachable. \
             Diverged data and overdue standby copies are only warnings.
+
+            With --verbose, STATE is 'converged' if a node has all writes from the reachable nodes. 'behind node-2 \
+            (4s)' means that it is missing the last 4 seconds of writes from node-2. QUARANTINED counts the writes \
+            that need your decision; see 'sctl cluster quarantine'. DECLARED peers come from the contacted node's \
+            configuration.
             """
     )
 
     @OptionGroup(title: "Global options") var globals: GlobalOptions
+
+    @Flag(help: "Also show each node's store, the known peers and the round-trip times.")
+    var verbose = false
 
     func run() async throws {
         // The table does not show each node's peers, so do not request them.
@@ -24,10 +32,10 @@ struct ClusterHealth: Verb {
             try await $0.cluster.health(ClusterHealthRequest.with { $0.detail = detail })
         }
         let nodes = health.nodes.byID
-        switch globals.output {
-        case .table:
-            console.writeOut(Self.table(nodes, now: Int64(time(nil))))
-        case .json: console.print(nodes.jsonText)
+        if verbose {
+            try await renderDetails(of: nodes)
+        } else {
+            render(nodes) { Self.table(nodes, now: Int64(time(nil))) }
         }
         for node in nodes {
             for warning in node.health.warnings { console.note("\(node.node.id): \(warning.singleLine)") }
@@ -36,6 +44,31 @@ struct ClusterHealth: Verb {
         let unwell = Self.unwell(nodes)
         let problems = (unwell.isEmpty ? [] : [unwell.joined(separator: ", ")]) + health.problems.map(\.singleLine)
         guard problems.isEmpty else { throw Failure(problems, status: .unavailable) }
+    }
+
+    private struct Details: JSONMessage {
+        let members: KeyValuePairs<String, any JSONValue>
+    }
+
+    private func renderDetails(of nodes: [ClusterNodeHealth]) async throws {
+        var (stores, peers, rows) = try await withClient { client in
+            async let stores: [ClusterNodeStatus] = client.cluster.status()
+            async let rows: [ClusterRoundTripRow] = client.cluster.roundTrips()
+            let peers: [ClusterPeer] = try await client.cluster.peers()
+            return try await (stores, peers, rows)
+        }
+        stores.sort { $0.node.id < $1.node.id }
+        peers.sort { $0.declared == $1.declared ? $0.address < $1.address : $0.declared }
+        rows.sort { $0.node < $1.node }
+        let now = Int64(time(nil))
+        render(Details(members: ["nodes": nodes, "stores": stores, "peers": peers, "round_trips": rows])) {
+            [
+                Self.table(nodes, now: now), ClusterStatus.table(stores, now: now), ClusterPeers.table(peers, now: now),
+                ClusterRTT.table(rows),
+            ].joined(separator: "\n")
+        }
+        for line in ClusterStatus.notes(stores) { console.note(line.singleLine) }
+        for row in rows where !row.error.isEmpty { console.note("\(row.node): \(row.error)".singleLine) }
     }
 
     /// Formats the health table. `now` is in seconds since 1970.

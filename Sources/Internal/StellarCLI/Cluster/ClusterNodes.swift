@@ -30,10 +30,7 @@ struct ClusterNodes: Verb {
         // The table shows neither peers nor problems, so do not request them.
         let detail: ClusterHealthRequest.Detail = globals.output == .table ? .host : .all
         let nodes = try await withClient { try await $0.cluster.health(detail) }.byID
-        switch globals.output {
-        case .table: console.writeOut(Self.table(nodes, now: Int64(time(nil))))
-        case .json: console.print(nodes.jsonText)
-        }
+        render(nodes) { Self.table(nodes, now: Int64(time(nil))) }
         if nodes.contains(where: { !$0.health.waiting.isEmpty }) {
             console.note("To approve a waiting host, run: sctl cluster admit")
         }

@@ -1,32 +1,10 @@
-import ArgumentParser
 import StellarAPI
 import StellarCore
 import StellarPlatform
 import SwiftProtobuf
 
-struct ClusterPeers: Verb {
-    static let configuration = CommandConfiguration.verb(
-        commandName: "peers",
-        abstract: "List known peer addresses and their connection errors.",
-        usage: "sctl [global options] cluster peers",
-        discussion: """
-            DECLARED is 'yes' for peers from the daemon's configuration, and 'no' for peers that it remembers from \
-            earlier connections.
-            """
-    )
-
-    @OptionGroup(title: "Global options") var globals: GlobalOptions
-
-    func run() async throws {
-        let peers = try await withClient { try await $0.cluster.peers() }.sorted { left, right in
-            left.declared == right.declared ? left.address < right.address : left.declared
-        }
-        switch globals.output {
-        case .table: console.writeOut(Self.table(peers, now: Int64(time(nil))))
-        case .json: console.print(peers.jsonText)
-        }
-    }
-
+/// The peer table of `sctl cluster health --verbose`.
+enum ClusterPeers {
     /// Formats the peer table. `now` is in seconds since 1970.
     static func table(_ peers: [ClusterPeer], now: Int64) -> String {
         var table = Table("PEER", "DECLARED", "NODE", "STATUS", "LAST TRY", "NEXT TRY", "LAST ERROR")

@@ -1,30 +1,9 @@
-import ArgumentParser
 import StellarAPI
 import StellarCore
 import SwiftProtobuf
 
-struct ClusterRTT: Verb {
-    static let configuration = CommandConfiguration.verb(
-        commandName: "rtt",
-        abstract: "Show the round-trip times between all nodes.",
-        usage: "sctl [global options] cluster rtt",
-        discussion: """
-            Each cell is the smoothed ping time from the row's node to the column's node. A cell is empty until the \
-            first ping between those nodes.
-            """
-    )
-
-    @OptionGroup(title: "Global options") var globals: GlobalOptions
-
-    func run() async throws {
-        let rows = try await withClient { try await $0.cluster.roundTrips() }.sorted { $0.node < $1.node }
-        switch globals.output {
-        case .table: console.writeOut(Self.table(rows))
-        case .json: console.print(rows.jsonText)
-        }
-        for row in rows where !row.error.isEmpty { console.note("\(row.node): \(row.error)".singleLine) }
-    }
-
+/// The round-trip matrix of `sctl cluster health --verbose`.
+enum ClusterRTT {
     /// Formats the round-trip times as a matrix, with a row and a column for each node.
     static func table(_ rows: [ClusterRoundTripRow]) -> String {
         let names = Set(rows.map(\.node) + rows.flatMap { $0.roundTrips.map(\.node) }).sorted()

@@ -1,33 +1,9 @@
-import ArgumentParser
 import StellarAPI
 import StellarPlatform
 import SwiftProtobuf
 
-struct ClusterStatus: Verb {
-    static let configuration = CommandConfiguration.verb(
-        commandName: "status",
-        abstract: "Show whether each node's copy of the store is up to date.",
-        usage: "sctl [global options] cluster status",
-        discussion: """
-            Every node has a copy of the store, which holds apps, DNS records and subnets. STATE is 'converged' if \
-            the node has all writes from the reachable nodes. 'behind node-2 (4s)' means that it is missing the last \
-            4 seconds of writes from node-2. Nodes fetch missing writes automatically.
-
-            QUARANTINED counts the writes that need your decision. See 'sctl cluster quarantine'.
-            """
-    )
-
-    @OptionGroup(title: "Global options") var globals: GlobalOptions
-
-    func run() async throws {
-        let nodes = try await withClient { try await $0.cluster.status() }.sorted { $0.node.id < $1.node.id }
-        switch globals.output {
-        case .table: console.writeOut(Self.table(nodes, now: Int64(time(nil))))
-        case .json: console.print(nodes.jsonText)
-        }
-        for line in Self.notes(nodes) { console.note(line.singleLine) }
-    }
-
+/// The store table of `sctl cluster health --verbose`.
+enum ClusterStatus {
     /// Formats the store status table. `now` is in seconds since 1970.
     static func table(_ nodes: [ClusterNodeStatus], now: Int64) -> String {
         var table = Table("NAME", "STATUS", "STATE", "ENTRIES", "QUARANTINED", "LAST SEEN")

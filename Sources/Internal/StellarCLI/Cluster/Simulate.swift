@@ -21,7 +21,8 @@ struct Simulate: Verb {
             EXAMPLES:
               sctl simulate scenario.json
               sctl simulate --svg timeline.svg scenario.json
-            """
+            """,
+        shouldDisplay: false
     )
 
     @OptionGroup(title: "Global options") var globals: GlobalOptions

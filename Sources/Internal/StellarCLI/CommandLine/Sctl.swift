@@ -22,7 +22,7 @@ struct Sctl: AsyncParsableCommand {
             CommandGroup(
                 name: "App",
                 subcommands: [
-                    TopLevelVerb<ApplicationsCreate>.self, TopLevelVerb<ApplicationsList>.self,
+                    Deploy.self, TopLevelVerb<ApplicationsList>.self,
                     TopLevelVerb<ApplicationsScale>.self, TopLevelVerb<ApplicationsRestart>.self,
                     TopLevelVerb<ApplicationsStop>.self, TopLevelVerb<ApplicationsStart>.self,
                     TopLevelVerb<ApplicationsHistory>.self, TopLevelVerb<ApplicationsRollback>.self,
@@ -33,7 +33,7 @@ struct Sctl: AsyncParsableCommand {
             CommandGroup(
                 name: "Troubleshooting",
                 subcommands: [
-                    Ps.self, Logs.self, Why.self, Events.self, Top.self, Exec.self, Run.self, Attach.self, Copy.self,
+                    Ps.self, Logs.self, Why.self, Events.self, Top.self, Exec.self, Run.self, Copy.self,
                     Forward.self,
                 ]
             ),

@@ -41,7 +41,8 @@ extension Verb {
 extension CommandConfiguration {
     /// Aliases that users are likely to type out of habit, keyed by command name.
     private static let shortNames = [
-        "uncordon": ["undrain"], "list": ["ls"], "delete": ["rm", "remove"], "remove": ["rm"], "nodes": ["list", "ls"],
+        "deploy": ["create"], "uncordon": ["undrain"], "list": ["ls"], "delete": ["rm", "remove"], "remove": ["rm"],
+        "nodes": ["list", "ls"],
     ]
 
     /// Returns the configuration for a leaf command.
@@ -52,7 +53,8 @@ extension CommandConfiguration {
         commandName: String,
         abstract: String,
         usage: String,
-        discussion: String = ""
+        discussion: String = "",
+        shouldDisplay: Bool = true
     ) -> CommandConfiguration {
         CommandConfiguration(
             commandName: commandName,
@@ -60,6 +62,7 @@ extension CommandConfiguration {
             abstract: abstract,
             usage: usage,
             discussion: discussion,
+            shouldDisplay: shouldDisplay,
             aliases: shortNames[commandName] ?? []
         )
     }

@@ -12,7 +12,8 @@ struct ClusterContainers: Verb {
 
             EXAMPLES:
               sctl cluster containers --filter 'labels."stellar.io/application"==shop'
-            """
+            """,
+        shouldDisplay: false
     )
 
     @OptionGroup(title: "Global options") var globals: GlobalOptions
@@ -21,10 +22,7 @@ struct ClusterContainers: Verb {
     func run() async throws {
         let response = try await withClient { try await $0.cluster.containers(filters: filter.filter) }
         let sorted = response.containers.sorted { ReplicaName($0.container.id) < ReplicaName($1.container.id) }
-        switch globals.output {
-        case .table: console.writeOut(Self.table(sorted))
-        case .json: console.print(sorted.jsonText)
-        }
+        render(sorted) { Self.table(sorted) }
         console.noteMissing(response.missing)
     }
 

@@ -7,7 +7,8 @@ struct ClusterInfo: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "info",
         abstract: "Show the cluster's total resources and each node's details.",
-        usage: "sctl [global options] cluster info"
+        usage: "sctl [global options] cluster info",
+        shouldDisplay: false
     )
 
     @OptionGroup(title: "Global options") var globals: GlobalOptions
@@ -16,10 +17,7 @@ struct ClusterInfo: Verb {
         // The text output shows neither peers nor problems, so do not request them.
         let detail: ClusterHealthRequest.Detail = globals.output == .table ? .host : .all
         let nodes = try await withClient { try await $0.cluster.health(detail) }.byID
-        switch globals.output {
-        case .table: console.writeOut(Self.text(nodes, now: Int64(time(nil))))
-        case .json: console.print(Summary(nodes: nodes).jsonText())
-        }
+        render(Summary(nodes: nodes)) { Self.text(nodes, now: Int64(time(nil))) }
     }
 
     /// Formats the summary exactly as the original Stellar does, including its mix of spaces and tabs.

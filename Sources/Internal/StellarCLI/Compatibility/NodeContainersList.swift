@@ -20,10 +20,7 @@ struct NodeContainersList: Verb {
     func run() async throws {
         let containers = try await withClient { try await $0.node.containers(filters: filter.filter) }
         let sorted = containers.sorted { ReplicaName($0.id) < ReplicaName($1.id) }
-        switch globals.output {
-        case .table: console.writeOut(Self.table(sorted))
-        case .json: console.print(sorted.jsonText)
-        }
+        render(sorted) { Self.table(sorted) }
     }
 
     static func table(_ containers: [RuntimeContainer]) -> String {

@@ -1,6 +1,26 @@
 import StellarAPI
+import StellarCore
+
+extension [String] {
+    /// The strings as lines of output, without control characters.
+    var terminated: String { map { $0.singleLine + "\n" }.joined() }
+}
+
+extension GlobalOptions {
+    /// Prints a command's result in the format that `--output` selects.
+    ///
+    /// - Parameters:
+    ///   - value: The result, for JSON and the formats that are derived from it.
+    ///   - text: Builds the human-readable form, including its final newline.
+    func render(_ value: some JSONValue, text: () -> String) {
+        Console.current.writeOut(output == .table ? text() : JSONNode(value.json).text(indent: 2) + "\n")
+    }
+}
 
 extension Verb {
+    /// Shorthand for ``GlobalOptions/render(_:text:)``.
+    func render(_ value: some JSONValue, text: () -> String) { globals.render(value, text: text) }
+
     /// Prints the result of a command that changed one object.
     ///
     /// - Parameters:
@@ -8,10 +28,7 @@ extension Verb {
     ///   - action: What was done, such as `deleted`.
     ///   - text: The human-readable message. Defaults to `NAME ACTION`.
     func report(_ name: String, _ action: String, _ text: String? = nil) {
-        switch globals.output {
-        case .table: console.print(text ?? "\(name) \(action)")
-        case .json: console.print(Outcome(name: name, action: action).jsonText())
-        }
+        render(Outcome(name: name, action: action)) { (text ?? "\(name) \(action)") + "\n" }
     }
 
     /// With JSON output, prints the changed app as `apps inspect` does. With table output, prints nothing.

@@ -13,10 +13,7 @@ struct ImagesList: Verb {
 
     func run() async throws {
         let response = try await withClient { try await $0.images.list() }
-        switch globals.output {
-        case .table: console.writeOut(Self.table(response.images))
-        case .json: console.print(response.images.jsonText)
-        }
+        render(response.images) { Self.table(response.images) }
         console.noteMissing(response.missing)
     }
 

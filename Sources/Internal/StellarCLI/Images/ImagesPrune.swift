@@ -25,11 +25,9 @@ struct ImagesPrune: Verb {
     func run() async throws {
         let response = try await withClient(limit: nil) { try await $0.images.prune(.with { $0.dryRun = dryRun }) }
         let count = response.images.count
-        if globals.output == .json {
-            console.print(response.images.jsonText)
-        } else {
-            if count > 0 { console.writeOut(ImagesList.table(response.images)) }
-            console.print("\(dryRun ? "Would remove" : "Removed") \(count) \(count == 1 ? "image" : "images")")
+        render(response.images) {
+            (count > 0 ? ImagesList.table(response.images) : "")
+                + "\(dryRun ? "Would remove" : "Removed") \(count) \(count == 1 ? "image" : "images")\n"
         }
         console.noteMissing(response.missing)
     }

@@ -12,7 +12,8 @@ struct ImagesPull: Verb {
 
             EXAMPLES:
               sctl images pull docker.io/library/redis:alpine
-            """
+            """,
+        shouldDisplay: false
     )
 
     @OptionGroup(title: "Global options") var globals: GlobalOptions

@@ -57,7 +57,7 @@ struct ImagesPush: Verb {
             throw Failure("\(source) does not name its image; add --name NAME:TAG")
         }
         let (image, summary) = try await push(archive, as: name, app: app, progress: progress.progress)
-        console.print(globals.output == .json ? image.jsonText() : summary)
+        render(image) { summary + "\n" }
     }
 }
 

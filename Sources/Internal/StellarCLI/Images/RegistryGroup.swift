@@ -82,9 +82,10 @@ struct RegistryList: Verb {
 
     func run() async throws {
         let logins = try await withClient { try await $0.images.logins().logins }
-        guard globals.output == .table else { return console.print(logins.jsonText) }
-        var table = Table(["REGISTRY", "USER"], minimumWidth: 0)
-        for login in logins { table.add(login.registry, login.user) }
-        console.writeOut(table.text)
+        render(logins) {
+            var table = Table(["REGISTRY", "USER"], minimumWidth: 0)
+            for login in logins { table.add(login.registry, login.user) }
+            return table.text
+        }
     }
 }

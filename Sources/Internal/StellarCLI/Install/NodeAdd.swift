@@ -82,7 +82,7 @@ private struct Enrollment {
         }
         if installer.isNew, isListed {
             let name = installer.name
-            let advice = live.contains(name) ? "" : ", or remove that node with: sctl cluster remove \(name)"
+            let advice = live.contains(name) ? "" : ", or remove that node with: sctl node remove --gone \(name)"
             throw Failure(
                 "the cluster already has a node \(name); choose another name with --name\(advice)",
                 status: .conflict

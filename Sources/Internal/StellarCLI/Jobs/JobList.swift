@@ -30,10 +30,11 @@ struct JobList: Verb {
     func run() async throws {
         let jobs = try await withClient { try await $0.jobs.list(.with { $0.name = name }).jobs }
         for job in jobs where !job.warning.isEmpty { console.note("warning: \(job.name): \(job.warning)".singleLine) }
-        guard globals.output == .table else { return console.print(jobs.jsonText) }
-        let now = Int64(time(nil))
-        let isOneJob = Selection(name)?.service != nil
-        console.writeOut(isOneJob ? Self.table(of: jobs.flatMap(\.runs), now: now) : Self.table(of: jobs, now: now))
+        render(jobs) {
+            let now = Int64(time(nil))
+            let isOneJob = Selection(name)?.service != nil
+            return isOneJob ? Self.table(of: jobs.flatMap(\.runs), now: now) : Self.table(of: jobs, now: now)
+        }
     }
 
     /// - Parameter now: seconds since 1970.

@@ -61,17 +61,16 @@ struct AlertsList: Verb {
 
     func run() async throws {
         let response = try await withClient { try await $0.monitor.alerts() }
-        guard globals.output == .table else { return console.print(response.jsonText()) }
         var alerts = Table(["SEVERITY", "ALERT", "SEE"], minimumWidth: 0)
         for alert in response.alerts { alerts.add(alert.severity, alert.summary, alert.hint) }
         var receivers = Table(["RECEIVER", "FORMAT", "LAST ERROR"], minimumWidth: 0)
         for receiver in response.receivers {
             receivers.add(receiver.name, receiver.format, receiver.error.isEmpty ? "-" : receiver.error)
         }
-        console.print(response.alerts.isEmpty ? "No alerts.\n" : alerts.text)
-        console.writeOut(
-            response.receivers.isEmpty ? "No receivers. Add one with: sctl alerts add URL\n" : receivers.text
-        )
+        render(response) {
+            (response.alerts.isEmpty ? "No alerts.\n" : alerts.text) + "\n"
+                + (response.receivers.isEmpty ? "No receivers. Add one with: sctl alerts add URL\n" : receivers.text)
+        }
     }
 }
 

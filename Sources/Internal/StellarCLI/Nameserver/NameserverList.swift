@@ -36,10 +36,7 @@ struct NameserverList: Verb {
         let records = try await withClient { try await $0.nameserver.list() }
             .filter { wanted == nil || $0.type == wanted }
         let sorted = Self.sorted(records)
-        switch globals.output {
-        case .table: console.writeOut(Self.table(sorted))
-        case .json: console.print(sorted.jsonText)
-        }
+        render(sorted) { Self.table(sorted) }
     }
 
     static func table(_ records: [NameserverRecord]) -> String {

@@ -14,7 +14,8 @@ struct NameserverLookup: Verb {
             EXAMPLES:
               sctl nameserver lookup shop.redis.stellar
               sctl nameserver lookup redis --app shop
-            """
+            """,
+        shouldDisplay: false
     )
 
     @OptionGroup(title: "Global options") var globals: GlobalOptions
@@ -37,13 +38,11 @@ struct NameserverLookup: Verb {
 
     func run() async throws {
         let response = try await withClient { try await $0.nameserver.ask(name ?? "", type: type, app: app) }
-        switch globals.output {
-        case .json: console.print(response.jsonText())
-        case .table:
-            guard !response.answers.isEmpty else { break }
+        render(response) {
+            guard !response.answers.isEmpty else { return "" }
             var table = Table("NAME", "TTL", "TYPE", "VALUE")
             for answer in response.answers { table.add(answer.name, "\(answer.ttl)", answer.type, answer.value) }
-            console.writeOut(table.text)
+            return table.text
         }
         let explanation = "\(response.code): \(response.explanation)"
         guard !response.answers.isEmpty else { throw Failure(explanation, status: .notFound) }

@@ -1,11 +1,12 @@
 import ArgumentParser
+import Glibc
 import StellarAPI
 
 struct NetworkList: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "list",
         abstract: "List each node's subnet and the route to it.",
-        usage: "sctl [global options] network list",
+        usage: "sctl [global options] network list [--verbose]",
         discussion: """
             ROUTE is the route from the contacted node. STATE is one of:
 
@@ -17,12 +18,13 @@ struct NetworkList: Verb {
 
     @OptionGroup(title: "Global options") var globals: GlobalOptions
 
+    @Flag(help: "Show the details of the overlay, subnets and routes.")
+    var verbose = false
+
     func run() async throws {
         let overview = try await withClient { try await $0.network.overview() }
-        switch globals.output {
-        case .table: console.writeOut(Self.table(overview))
-        case .json: console.print(overview.claims.jsonText)
-        }
+        if verbose { return render(overview) { Self.text(overview, now: Int64(time(nil))) } }
+        render(overview.claims) { Self.table(overview) }
         for part in overview.foreign {
             console.note("\(overview.node) does not use \(part) for containers, because its host already uses it")
         }
@@ -35,6 +37,31 @@ struct NetworkList: Verb {
             table.add(claim.cidr, claim.node, claim.stateText, claim.address, claim.routeText(from: overview.node))
         }
         return table.text
+    }
+
+    /// Formats the network overview. `now` is in seconds since 1970.
+    static func text(_ overview: NetworkOverviewResponse, now: Int64) -> String {
+        var lines = ["network    \(overview.network)", "contacted  \(overview.node)"]
+        let tunnel = overview.vxlanID > 0 ? ", id \(overview.vxlanID), UDP port \(overview.vxlanPort)" : ""
+        let size = overview.mtu > 0 ? ", MTU \(overview.mtu)" : ""
+        lines.append("overlay    \(overview.overlay)\(tunnel)\(size)")
+        if !overview.waiting.isEmpty { lines.append("waiting    \(overview.waiting)") }
+        for claim in overview.claims {
+            lines += ["", "\(claim.cidr)  \(claim.node)"]
+            let age = claim.hasClaimed ? ", claimed \(claim.claimed.ago(now: now))" : ""
+            lines.append("  state    \(claim.stateText)\(age)")
+            lines.append("  gateway  \(claim.gateway)")
+            if !claim.address.isEmpty { lines.append("  host     \(claim.address), overlay \(claim.overlay)") }
+            if claim.hasRoute { lines.append("  route    \(claim.route.text)") }
+        }
+        for route in overview.added { lines += ["", "\(route.cidr)  added", "  route    \(route.text)"] }
+        return lines.map { "\($0)\n" }.joined()
+    }
+}
+
+extension NetworkRouteState {
+    fileprivate var text: String {
+        problem.isEmpty ? "via \(gateway), installed" : "via \(gateway), not installed: \(problem)"
     }
 }
 

@@ -17,10 +17,7 @@ struct Ports: Verb {
 
     func run() async throws {
         let ports = try await withClient { try await $0.network.ports() }
-        switch globals.output {
-        case .table: console.writeOut(Self.table(ports))
-        case .json: console.print(ports.jsonText)
-        }
+        render(ports) { Self.table(ports) }
         for port in ports where !port.problem.isEmpty {
             console.note("port \(port.port) is not open on the contacted node: \(port.problem)")
         }

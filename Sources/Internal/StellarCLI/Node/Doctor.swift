@@ -12,7 +12,8 @@ struct Doctor: Verb {
             EXAMPLES:
               sudo sctl doctor              # Check this machine
               ssh root@HOST stellar doctor  # Check a server
-            """
+            """,
+        shouldDisplay: false
     )
 
     @OptionGroup(title: "Global options") var globals: GlobalOptions

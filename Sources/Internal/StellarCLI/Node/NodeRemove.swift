@@ -1,24 +1,37 @@
 import ArgumentParser
 import StellarAPI
+import StellarCore
+import StellarRPC
 import SwiftProtobuf
 
 struct NodeRemove: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "remove",
-        abstract: "Drain a node and remove it from the cluster.",
-        usage: "sctl [global options] node remove [--uninstall] <node>",
+        abstract: "Remove a node from the cluster permanently.",
+        usage: "sctl [global options] node remove [--uninstall | --gone] [options] <node>",
         discussion: """
-            Moves the node's replicas and volumes to other nodes, and then stops Stellar on it over SSH. The command \
-            fails if a volume or a replica cannot move, and it never deletes data. If the server no longer exists, \
-            use 'sctl cluster remove'.
+            Moves the node's replicas and volumes to other nodes, and then revokes its key. The command fails if a \
+            volume or a replica cannot move, and it never deletes data. If this machine has SSH access to the node, \
+            it also stops Stellar there. Only --uninstall requires SSH.
+
+            With --gone, nothing is moved first. Replicas with volumes on the node keep waiting, and the command \
+            shows how to recover them. Replicas with bind mounts start on other nodes, without that data.
+
+            In a secured cluster, the admission window closes, and the machine can only rejoin with an empty data \
+            directory. It still has the cluster's CA key, so add --rotate if you no longer trust it.
 
             EXAMPLES:
-              sctl node remove node-2
               sctl node remove node-2 --uninstall
+              sctl node remove node-3 --gone                   # It is dead
+              sctl node remove node-3 --gone --force --rotate  # It was stolen
             """
     )
 
+    /// How long to wait for the removed node to be declared dead. This takes at most 25 seconds in a small cluster.
+    private static let limit = Duration.seconds(90)
+
     @OptionGroup var argument: NodeArgument
+
     @Flag(
         help: ArgumentHelp(
             "Also remove the binary, the systemd unit and the firewall rules. Data is moved to "
@@ -26,72 +39,165 @@ struct NodeRemove: Verb {
         )
     )
     var uninstall = false
+
+    @Flag(help: "Remove a node that is down and will not come back.")
+    var gone = false
+
+    @Flag(help: "With --gone, revoke the node's key even if it is running. Its containers keep running.")
+    var force = false
+
+    @Flag(
+        help: ArgumentHelp(
+            "With --gone, also move services that are pinned to the node, by redeploying their apps with the same "
+                + "images. Replicas with volumes do not move. This also works for a node that is already removed."
+        )
+    )
+    var moveApps = false
+
+    @Flag(help: "Also run 'sctl cluster rotate', without asking. All logins and tokens stop working.")
+    var rotate = false
+
     @OptionGroup(title: "Global options") var globals: GlobalOptions
 
+    func validate() throws {
+        if gone, uninstall { throw ValidationError("--uninstall cannot be used with --gone") }
+        if !gone, force || moveApps { throw ValidationError("--force and --move-apps require --gone") }
+    }
+
     func run() async throws {
-        let (node, context) = (try argument.name, try globals.managedContext())
-        if context.nodes[node] == nil {
-            let nodes = try await withClient(context.endpoint()) { try await $0.cluster.nodes() }
-            guard nodes.contains(where: { $0.id == node }) else {
-                throw Failure("there is no node \(node); see: sctl cluster nodes", status: .notFound)
-            }
-        }
-        let host = try connect(to: try context.host(of: node), node: node)
-        let facts = try host.facts()
+        let node = try argument.name
+        let context = uninstall ? try globals.managedContext() : try? globals.managedContext()
+        let host = gone ? nil : try await connect(to: node, in: context)
+        let facts = try host?.facts()
         // After an interrupted removal of the last node, no daemon is left to ask.
-        let isStopped = !facts.runsStellar && context.nodes.count == 1
-        let nodes = isStopped ? [] : try await withClient(context.endpoint()) { try await $0.cluster.nodes() }
+        let isStopped = facts?.runsStellar == false && context?.nodes.count == 1
+        let nodes = isStopped ? [] : try await withClient { try await $0.cluster.nodes() }
         let member = nodes.first { $0.id == node }
-        let isLast = member != nil && nodes.count == 1
-        if let member {
-            try facts.checkIsNode(node, at: member.address)
-            let others = nodes.filter { $0.id != node && $0.nodeStatus == .alive && context.nodes[$0.id] != nil }
-            guard isLast || !others.isEmpty else {
+        if let member { try facts?.checkIsNode(node, at: member.address) }
+
+        if gone {
+            if let member, member.nodeStatus != .dead, member.nodeStatus != .left, !force {
                 throw Failure(
-                    "removing \(node) needs another node that is up, with a known SSH address; to record one, run: sctl node add USER@HOST",
+                    "\(node) is \(member.status); remove it without --gone, or wait until it is down",
+                    status: .conflict,
+                    notes: ["If the machine was stolen, add --force --rotate."]
+                )
+            }
+            try await avoiding(node, among: nodes, in: context).deregister(node, from: context)
+        } else if let member, nodes.count > 1 {
+            let command = try await avoiding(node, among: nodes, in: context)
+            try await command.retire(member, host: host)
+            try await command.deregister(node, from: host == nil ? context : nil)
+        } else {
+            if member != nil {
+                try await checkNoApps()
+            } else if let host, facts?.runsStellar == true {
+                throw Failure(
+                    "\(host.name) runs Stellar, but is not in this cluster; nothing was changed",
                     status: .conflict
                 )
             }
-        } else if facts.runsStellar {
-            throw Failure(
-                "\(host.name) runs Stellar, but is not in this cluster; nothing was changed",
-                status: .conflict
-            )
+            guard let host else {
+                throw member == nil
+                    ? Self.notFound(node)
+                    : Failure("\(node) is the last node; stop its daemon instead", status: .conflict)
+            }
+            try stop(host)
         }
-        var options = globals
-        options.context = context.name
-        if isLast {
-            try await checkNoApps(context)
-        } else if let member {
-            try await evacuate(member, options: options)
+        if let host {
+            if uninstall, let kept = try host.run("uninstall").split(separator: "\n").last {
+                console.note(
+                    "The node's data is in \(kept) on \(host.name). Delete it when you no longer need it.".singleLine
+                )
+            }
+            try context?.forget(node: node)
+        } else if !gone {
+            console.warn("Stellar and any global services may still be running on \(node); shut the machine down")
         }
-        console.note("Stopping Stellar on \(node)".singleLine)
-        try host.run("stop")
-        if member != nil, !isLast {
-            var removal = try ClusterRemove.parse(["--", node])
-            removal.globals = options
-            try await removal.remove()
-        }
-        if uninstall, let kept = try host.run("uninstall").split(separator: "\n").last {
-            console.note(
-                "The node's data is in \(kept) on \(host.name). Delete it when you no longer need it.".singleLine
-            )
-        }
-        try context.forget(node: node)
         report(node, uninstall ? "uninstalled" : "removed")
     }
 
-    private func connect(to target: SSHHost, node: String) throws -> RemoteHost {
-        do { return try RemoteHost.connect(to: target) } catch var failure as Failure
-            where failure.status == .unavailable
-        {
-            failure.notes.append("If the server is gone for good, run: sctl cluster remove \(node)")
+    private static func notFound(_ node: String) -> Failure {
+        Failure("there is no node \(node); see: sctl cluster nodes", status: .notFound)
+    }
+
+    // MARK: Connections
+
+    /// Connects to the node over SSH. Returns nil if that is neither possible nor required.
+    private func connect(to node: String, in context: SavedContext?) async throws -> RemoteHost? {
+        guard let context else { return nil }
+        if context.nodes[node] == nil {
+            guard uninstall else { return nil }
+            let nodes = try await withClient { try await $0.cluster.nodes() }
+            guard nodes.contains(where: { $0.id == node }) else { throw Self.notFound(node) }
+        }
+        do {
+            return try RemoteHost.connect(to: try context.host(of: node))
+        } catch var failure as Failure where failure.status == .unavailable || failure.status == .denied {
+            guard uninstall else { return nil }
+            if failure.status == .unavailable {
+                failure.notes.append("If the server is gone for good, run: sctl node remove --gone \(node)")
+            }
             throw failure
         }
     }
 
-    private func checkNoApps(_ context: SavedContext) async throws {
-        let apps = try await withClient(context.endpoint()) { try await $0.application.list() }
+    /// Returns this command, set up to contact a node other than `node`, which cannot remove itself.
+    ///
+    /// - Parameter nodes: All nodes, starting with the contacted one.
+    private func avoiding(_ node: String, among nodes: [ClusterNode], in context: SavedContext?) async throws -> Self {
+        guard let contacted = nodes.first, contacted.id == node else { return self }
+        for other in nodes.dropFirst() where other.nodeStatus == .alive {
+            var command = self
+            command.globals.context = nil
+            command.globals.addr = context?.nodes[other.id]?.description ?? other.address
+            // From this machine, a private address may lead to another cluster.
+            guard let seen: [ClusterNode] = try? await command.withClient(nil, { try await $0.cluster.nodes() }),
+                seen.first?.id == other.id, seen.contains(where: { $0.id == node && $0.address == contacted.address })
+            else { continue }
+            return command
+        }
+        throw Failure(
+            "\(node) cannot remove itself, and sctl has no access to another node that is up; nothing was changed",
+            status: .conflict,
+            notes: ["Run this command on another node."]
+        )
+    }
+
+    // MARK: Emptying the node
+
+    /// Moves everything off the node, and makes it leave the cluster.
+    private func retire(_ node: ClusterNode, host: RemoteHost?) async throws {
+        if host == nil, node.nodeStatus != .alive {
+            let replicas = try await withClient { try await $0.cluster.schedule(node.id, .none) }.replicas
+            guard node.nodeStatus == .left, replicas.allSatisfy(\.global) else {
+                throw Failure(
+                    "\(node.id) cannot be drained, because its status is \(node.status)",
+                    status: .unavailable,
+                    notes: ["If the server is gone for good, run: sctl node remove --gone \(node.id)"]
+                )
+            }
+        }
+        try await evacuate(node)
+        if let host { return try stop(host) }
+        guard node.nodeStatus == .alive else { return }
+        try await withClient { client in
+            // Its daemon keeps running. Unless it knows that it is drained, it takes over the other nodes' replicas.
+            let states = try await client.cluster.converge(ClusterConvergeRequest()).nodes
+            guard states.contains(where: { $0.node == node.id && $0.state == "reached" }) else {
+                throw Failure("\(node.id) has not received the latest changes; try again", status: .unavailable)
+            }
+            try await client.cluster.evict(.with { $0.node = node.id })
+        }
+    }
+
+    private func stop(_ host: RemoteHost) throws {
+        console.note("Stopping Stellar on \(host.name)".singleLine)
+        try host.run("stop")
+    }
+
+    private func checkNoApps() async throws {
+        let apps = try await withClient { try await $0.application.list() }
         guard !apps.isEmpty else { return }
         let names = apps.map(\.name).joined(separator: ", ")
         throw Failure(
@@ -101,9 +207,9 @@ struct NodeRemove: Verb {
     }
 
     /// Drains the node, and checks that no volume exists only there.
-    private func evacuate(_ node: ClusterNode, options: GlobalOptions) async throws {
+    private func evacuate(_ node: ClusterNode) async throws {
         var drain = try NodeDrain.parse(["--with-volumes", "--", node.id])
-        drain.globals = options
+        drain.globals = globals
         if node.nodeStatus == .alive { try await drain.drain() }
         let volumes = try await drain.primaries(on: node.id).filter { !$0.global }.map(\.id)
         guard !volumes.isEmpty else { return }
@@ -111,6 +217,107 @@ struct NodeRemove: Verb {
             "\(node.id) still has the volumes \(volumes.joined(separator: ", "))",
             status: .conflict,
             notes: ["Move each with 'sctl volumes move', or delete it with 'sctl volumes delete'. Then try again."]
+        )
+    }
+
+    // MARK: Updating the cluster
+
+    /// Revokes the node's key, and makes the other nodes and `context` forget it.
+    private func deregister(_ node: String, from context: SavedContext?) async throws {
+        let isRevoked = try await revoke(node)
+        let isLeaving = isRevoked || !gone
+        let outcomes = try await forget(node, isLeaving: isLeaving)
+        // Its daemon may still be running, and must not receive this machine's commands.
+        try context?.forget(node: node)
+        if gone { await noteVolumes(on: node) }
+        // A rotation ends this login, so it comes last. An app that cannot move must not prevent it.
+        var moveFailure: (any Error)?
+        do { if moveApps { try await redeployApps(without: node) } } catch { moveFailure = error }
+        if rotate || isRevoked && confirmRotation(after: node) {
+            try await withClient { try await $0.access.changeAuthority() }
+            console.note(ClusterRotate.summary)
+        }
+        if let moveFailure { throw moveFailure }
+        // Nodes that have not noticed the departure yet learn of it from the store.
+        if !isLeaving { try outcomes.failUnlessAll("\(node) was removed") }
+    }
+
+    /// Returns false if there is no key to revoke: the cluster has no CA, or does not know the node.
+    private func revoke(_ node: String) async throws -> Bool {
+        do {
+            try await withClient { try await $0.access.removeNode(node) }
+        } catch let error as RPCError where error.code == .unimplemented || error.code == .notFound {
+            return false
+        }
+        console.note("Removed node \(node). The other nodes now reject it and use a new gossip key.")
+        return true
+    }
+
+    /// - Parameter isLeaving: Whether the node was just stopped or locked out, and may not have been declared down yet.
+    private func forget(_ node: String, isLeaving: Bool) async throws -> [ClusterNodeOutcome] {
+        let end = ContinuousClock.now + Self.limit
+        while true {
+            do {
+                return try await withClient { try await $0.cluster.forget(node) }
+            } catch let error as RPCError where error.code == .notFound && (isLeaving || moveApps) {
+                return []
+            } catch let error as RPCError
+                where error.code == .failedPrecondition && isLeaving && ContinuousClock.now < end
+            {
+                try await Task.sleep(for: .seconds(1))
+            }
+        }
+    }
+
+    private func confirmRotation(after node: String) -> Bool {
+        console.note(
+            "\(node) still has the keys of the cluster's CA and the proxy's CA. To replace them: sctl cluster rotate"
+        )
+        return console.isInteractive && console.confirm("Rotate now? All logins and tokens will stop working.")
+    }
+
+    /// Lists the recovery options for a node's volumes, which forgetting the node does not change.
+    private func noteVolumes(on node: String) async {
+        do {
+            let problems = try await withClient { try await $0.volumes.list(.with { $0.node = node }) }.problems
+            for problem in problems { console.note(problem.singleLine) }
+        } catch {
+            console.note("cannot check whether \(node) has volumes (see: sctl volumes list)")
+        }
+    }
+
+    /// Redeploys each app that has replicas on the node. If one app fails, the others are still moved.
+    private func redeployApps(without node: String) async throws {
+        let console = console
+        let failures = try await withClient(limit: nil) { client in
+            var failures: [String] = []
+            for app in try await client.application.list()
+            where app.services.contains(where: { $0.node == node }) {
+                do {
+                    guard var definition = try await client.application.get(app.name).definition.decodedSpec else {
+                        failures.append(
+                            "\(app.name): sctl cannot read the app's spec; use the daemon's version of sctl"
+                        )
+                        continue
+                    }
+                    for (index, service) in definition.services.enumerated() where service.node == node {
+                        definition.services[index].node = nil
+                        console.note("\(app.name).\(service.name): no longer pinned to a node")
+                    }
+                    var request = ApplicationCreateRequest(definition)
+                    request.keepImages = true
+                    try await client.application.create(request) { console.noteWaiting($0) }
+                    console.note("\(app.name): redeployed without \(node)")
+                } catch let error as RPCError {
+                    failures.append("\(app.name): \(error.message)")
+                }
+            }
+            return failures
+        }
+        guard !failures.isEmpty else { return }
+        throw Failure(
+            failures + ["the other apps were moved; to retry these, run: sctl node remove --gone --move-apps \(node)"],
+            status: .notRunning
         )
     }
 }

@@ -28,7 +28,7 @@ enum Interruption {
                         "interrupted; the operation continues on the cluster (see: sctl why, sctl events)\n"
                     )
                     Interruption.write(
-                        "to manage a rolling update: sctl apps rollout status|pause|undo APP\n"
+                        "to manage a rolling update: sctl apps rollout pause APP, or sctl rollback APP\n"
                     )
                 }
                 _exit(128 + number)

@@ -13,7 +13,7 @@ struct ProxyGroup: AsyncParsableCommand {
             delete-cert, which apply to all nodes.
             """,
         subcommands: [
-            ProxyList.self, ProxyStatus.self, ProxyLogs.self, ProxyCerts.self, ProxyAddCert.self, ProxyDeleteCert.self,
+            ProxyList.self, ProxyLogs.self, ProxyCerts.self, ProxyAddCert.self, ProxyDeleteCert.self,
             ProxyConfig.self, ProxyReload.self,
         ]
     )
@@ -23,18 +23,22 @@ struct ProxyList: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "list",
         abstract: "List host names and check the replicas behind them.",
-        usage: "sctl [global options] proxy list",
+        usage: "sctl [global options] proxy list [--status]",
         discussion: "The contacted node connects to each replica, and reports the latency or the error."
     )
 
     @OptionGroup(title: "Global options") var globals: GlobalOptions
 
+    @Flag(help: "Show the proxy's state and ports, and the app of each host name, instead.")
+    var status = false
+
     func run() async throws {
-        let backends = try await withClient { try await $0.proxy.backends() }
-        switch globals.output {
-        case .table: console.writeOut(Self.table(backends))
-        case .json: console.print(backends.jsonText)
+        if status {
+            let state = try await withClient { try await $0.proxy.status() }
+            return render(state) { Self.text(state) }
         }
+        let backends = try await withClient { try await $0.proxy.backends() }
+        render(backends) { Self.table(backends) }
     }
 
     static func table(_ backends: [ProxyBackend]) -> String {
@@ -49,24 +53,6 @@ struct ProxyList: Verb {
             table.add(backend.host, upstreams.isEmpty ? "no ready replicas" : upstreams.joined(separator: ", "))
         }
         return table.text
-    }
-}
-
-struct ProxyStatus: Verb {
-    static let configuration = CommandConfiguration.verb(
-        commandName: "status",
-        abstract: "Show the proxy's state, ports and host names.",
-        usage: "sctl [global options] proxy status"
-    )
-
-    @OptionGroup(title: "Global options") var globals: GlobalOptions
-
-    func run() async throws {
-        let status = try await withClient { try await $0.proxy.status() }
-        switch globals.output {
-        case .table: console.writeOut(Self.text(status))
-        case .json: console.print(status.jsonText())
-        }
     }
 
     static func text(_ status: ProxyStatusResponse) -> String {
@@ -99,15 +85,11 @@ struct ProxyCerts: Verb {
 
     func run() async throws {
         let certificates = try await withClient { try await $0.proxy.certificates() }
-        switch globals.output {
-        case .table:
-            console.writeOut(Self.table(certificates, now: Int64(time(nil))))
-            if certificates.contains(where: { !$0.hasExpiresAt && $0.problem.isEmpty }) {
-                console.note(
-                    "Another node may be ordering a missing certificate. To see its errors: sctl cluster health"
-                )
-            }
-        case .json: console.print(certificates.jsonText)
+        render(certificates) { Self.table(certificates, now: Int64(time(nil))) }
+        if certificates.contains(where: { !$0.hasExpiresAt && $0.problem.isEmpty }) {
+            console.note(
+                "Another node may be ordering a missing certificate. To see its errors: sctl cluster health"
+            )
         }
     }
 
@@ -132,7 +114,8 @@ struct ProxyConfig: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "config",
         abstract: "Print the proxy's Caddy configuration as JSON.",
-        usage: "sctl [global options] proxy config"
+        usage: "sctl [global options] proxy config",
+        shouldDisplay: false
     )
 
     @OptionGroup(title: "Global options") var globals: GlobalOptions
@@ -142,17 +125,4 @@ struct ProxyConfig: Verb {
         let node = try JSONReader.read(Array(text.utf8), maximumSize: .max)
         console.writeOut(node.text(indented: true) + "\n")
     }
-}
-
-struct ProxyReload: Verb {
-    static let configuration = CommandConfiguration.verb(
-        commandName: "reload",
-        abstract: "Reload the proxy's configuration.",
-        usage: "sctl [global options] proxy reload",
-        discussion: "This also retries anything that failed. You do not need to reload the proxy after a deploy."
-    )
-
-    @OptionGroup(title: "Global options") var globals: GlobalOptions
-
-    func run() async throws { try await withClient { try await $0.proxy.reload() } }
 }

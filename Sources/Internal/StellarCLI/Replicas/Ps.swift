@@ -41,10 +41,7 @@ struct Ps: Verb {
             selection.map { ContainerID(replica.name).map($0.contains) ?? false } ?? true
         }.sorted { ReplicaName($0.name) < ReplicaName($1.name) }
         if let name, replicas.isEmpty { throw Failure("\(name) has no replicas", status: .notFound) }
-        switch globals.output {
-        case .table: console.writeOut(Self.table(replicas, now: Int64(time(nil)), isWide: globals.style == .wide))
-        case .json: console.print(replicas.jsonText)
-        }
+        render(replicas) { Self.table(replicas, now: Int64(time(nil)), isWide: globals.style == .wide) }
         console.noteVolumeProblems(of: replicas)
     }
 

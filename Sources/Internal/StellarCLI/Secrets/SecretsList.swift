@@ -23,17 +23,18 @@ struct SecretsList: Verb {
 
     func run() async throws {
         let secrets = try await withClient { try await $0.secrets.list(.with { $0.name = app }).secrets }
-        guard globals.output == .table else { return console.print(secrets.jsonText) }
-        let now = Int64(time(nil))
-        var table = Table(["SECRET", "VERSION", "UPDATED", "USED BY"], minimumWidth: 0)
-        for secret in secrets {
-            table.add(
-                secret.name,
-                secret.version,
-                secret.hasUpdatedAt ? secret.updatedAt.ago(now: now) : "missing",
-                secret.services.isEmpty ? "-" : secret.services.joined(separator: ", ")
-            )
+        render(secrets) {
+            let now = Int64(time(nil))
+            var table = Table(["SECRET", "VERSION", "UPDATED", "USED BY"], minimumWidth: 0)
+            for secret in secrets {
+                table.add(
+                    secret.name,
+                    secret.version,
+                    secret.hasUpdatedAt ? secret.updatedAt.ago(now: now) : "missing",
+                    secret.services.isEmpty ? "-" : secret.services.joined(separator: ", ")
+                )
+            }
+            return table.text
         }
-        console.writeOut(table.text)
     }
 }

@@ -18,18 +18,13 @@ struct VersionShow: Verb {
         if client || globals.output == .table { printClient() }
         guard !client else { return }
         let daemon = try await withClient { try await $0.version() }
-        switch globals.output {
-        case .table: console.writeOut(Self.text(daemon))
-        case .json: console.print(daemon.jsonText())
-        }
+        render(daemon) { Self.text(daemon) }
     }
 
     private func printClient() {
-        switch globals.output {
-        case .table:
+        render(VersionVersionResponse()) {
             let revision = StellarVersion.revision.isEmpty ? "" : Self.line("Revision", StellarVersion.revision)
-            console.writeOut("Client:\n" + Self.line("Version", BuildInformation.version) + revision)
-        case .json: console.print(VersionVersionResponse().jsonText())
+            return "Client:\n" + Self.line("Version", BuildInformation.version) + revision
         }
     }
 

@@ -11,7 +11,7 @@ struct VolumesGroup: AsyncParsableCommand {
             replicas that use the volume run on that node. Other nodes can store standby copies.
             """,
         subcommands: [
-            VolumesList.self, VolumesInspect.self, VolumesCreate.self, VolumesRename.self, VolumesDelete.self,
+            VolumesList.self, VolumesCreate.self, VolumesRename.self, VolumesDelete.self,
             VolumesUndelete.self, VolumesPrune.self, VolumesCopy.self, VolumesMove.self, VolumesPromote.self,
             VolumesReset.self, VolumesBackup.self, VolumesRestore.self,
         ],

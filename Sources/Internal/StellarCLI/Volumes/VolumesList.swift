@@ -59,10 +59,10 @@ struct VolumesList: Verb {
             try await $0.volumes.list(request)
         }
         let now = Int64(time(nil))
-        switch globals.output {
-        case .table:
-            console.writeOut(trash ? Self.table(response.trash, now: now) : Self.table(response.volumes, now: now))
-        case .json: console.print(trash ? response.trash.jsonText : response.volumes.jsonText)
+        if trash {
+            render(response.trash) { Self.table(response.trash, now: now) }
+        } else {
+            render(response.volumes) { Self.table(response.volumes, now: now) }
         }
         for note in response.notes { console.note(note) }
     }
@@ -92,49 +92,6 @@ struct VolumesList: Verb {
     }
 }
 
-struct VolumesInspect: Verb {
-    static let configuration = CommandConfiguration.verb(
-        commandName: "inspect",
-        abstract: "Show the details of a volume on each node.",
-        usage: "sctl [global options] volumes inspect <name>",
-        discussion: """
-            This measures the volume's size, which can take minutes for a large volume.
-
-            EXAMPLES:
-              sctl volumes inspect shop.data
-            """
-    )
-
-    @OptionGroup(title: "Global options") var globals: GlobalOptions
-    @OptionGroup var argument: VolumeNameArgument
-
-    func run() async throws {
-        let request = VolumeListRequest.with {
-            $0.names = [argument.name]
-            $0.measure = true
-        }
-        let response = try await withClient(limit: nil) { try await $0.volumes.list(request) }
-        guard !response.volumes.isEmpty else {
-            throw Failure("no volume matches \"\(argument.name)\" (see: sctl volumes list)", status: .notFound)
-        }
-        switch globals.output {
-        case .table: console.writeOut(response.volumes.map { $0.text(now: Int64(time(nil))) }.joined(separator: "\n"))
-        case .json: console.print(response.volumes.jsonText)
-        }
-        for note in response.notes { console.note(note) }
-    }
-}
-
 extension VolumeListResponse {
     fileprivate var notes: [String] { (problems + warnings + missing.map { "not measured: \($0)" }).map(\.singleLine) }
-}
-
-extension VolumeVolume {
-    fileprivate func text(now: Int64) -> String {
-        var lines = ["volume   \(id)", "node     \(node)", "role     \(role.word)", "use      \(use.word)"]
-        if hasCreatedAt { lines.append("created  \(createdAt.ago(now: now))") }
-        if hasUpdatedAt { lines.append("updated  \(updatedAt.ago(now: now))") }
-        if hasSize { lines.append("size     \(HumanSize.format(size))") }
-        return lines.map { $0.singleLine + "\n" }.joined()
-    }
 }

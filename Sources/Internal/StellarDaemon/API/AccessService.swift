@@ -12,8 +12,6 @@ struct AccessService: Sendable {
     /// nil in an open cluster.
     var parts: AccessParts?
     var cluster: ClusterOperations
-    /// nil in a secured cluster.
-    var securing: ClusterSecuring?
 
     var service: RPCService {
         RPCService(name: StellarMethods.Access.serviceName, methods: admissionMethods + credentialMethods)
@@ -23,7 +21,7 @@ struct AccessService: Sendable {
         guard let parts else {
             throw StellarError(
                 .unimplemented,
-                "this cluster is not secured, so it has no access control; secure it with: sctl cluster secure"
+                "this cluster is not secured, so it has no access control"
             )
         }
         return parts
@@ -102,15 +100,6 @@ struct AccessService: Sendable {
                 try await secured().gossipKeys.change()
                 // Last, because the proxy's CA is stored under the gossip key.
                 try await SharedCertificates.replaceAuthority(in: cluster.store)
-            },
-            .unary(StellarMethods.Access.secureCluster) { (_: Google_Protobuf_Empty, _) in
-                guard let securing else {
-                    throw StellarError(
-                        .failedPrecondition,
-                        "the cluster is already secured, or uses your own certificates (--tls-cert)"
-                    )
-                }
-                try await securing.run()
             },
         ]
     }

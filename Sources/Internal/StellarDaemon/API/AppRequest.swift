@@ -39,7 +39,6 @@ extension SecretsSetRequest: AppRequest { var names: [String] { [String(name.pre
 extension ProxyLogsRequest: AppRequest { var names: [String] { app.isEmpty ? [] : [app] } }
 extension MonitorHistoryRequest: AppRequest { var names: [String] { [app] } }
 extension MonitorMetricsRequest: AppRequest { var names: [String] { [] } }
-extension EventsSubscribeRequest: AppRequest { var names: [String] { [] } }
 
 extension ApplicationPlanRequest: AppRequest {
     var names: [String] { [hasCreate ? create.name : hasScale ? scale.name : delete.name] }

@@ -17,7 +17,6 @@ struct ApplicationService: Sendable {
     /// Returns a description of each problem that this node currently has.
     var problems: @Sendable () async -> [String]
     var permissions = Permissions()
-    var bus = MessageBus()
 
     var service: RPCService {
         RPCService(name: StellarMethods.Application.serviceName, methods: originalMethods + streams + inspections)
@@ -35,12 +34,10 @@ struct ApplicationService: Sendable {
                 (request: ApplicationCreateRequest, caller) in
                 // Clients of the original give up after a few seconds, so do not wait for readiness.
                 try await create(request, by: caller, waitsUntilReady: false, note: { _ in }, { _ in })
-                bus.announce(app: request.name, "create")
             }.accepting(requestsUpTo: ApplicationCreateRequest.maximumSize),
             .unary(StellarMethods.Application.delete, checkedBy: permissions) {
                 (request: ApplicationDeleteRequest, _) in
                 try await apps.commands.run(.delete(request.name)) { _ in }
-                bus.announce(app: request.name, "delete")
             },
             .unary(StellarMethods.Application.restart, checkedBy: permissions) {
                 (request: ApplicationRestartRequest, _) in
@@ -68,12 +65,11 @@ struct ApplicationService: Sendable {
                 let note: @Sendable (String) async throws -> Void = { text in
                     try await writer.send(.with { ($0.node, $0.message) = (apps.context.node.id, text) })
                 }
-                // A change that keeps the images, such as `cluster forget --move-apps`, is not a deploy.
+                // A change that keeps the images, such as `node remove --gone --move-apps`, is not a deploy.
                 let deployed = request.keepImages ? nil : request.name
                 try await respond(writer, to: call, warnsOfProblems: true, deploying: deployed) {
                     try await create(request, by: call.caller, waitsUntilReady: true, note: note, $0)
                 }
-                bus.announce(app: request.name, "create")
             }.accepting(requestsUpTo: ApplicationCreateRequest.maximumSize),
             .serverStreaming(StellarMethods.Application.scaleStream) {
                 (request: ApplicationScaleRequest, writer, call) in
@@ -95,7 +91,6 @@ struct ApplicationService: Sendable {
             .serverStreaming(StellarMethods.Application.deleteStream) {
                 (request: ApplicationDeleteRequest, writer, call) in
                 try await respond(writer, to: call) { try await apps.commands.run(.delete(request.name), $0) }
-                bus.announce(app: request.name, "delete")
             },
             .serverStreaming(StellarMethods.Application.restartStream) {
                 (request: ApplicationRestartRequest, writer, call) in
@@ -119,6 +114,10 @@ struct ApplicationService: Sendable {
             .serverStreaming(StellarMethods.Application.rollbackStream) {
                 (request: ApplicationRollbackRequest, writer, call) in
                 try await respond(writer, to: call, deploying: request.name) {
+                    if request.version.isEmpty, let undo = await apps.commands.undoCommand(for: request.name) {
+                        try await apps.commands.run(undo, allowsEmptyVolumes: request.allowEmptyVolumes, $0)
+                        return
+                    }
                     let command = try await apps.commands.rollbackCommand(for: request.name, to: request.version)
                     if let app = command.spec(given: nil) { try check(app, by: call.caller) }
                     try await apps.commands.run(
@@ -141,7 +140,7 @@ struct ApplicationService: Sendable {
             }.accepting(requestsUpTo: ApplicationCreateRequest.maximumSize),
             .unary(StellarMethods.Application.why) { (request: ApplicationWhyRequest, _) in
                 var response = ApplicationWhyResponse()
-                response.lines = try await view.why(request.name)
+                response.lines = try await view.why(request.name, isVerbose: request.verbose)
                 return response
             },
             .unary(StellarMethods.Application.history) { (request: ApplicationHistoryRequest, caller) in

@@ -24,7 +24,7 @@ struct ClusterService: Sendable {
     var service: RPCService {
         RPCService(
             name: StellarMethods.Cluster.serviceName,
-            methods: nodeMethods + [containers, images] + membershipMethods + keyMethods + storeMethods
+            methods: nodeMethods + [containers, images] + membershipMethods + storeMethods
                 + quarantineMethods + others
         )
     }
@@ -128,7 +128,9 @@ struct ClusterService: Sendable {
 
     private var membershipMethods: [RPCMethodHandler] {
         [
-            .unary(StellarMethods.Cluster.leave) { (_: Google_Protobuf_Empty, _) in await cluster.gossip.leave() },
+            .unary(StellarMethods.Cluster.evict) { (request: ClusterEvictRequest, _) in
+                try await cluster.evict(request.node)
+            },
             .unary(StellarMethods.Cluster.forget) { (request: ClusterForgetRequest, _) in
                 var response = ClusterForgetResponse()
                 response.nodes = try await cluster.forget(request.node).map(ClusterNodeOutcome.init)
@@ -186,23 +188,4 @@ struct ClusterService: Sendable {
         ]
     }
 
-    private var keyMethods: [RPCMethodHandler] {
-        [
-            .unary(StellarMethods.Cluster.keys) { (_: ClusterKeysRequest, _) in
-                let (rings, outcomes) = await cluster.keys()
-                var response = ClusterKeysResponse()
-                response.keys = KeyRotation.table(rings)
-                response.nodes = outcomes.map(ClusterNodeOutcome.init)
-                return response
-            },
-            .unary(StellarMethods.Cluster.changeKeys) { (request: ClusterChangeKeysRequest, _) in
-                let change = try GossipKeyChange(request.change, key: request.key, fingerprint: request.fingerprint)
-                let (fingerprint, outcomes) = try await cluster.changeKey(change)
-                var response = ClusterChangeKeysResponse()
-                response.fingerprint = fingerprint
-                response.nodes = outcomes.map(ClusterNodeOutcome.init)
-                return response
-            },
-        ]
-    }
 }

@@ -13,7 +13,6 @@ struct NameserverService: Sendable {
     var nameserver: NodeNameserver
     /// Whether records may use names outside the private domains.
     var allowsForeign = false
-    var bus = MessageBus()
 
     var service: RPCService {
         RPCService(
@@ -56,7 +55,6 @@ struct NameserverService: Sendable {
                 },
                 .unary(StellarMethods.Nameserver.delete) { (request: NameserverDeleteRequest, _) in
                     try await directory.remove(try Self.kind(request.type), name: request.name)
-                    bus.announce(records: nil, of: request.name, type: request.type.rawValue)
                 },
             ]
         )
@@ -85,7 +83,6 @@ struct NameserverService: Sendable {
             }
         }
         try await directory.replace(request.name, with: made)
-        bus.announce(records: StoredRecords.encode(made), of: request.name, type: 0)
     }
 
     /// Checks that a record may use this name. A record for a public name would shadow it for every container.

@@ -46,7 +46,7 @@ struct NetworkService: Sendable {
                 throw RPCError(
                     .unimplemented,
                     "subnets cannot be deallocated directly; to release the subnet of a node that is gone for good, "
-                        + "run: sctl cluster forget NODE"
+                        + "run: sctl node remove --gone NODE"
                 )
             },
             .unary(StellarMethods.Network.configure) { (_: NetworkConfigureRequest, _) in

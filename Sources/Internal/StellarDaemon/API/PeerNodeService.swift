@@ -27,12 +27,9 @@ struct PeerNodeService: Sendable {
     var meter: ReplicaMeter?
     var history: NodeMeter?
     var volumes: VolumeOperations?
-    var bus = MessageBus()
     /// nil in an open cluster.
     var admissions: Admissions?
     var rotation: AuthorityRotation?
-    /// nil in a secured cluster.
-    var securing: ClusterSecuring?
 
     var service: RPCService {
         RPCService(
@@ -71,7 +68,7 @@ struct PeerNodeService: Sendable {
             .unary(StellarMethods.PeerNode.history) { (request: MonitorHistoryRequest, _) in
                 await history?.history(request) ?? MonitorHistoryResponse()
             },
-            .unary(StellarMethods.PeerNode.deliver) { (message: EventsMessage, _) in bus.deliver(message) },
+            .unary(StellarMethods.PeerNode.leave) { (_: Google_Protobuf_Empty, _) in await cluster.gossip.leave() },
             .unary(StellarMethods.PeerNode.images) { (_: Google_Protobuf_Empty, _) in
                 var response = PeerNodeImagesResponse()
                 response.images = try await runtime.images().map(RuntimeImage.init)
@@ -123,14 +120,6 @@ struct PeerNodeService: Sendable {
                     throw StellarError(.failedPrecondition, "this node has no CA because it is not secured")
                 }
                 try await rotation.apply(request)
-            },
-            .unary(StellarMethods.PeerNode.secure) { (request: PeerNodeSecureRequest, _) in
-                guard let securing else { throw StellarError(.failedPrecondition, "this node is already secured") }
-                try await securing.prepare(request)
-            },
-            .unary(StellarMethods.PeerNode.switchToSecured) { (_: Google_Protobuf_Empty, _) in
-                guard let securing else { throw StellarError(.failedPrecondition, "this node is already secured") }
-                try securing.switchOver()
             },
             .unary(StellarMethods.PeerNode.admit) { (request: AccessAdmitRequest, _) in
                 guard let admissions else {

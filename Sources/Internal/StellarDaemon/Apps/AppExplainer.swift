@@ -7,13 +7,18 @@ import StellarStore
 
 /// Builds the output of `sctl why` from this node's view of the cluster.
 ///
-/// The output says which node accepted the latest command, when its record arrived here, what state each replica is in,
-/// and what the replica is waiting for.
+/// The short form lists problems and their remedies, and then a summary. The verbose form also describes the latest
+/// command, the networks and every replica.
 struct AppExplainer {
     private let selection: Selection
     private let picture: AppsSnapshot
+    private let isVerbose: Bool
 
-    init(_ selection: Selection, _ picture: AppsSnapshot) {
+    /// For this many seconds after a restart, a running replica is reported because it may be in a crash loop.
+    private static let recentRestart: Int64 = 60
+
+    init(_ selection: Selection, _ picture: AppsSnapshot, isVerbose: Bool) {
+        self.isVerbose = isVerbose
         self.selection = selection
         self.picture = picture
     }
@@ -66,18 +71,57 @@ struct AppExplainer {
             }
             guard !slots.isEmpty || !going.isEmpty || !stopped.isEmpty else { return nil }
             let volumeProblems = picture.volumeProblems(of: desired)
-            let replicas = slots.flatMap { id, node in
-                let state = volumeProblems[id].map { waitingForVolumes(id, on: node, problems: $0) }
-                return (state ?? slot(id, node, desired, now)) + move(id, node, desired, now)
-            }
             let containers = slots.filter { desired.app.service(named: $0.slot.service)?.job == nil }
-            return (containers.isEmpty ? [] : [summary(containers)]) + stopped + refusedHosts() + rollout(desired)
-                + record(desired, now) + networks() + replicas + going.map(removal)
+            let replicas = slots.flatMap { id, node -> [String] in
+                let blocked = volumeProblems[id].map { waitingForVolumes(id, on: node, problems: $0) }
+                if isVerbose { return (blocked ?? slot(id, node, desired, now)) + move(id, node, desired, now) }
+                if let blocked { return blocked }
+                guard needsAttention(id, on: node, in: desired, now: now) else {
+                    // Jobs have no summary.
+                    return containers.isEmpty ? slot(id, node, desired, now) : []
+                }
+                let state = slot(id, node, desired, now)
+                return Array(state.prefix(1)) + remedy(for: id, on: node) + state.dropFirst()
+            }
+            let total = containers.isEmpty ? [] : [summary(containers)]
+            let problems = stopped + refusedHosts() + rollout(desired) + undecodable
+            let parts =
+                isVerbose
+                ? [total, problems, record(desired, now), networks(), replicas, going.map(removal)]
+                : [problems, replicas, going.map(removal), total]
+            return parts.flatMap(\.self)
         }
         guard let version = picture.cache.versions[selection.app]?.command else { return nil }
         var lines = ["\(by(version)) deleted \(selection.app) at \(time(version.time, now))."]
-        lines += arrival(version, now)
+        if isVerbose { lines += arrival(version, now) }
         return lines + going.map(removal)
+    }
+
+    private var undecodable: [String] {
+        guard let reason = picture.cache.undecodable[selection.app] else { return [] }
+        return ["This node cannot decode the app's latest record (\(reason)), so it keeps the previous one."]
+    }
+
+    private func needsAttention(_ id: ContainerID, on node: String, in desired: DesiredApp, now: Int64) -> Bool {
+        guard picture.node(node).isAvailable, !desired.isHeld(id), let status = picture.status(id, on: node) else {
+            return true
+        }
+        if desired.app.service(named: id.service)?.job != nil {
+            return status.state != .known(.running) && status.state != .known(.stopped)
+        }
+        return status.state != .known(.running) || !status.isServing
+            || status.restarts > 0 && status.startedAt > now - Self.recentRestart
+    }
+
+    /// The next step for a replica whose own process is the problem.
+    private func remedy(for id: ContainerID, on node: String) -> [String] {
+        guard picture.node(node).isAvailable, let status = picture.status(id, on: node) else { return [] }
+        switch status.state {
+        case .known(.failed), .known(.restarting): return ["Fix the cause and deploy again. Logs: sctl logs \(id)"]
+        case .known(.running): return ["Check its logs: sctl logs \(id)"]
+        case .known(.stopped): return ["To start it again: sctl restart \(id)"]
+        default: return []
+        }
     }
 
     /// Says which services can connect to each selected service.
@@ -99,7 +143,8 @@ struct AppExplainer {
             let exposure = isExposed ? " Its published ports and URLs can also be reached from other networks." : ""
             let list =
                 selection.service == nil && clients.count > 8
-                ? "\(clients.count) services. To list them: sctl why \(name)" : clients.joined(separator: ", ")
+                ? "\(clients.count) services. To list them: sctl why \(name) --verbose"
+                : clients.joined(separator: ", ")
             return
                 "\(name) is on \(place), and can be reached by \(clients.isEmpty ? "no other service" : list).\(exposure)"
         }
@@ -133,10 +178,10 @@ struct AppExplainer {
         let reason = rollout.reason.isEmpty ? "" : ": \(rollout.reason)"
         guard rollout.absentServices.isEmpty else {
             return back + [
-                "The rollout continues when a node is back\(reason). To cancel it: sctl apps rollout undo \(name)."
+                "The rollout continues when a node is back\(reason). To cancel it: sctl rollback \(name)."
             ]
         }
-        let undo = rollout.isFirstDeploy ? "To remove the app: sctl rm" : "To roll back: sctl apps rollout undo"
+        let undo = rollout.isFirstDeploy ? "To remove the app: sctl rm" : "To roll back: sctl rollback"
         return back + [
             "The rollout is paused\(progress)\(reason). To continue: sctl apps rollout resume \(name). \(undo) \(name)."
         ]
@@ -165,9 +210,6 @@ struct AppExplainer {
         let command = desired.command.isEmpty ? "" : " (\(desired.commandText))"
         var lines = ["\(by(version)) accepted the latest command\(command) at \(time(version.time, now))."]
         lines += arrival(version, now)
-        if let reason = picture.cache.undecodable[selection.app] {
-            lines.append("This node cannot decode the app's latest record (\(reason)), so it keeps the previous one.")
-        }
         if version.origin == picture.own {
             let seen = picture.store.seen()
             let behind = picture.nodes.values.filter {
@@ -224,6 +266,9 @@ struct AppExplainer {
         let start = "\(id) on \(name)"
         guard case .known(let state) = status.state else { return ["\(start): \(status.summary)."] }
         switch state {
+        case .running where !isVerbose:
+            return status.isServing
+                ? ["\(start) has just restarted; restarted \(times(status.restarts)) so far."] : health(id, status)
         case .running:
             let address = status.address.map { ", at \($0)" } ?? ""
             let restarts = status.restarts > 0 ? "; restarted \(times(status.restarts))" : ""
@@ -296,7 +341,7 @@ struct AppExplainer {
 
     /// Explains whether and when a replica on a failed node will be rescheduled.
     private func outlook(_ service: Service?, _ node: NodeView) -> String {
-        let forget = "If \(node.id) is gone for good, run: sctl cluster forget --move-apps \(node.id)."
+        let forget = "If \(node.id) is gone for good, run: sctl node remove --gone --move-apps \(node.id)."
         guard let service else { return forget }
         guard service.volumes.isEmpty else {
             return "It is not rescheduled, because it has volumes (see: sctl volumes list)."

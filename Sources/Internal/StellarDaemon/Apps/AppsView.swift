@@ -42,10 +42,10 @@ package struct AppsView: Sendable {
     }
 
     /// Returns the lines that `sctl why` prints for an app, a service or a replica.
-    package func why(_ name: String) async throws -> [String] {
+    package func why(_ name: String, isVerbose: Bool = true) async throws -> [String] {
         guard let selection = Selection(name) else { throw AppError.notFound(name) }
         let picture = await picture()
-        let words = AppExplainer(selection, picture)
+        let words = AppExplainer(selection, picture, isVerbose: isVerbose)
         guard let lines = words.lines(now: reconciler.clock.unixSeconds) else { throw AppError.notFound(name) }
         return lines
     }

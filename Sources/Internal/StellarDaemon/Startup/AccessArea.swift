@@ -32,7 +32,6 @@ enum AccessArea {
             return known
         }
         if hasDatabase(configuration) {
-            if let prepared = try await prepared(configuration, logger) { return prepared }
             guard try await wasSecured(configuration, logger) else {
                 try refuseToken(configuration)
                 return nil
@@ -89,18 +88,6 @@ enum AccessArea {
         }
         await database.close()
         return try outcome.get()
-    }
-
-    /// Activates the staged identity of a node that stopped while its cluster was being secured (``ClusterSecuring``),
-    /// if another node has completed the last step.
-    private static func prepared(_ configuration: DaemonConfiguration, _ logger: Logger) async throws -> NodeIdentity? {
-        let path = configuration.identityPath + ClusterSecuring.suffix
-        guard access(path, F_OK) == 0 else { return nil }
-        let known = try await KnownPeersFile(path: configuration.knownPeersPath).load().map { "\($0.endpoint)" }
-        let peers = otherPeers(configuration) + known.compactMap { HostPort($0) }
-        guard try await entry(configuration, peers, logger).isCluster() else { return nil }
-        try ClusterSecuring.putInPlace(configuration)
-        return try NodeIdentity(in: configuration.identityPath)
     }
 
     /// Whether this node creates the cluster, because it has no peers or is the first in the list. This lets all nodes
@@ -211,8 +198,6 @@ struct AccessControl: Sendable {
     var permissions = Permissions()
     /// nil in an open cluster.
     var access: AccessParts?
-    /// nil if the cluster is secured or uses certificates that the operator provides.
-    var securing: ClusterSecuring?
 
     /// - Parameter subnet: Returns this node's subnet, or nil if it has none yet.
     init(
@@ -228,16 +213,6 @@ struct AccessControl: Sendable {
                 configuration.containerAccess ? nil : subnet()
             }
             permissions.policy = context.privilegePolicy
-            let restart = context.restart
-            if configuration.tlsServerCertificate.isEmpty {
-                securing = ClusterSecuring(
-                    configuration: configuration,
-                    cluster: cluster,
-                    logger: context.logger("access"),
-                    service: { AccessService(parts: $0, cluster: cluster).service },
-                    restart: { restart.request() }
-                )
-            }
             return
         }
         let members = ClusterAuthorizer(access, store: cluster.store, events: events, logger: logger)

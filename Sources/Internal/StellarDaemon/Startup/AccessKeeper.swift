@@ -19,19 +19,10 @@ struct AccessKeeper: ServiceLifecycle.Service {
     var context: DaemonContext
     /// nil in an open cluster.
     var parts: AccessParts?
-    /// nil in a secured cluster.
-    var securing: ClusterSecuring?
     var server: RPCServer
 
     func run() async throws {
-        guard let parts else {
-            await cancelWhenGracefulShutdown {
-                await securing?.followOthers(
-                    with: controller("cannot switch this node to secured mode", interval: ClusterSecuring.period)
-                )
-            }
-            return try await gracefulShutdown()
-        }
+        guard let parts else { return try await gracefulShutdown() }
         await cancelWhenGracefulShutdown {
             await withDiscardingTaskGroup { group in
                 group.addTask {

@@ -72,7 +72,6 @@ package struct Daemon: Sendable {
         await context.resources.close()
         logger.info("stopped")
         claims.release()
-        context.restart.runIfRequested()
     }
 
     /// Binds the ports, and then prepares the host.

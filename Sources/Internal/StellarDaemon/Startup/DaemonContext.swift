@@ -13,7 +13,6 @@ struct DaemonContext: Sendable {
     var warnings = Problems()
     var resources = OpenResources()
     let clock = HostClock.system
-    let restart = Restart()
     /// This node's identity; nil unless the cluster is secured.
     var identity: NodeIdentity?
     private let logger: Logger

@@ -46,7 +46,7 @@ extension DaemonParts {
         runtime.reconciler.announceKnown()
         return [
             StoreService(store: store),
-            AccessKeeper(context: context, parts: control.access, securing: control.securing, server: api.servers[0]),
+            AccessKeeper(context: context, parts: control.access, server: api.servers[0]),
             ReconcileService(controlPlane: runtime.controlPlane, runtime: runtime.runtime),
             StatusService(
                 reconciler: runtime.reconciler,
@@ -60,7 +60,7 @@ extension DaemonParts {
             ),
             RecordService(directory: directory),
             NetworkKeeper(network: network.nodeNetwork),
-            ProxyKeeper(proxy: traffic.proxy), MessageService(bus: bus, cluster: operations),
+            ProxyKeeper(proxy: traffic.proxy),
             PortKeeper(ports: traffic.ports), ServiceAddressKeeper(addresses: traffic.services), runtime.guards,
             ImageUpkeep(keeper: runtime.images), MemoryService(), MonitorKeeper(monitor: monitor, context: context),
             ReloadService(server: api.servers[0], logger: context.logger("rpc")), GossipService(gossip: gossip),

@@ -51,15 +51,13 @@ extension DaemonParts {
                 cache: self.runtime.reconciler.cache,
                 others: [NodeScheduleMethod(apps: apps).method]
             ).service,
-            AccessService(parts: control.access, cluster: operations, securing: control.securing).service,
+            AccessService(parts: control.access, cluster: operations).service,
             NetworkService(addresses: disk.addresses, network: network.nodeNetwork, ports: traffic.ports).service,
             NameserverService(
                 directory: disk.directory,
                 nameserver: network.nameserver,
-                allowsForeign: allowsForeign,
-                bus: bus
+                allowsForeign: allowsForeign
             ).service,
-            EventsService(bus: bus, events: logs(.events)).service,
             proxyService.service, SchedulerService().service,
             DatastoreService(store: disk.store, allowsForeignRecords: allowsForeign).service,
         ]
@@ -98,8 +96,7 @@ extension DaemonParts {
             proxy: proxyService,
             identity: context.identity,
             problems: { [problems = context.problems] in await problems.current(.containers) },
-            permissions: control.permissions,
-            bus: bus
+            permissions: control.permissions
         )
     }
 
@@ -125,10 +122,8 @@ extension DaemonParts {
                 meter: meter,
                 history: monitor.meter,
                 volumes: volumes,
-                bus: bus,
                 admissions: control.access?.admissions,
-                rotation: control.access?.rotation,
-                securing: control.securing
+                rotation: control.access?.rotation
             ).service,
         ]
     }

@@ -25,7 +25,6 @@ struct DaemonParts: Sendable {
     var control: AccessControl
     var monitor: ClusterMonitor
     var bearerTokens: BearerTokens
-    var bus = MessageBus()
 
     var apps: Orchestrator { runtime.controlPlane.orchestrator }
 

@@ -62,16 +62,6 @@ struct MemoryService: Service {
     }
 }
 
-/// Forwards published messages to the other nodes.
-struct MessageService: Service {
-    var bus: MessageBus
-    var cluster: ClusterOperations
-
-    func run() async throws {
-        await cancelWhenGracefulShutdown { await bus.run(cluster) }
-    }
-}
-
 /// Commits writes to the store. It starts first and stops last, because other services may write until they stop.
 struct StoreService: Service {
     var store: ReplicatedStore

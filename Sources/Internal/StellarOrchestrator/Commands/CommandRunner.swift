@@ -144,6 +144,11 @@ package struct CommandRunner: Sendable {
         return cache.apps[app]
     }
 
+    /// The command that cancels an app's rollout; nil if none is in progress.
+    package func undoCommand(for name: String) async -> AppCommand? {
+        await latest(name)?.rollout == nil ? nil : .rollout(name, .undo)
+    }
+
     /// Builds the command that rolls an app back.
     ///
     /// - Parameter version: the revision's number, or at least four digits of its id. If empty, the last revision that was

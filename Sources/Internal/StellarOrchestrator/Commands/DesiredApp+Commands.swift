@@ -118,13 +118,13 @@ extension DesiredApp {
                 ? "deploy it again, or remove it: sctl rm \(app.name)"
                 : rollout.absentServices.isEmpty
                     ? "resume or undo it first: sctl apps rollout resume \(app.name)"
-                    : "undo it first: sctl apps rollout undo \(app.name)"
+                    : "undo it first: sctl rollback \(app.name)"
             throw AppError(.failedPrecondition, "the rollout of \(app.name) is paused\(reason); \(advice)")
         }
         throw AppError(
             .failedPrecondition,
             "a rollout of \(app.name) is in progress; wait for it to finish (see: sctl why \(app.name)), or undo it: "
-                + "sctl apps rollout undo \(app.name)"
+                + "sctl rollback \(app.name)"
         )
     }
 }

@@ -13,7 +13,7 @@ package struct ReschedulePlanner {
         var presence = Duration.zero
         /// Whether the node's daemon shut down cleanly, for example for an upgrade.
         var hasLeft = false
-        /// Whether an operator removed the node with `sctl cluster forget`.
+        /// Whether an operator removed the node with `sctl node remove`.
         var isForgotten = false
         var schedule: NodeSchedule?
 
@@ -196,7 +196,7 @@ package struct ReschedulePlanner {
         var lost: [ContainerID] = []
         for (id, node) in replicas where condition(node).isLost(after: service.lostAfter) {
             // Never reschedule a replica with volumes, because it must run where its data is. A replica with writable bind
-            // mounts is rescheduled only after an operator has run `sctl cluster forget` for its node.
+            // mounts is rescheduled only after an operator has run `sctl node remove` for its node.
             guard service.volumes.isEmpty, app.placed.service(of: id)?.volumes.isEmpty ?? true else { continue }
             guard service.reasonToStay == nil || condition(node).isForgotten && !service.isGlobal && service.node == nil
             else { continue }

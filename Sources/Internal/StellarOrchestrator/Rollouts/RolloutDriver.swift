@@ -109,7 +109,7 @@ struct RolloutDriver {
                     let next = "The deploy continues when the node is back, and rolls back if it fails then"
                     throw AppError(
                         outcome: .waitingForNode,
-                        "\(rollout.reason). \(next). To cancel it: sctl apps rollout undo \(name)"
+                        "\(rollout.reason). \(next). To cancel it: sctl rollback \(name)"
                     )
                 }
                 var resumed = desired

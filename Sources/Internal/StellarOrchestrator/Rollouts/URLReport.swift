@@ -62,7 +62,7 @@ package struct URLReport: Sendable, Hashable {
             return "\(url) responded with status \(status). It was failing before this deploy too"
         }
         guard case .failed(let reason) = response else { return nil }
-        return "cannot request \(url) through the proxy: \(reason). See: sctl proxy status"
+        return "cannot request \(url) through the proxy: \(reason). See: sctl proxy list --status"
     }
 
     private var dnsWarning: String? {

@@ -345,7 +345,7 @@ package struct VolumeCommands: Sendable {
         let remaining = nodes.filter { $0 != lostPrimary?.node }
         for node in remaining { _ = try await availableNode(node) }
         if let lost = lostPrimary {
-            // A node that was removed with `sctl cluster forget` cannot record the deletion, so this node does.
+            // A node that was removed with `sctl node remove` cannot record the deletion, so this node does.
             let tombstone = VolumeClaim(volume: volume, id: lost.id, epoch: lost.epoch &+ 1, generation: 1, node: nil)
             do { try await context.store.write([tombstone.write]) } catch { throw AppError(of: error) }
             context.cache.refresh(volume.app)

@@ -111,7 +111,7 @@ package struct AccessRecords: Sendable {
     /// Whether a certificate with a valid signature is refused. A removed node still has the CA key, so a signature is not enough.
     ///
     /// Nodes must be listed from the first removal or revocation on. Until then only members have the CA key, and nodes that
-    /// have no list yet (a new one, or all after `cluster secure`) need each other to get it.
+    /// have no list yet need each other to get it.
     package func refuses(_ owner: AccessIdentity, _ certificate: RPCPeerCertificate) -> Bool {
         if isRevoked(owner, certificate) { return true }
         if isListed(owner, certificate) { return false }

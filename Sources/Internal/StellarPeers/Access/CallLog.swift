@@ -64,10 +64,8 @@ package struct CallLog: Sendable {
         StellarMethods.Access.removeNode: "removed node",
         StellarMethods.Access.changeGossipKey: "rotated the gossip key",
         StellarMethods.Access.changeAuthority: "rotated the certificate authority",
-        StellarMethods.Access.secureCluster: "secured the cluster",
-        StellarMethods.Cluster.leave: "left the cluster",
+        StellarMethods.Cluster.evict: "evicted node",
         StellarMethods.Cluster.forget: "forgot node",
-        StellarMethods.Cluster.changeKeys: "changed the gossip keys",
         StellarMethods.Cluster.changeQuarantine: "reviewed quarantined changes",
         StellarMethods.Cluster.schedule: "changed the scheduling of",
         StellarMethods.Dashboard.publish: "changed the dashboard's host name",
@@ -116,8 +114,6 @@ package struct CallLog: Sendable {
         if caller.transport == .unix, method.service == StellarMethods.Network.serviceName { return .debug }
         // An admin's dashboard asks for waiting hosts every few seconds.
         if case .bearer = caller, method == StellarMethods.Access.status { return .debug }
-        // Clients may publish many messages per second.
-        if method == StellarMethods.Events.publish { return .debug }
         let needed = MethodAccess.needed(for: method)
         return needed == .role(.deploy) || needed == .role(.admin) ? .info : .debug
     }

@@ -4,7 +4,7 @@ package import Logging
 package import StellarAPI
 import StellarCore
 import StellarGossip
-package import StellarRPC
+import StellarRPC
 import StellarRPCProtobuf
 import StellarState
 package import StellarSystem
@@ -59,7 +59,7 @@ package struct ClusterJoiner: Sendable {
     }
 
     /// Returns the unverified CA certificate of the first peer that belongs to a cluster.
-    package func authority() async -> CertificateAuthority? {
+    private func authority() async -> CertificateAuthority? {
         let anyone = RPCTLSConfiguration.Client(skipVerification: true)
         for address in addresses {
             let authority = try? await withClient(address, anyone, limit: Self.period) {

@@ -117,7 +117,7 @@ package struct Credentials: Sendable {
 
     /// Lists the key of a node that is being admitted, and revokes the earlier keys of its name.
     package func register(node new: AccessCredential) async throws {
-        // While a cluster is being secured, it must have no credentials yet. Its nodes report their keys afterwards.
+        // The first entry would lock out all unlisted nodes. Until there is one, nodes report their own keys.
         guard !records.allCredentials().isEmpty else { return }
         let lost = all(of: new.name, areNodes: true).filter { $0.fingerprint != new.fingerprint }
         try await records.add(new)

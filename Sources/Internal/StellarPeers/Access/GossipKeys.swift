@@ -61,7 +61,7 @@ package struct GossipKeys: Sendable {
         if let keeper = rings.first(where: { $0.keys.count > 1 }) {
             throw StellarError(
                 .unavailable,
-                "\(keeper.node) still accepts an old gossip key; run: sctl cluster keys rotate"
+                "\(keeper.node) still accepts an old gossip key; run: sctl cluster rotate --gossip-key"
             )
         }
     }
@@ -92,7 +92,7 @@ package struct GossipKeys: Sendable {
             let (keys, old) = (response.keys.compactMap { GossipKey(Array($0)) }, await cluster.keyring.keys)
             let changed = records.gossipKeyTime ?? 0
             guard let first = keys.first, first != old.first else { continue }
-            // Equal times do not mean equal keys. A manual key change does not update the time, and the store can deliver the
+            // Equal times do not mean equal keys. The store can deliver the
             // time to a node that missed the key.
             let retired = records.retiredGossipKeys
             let isOutdated =

@@ -73,6 +73,15 @@ package struct ClusterOperations: Sendable {
 
     // MARK: Forgetting a node
 
+    /// Makes a live node leave the cluster, so that it can be forgotten.
+    package func evict(_ name: String) async throws {
+        guard let node = await nodes().first(where: { $0.id == name }) else {
+            throw StellarError(.notFound, "node \(name) not found")
+        }
+        let results = await everywhere([node], here: { await gossip.leave() }, there: { try await $0.leave() })
+        if let failure = results.firstFailure() { throw StellarError(.unavailable, "\(failure)") }
+    }
+
     /// Whether gossip knew the node that was to be forgotten.
     enum Forgetting: Sendable, Hashable {
         case forgotten
@@ -83,7 +92,7 @@ package struct ClusterOperations: Sendable {
         guard name != own.id else {
             throw StellarError(
                 .failedPrecondition,
-                "\(name) cannot forget itself; to leave the cluster, run: sctl cluster leave"
+                "\(name) cannot forget itself; run the command on another node"
             )
         }
         do {

@@ -6,7 +6,7 @@ package import StellarSystem
 
 /// Forgets the nodes that the others forgot while this one was unreachable.
 ///
-/// `sctl cluster forget` deletes the node's status from the replicated store, so every node learns of it, even one that
+/// `sctl node remove` deletes the node's status from the replicated store, so every node learns of it, even one that
 /// was down at the time. A member that never reported a status, such as a Serf agent or a forged member, is forgotten
 /// automatically after it has been down for an hour.
 package struct ForgottenNodes: Sendable {

@@ -19,7 +19,7 @@ package struct GossipKeyChange: Sendable, Hashable {
     package init(removing fingerprint: String) { (change, key, self.fingerprint) = (.remove, nil, fingerprint) }
 
     /// - Throws: `StellarError`, `invalidArgument`.
-    package init(_ message: ClusterChangeKeysRequest.Change, key: Data, fingerprint: String) throws(StellarError) {
+    package init(_ message: PeerNodeChangeKeysRequest.Change, key: Data, fingerprint: String) throws(StellarError) {
         switch message {
         case .add: change = .add
         case .use: change = .use

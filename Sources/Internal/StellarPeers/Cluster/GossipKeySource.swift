@@ -32,7 +32,7 @@ package enum GossipKeySource {
                 keyring: keyring,
                 warning:
                     "ignoring --gossip-key because the keys in \(file.path) take precedence; "
-                    + "add the key with sctl cluster keys add, or remove the file"
+                    + "to use it, remove that file on every node"
             )
         }
         guard let given else { return Found() }

@@ -1,8 +1,7 @@
-package import StellarAPI
 import StellarCore
 import StellarState
 
-/// Compares the keyrings of all nodes, to list the keys and to check whether a change is safe.
+/// Compares the keyrings of all nodes, to check whether a change is safe.
 package enum KeyRotation {
     /// One node's keys, with the primary key first. Empty if the node does not encrypt gossip.
     package struct Ring: Sendable, Hashable {
@@ -18,23 +17,6 @@ package enum KeyRotation {
         package init(fingerprint: String, size: Int) {
             self.fingerprint = fingerprint
             self.size = size
-        }
-    }
-
-    /// Lists each key once, sorted by the number of nodes on which it is the primary key.
-    package static func table(_ rings: [Ring]) -> [ClusterKey] {
-        var keys: [String: ClusterKey] = [:]
-        for ring in rings.sorted(by: { $0.node < $1.node }) {
-            for (index, key) in ring.keys.enumerated() {
-                keys[key.fingerprint, default: .init()].fingerprint = key.fingerprint
-                keys[key.fingerprint]?.size = UInt32(key.size)
-                keys[key.fingerprint]?.nodes.append(ring.node)
-                if index == 0 { keys[key.fingerprint]?.primaryOn.append(ring.node) }
-            }
-        }
-        return keys.values.sorted { left, right in
-            left.primaryOn.count == right.primaryOn.count
-                ? left.fingerprint < right.fingerprint : left.primaryOn.count > right.primaryOn.count
         }
     }
 

@@ -41,7 +41,7 @@ package struct DesiredApp: StoredValue {
     package var failedReplica: ContainerID?
     /// The URLs and published ports that did not work before the latest deploy. They do not count against it.
     package var failingRoutes: Set<String> = []
-    /// Whether the latest command was `sctl apps rollout undo`, for which a rollback counts as success.
+    /// Whether the latest command was `sctl rollback`, for which a rollback counts as success.
     package var isRollbackRequested = false
     /// The app's latest confirmed-state record at the time of the latest command. If ``AppRecords`` finds a newer one, a
     /// rollback returns to that state instead.

@@ -4,7 +4,7 @@ package import StellarCore
 package struct Rollout: Sendable, Hashable, Codable {
     package enum State: String, Sendable, Hashable, Codable {
         case running
-        /// The rollout is waiting for the user to run `sctl apps rollout resume` or `sctl apps rollout undo`, or for
+        /// The rollout is waiting for the user to run `sctl apps rollout resume` or `sctl rollback`, or for
         /// the nodes of its ``Rollout/absentServices``.
         case paused
     }

@@ -29,7 +29,7 @@ package enum ProxyReadiness: String, StoredValue {
 extension NodeCapacity: StoredValue {}
 
 extension StorePort {
-    /// The names of all nodes that have published their hardware capacity and were not removed with `sctl cluster forget`.
+    /// The names of all nodes that have published their hardware capacity and were not removed with `sctl node remove`.
     package var machines: [String] { keys(in: Tables.nodeInfo) }
 
     package func capacity(of node: String) -> NodeCapacity? { get(node, from: Tables.nodeInfo) }
@@ -39,7 +39,7 @@ extension StorePort {
 
     package func trouble(of node: String) -> NodeTrouble? { get(node, from: Tables.nodeTrouble) }
 
-    /// Whether an operator ran `sctl cluster forget` for the node.
+    /// Whether an operator ran `sctl node remove` for the node.
     package func isForgotten(_ node: String) -> Bool { entry(node, in: Tables.nodeInfo)?.isTombstone ?? false }
 
     /// Explains why a live node is not eligible for new replicas, such as `ctr-02 is cordoned`; nil if the node is eligible.

@@ -73,7 +73,7 @@ package struct Table<Key: TableKey, Value: Sendable>: Sendable {
 package struct TableLayout: Sendable {
     /// The owner of a table's records, which determines who may write them and when they are deleted.
     enum Owner: Sendable {
-        /// Each record belongs to the node named by the first component of its key. `sctl cluster forget` deletes that
+        /// Each record belongs to the node named by the first component of its key. `sctl node remove` deletes that
         /// node's records.
         case node
         /// The records belong to the cluster as a whole, and only the daemon writes them.

@@ -47,7 +47,7 @@ extension Tables {
 }
 
 extension StorePort {
-    /// The store changes that delete every record owned by `node`, for `sctl cluster forget`.
+    /// The store changes that delete every record owned by `node`, for `sctl node remove`.
     package func deletesOfRecords(ownedBy node: String) -> [StoreChange] {
         Tables.all.filter { $0.owner == .node }.flatMap { table in
             entries(table.bucket, prefix: table.prefix)

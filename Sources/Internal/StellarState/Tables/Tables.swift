@@ -10,7 +10,7 @@ import StellarStore
 /// A table needs no flag for encryption: the values of all tables are encrypted on disk and in backups. Keys are not, so
 /// never put a secret in a key.
 package enum Tables {
-    /// The layouts of all tables. Client writes through the Datastore API, backup restores and `sctl cluster forget` look up
+    /// The layouts of all tables. Client writes through the Datastore API, backup restores and `sctl node remove` look up
     /// each table's owner and restore policy here.
     package static let all: [TableLayout] = [
         apps.layout, rollouts.layout, confirmed.layout, placements.layout, history.layout, files.layout,
@@ -125,7 +125,7 @@ package enum Tables {
     /// The container behind each address. Unlike ``replicas``, it includes job runs and containers that have yet to start.
     static let networkMembers: Table<NestedKey<IPv4Address>, NetworkMember> = nodeTable("addresses/")
 
-    /// Recent job runs, by container and node. They survive `sctl cluster forget`, so that the job's next node knows when the
+    /// Recent job runs, by container and node. They survive `sctl node remove`, so that the job's next node knows when the
     /// schedule last ran.
     package static let jobRuns = Table<NestedKey<String>, JobRun>(
         "job runs",
@@ -140,7 +140,7 @@ package enum Tables {
 
     // MARK: Volumes
 
-    /// Which node has the primary of each volume. Claims survive `sctl cluster forget` and a node reinstall, so that the
+    /// Which node has the primary of each volume. Claims survive `sctl node remove` and a node reinstall, so that the
     /// cluster can tell when a volume's data is missing.
     package static let volumeClaims = Table<NestedKey<String>, VolumeClaim>(
         "volume claims",

@@ -6,7 +6,7 @@ package struct VolumeReport: Sendable {
     package enum Condition: Sendable, Hashable {
         /// The primary is on a reachable node, or that node is about to create it.
         case ready
-        /// The node with the volume's primary is down, unreachable, or was removed with `sctl cluster forget`.
+        /// The node with the volume's primary is down, unreachable, or was removed with `sctl node remove`.
         case unreachable
         /// The primary's node is up but does not have the data. It was reinstalled, or its disk is not mounted.
         case missing
@@ -22,7 +22,7 @@ package struct VolumeReport: Sendable {
     /// The nodes that have a primary, copy or diverged data of the volume, with the newest data first and diverged data last.
     package let holders: [NodeVolume]
     package let condition: Condition
-    /// Whether the primary's node was removed with `sctl cluster forget`, and has not come back.
+    /// Whether the primary's node was removed with `sctl node remove`, and has not come back.
     package let isOnForgottenNode: Bool
 
     /// Determines the condition of `volume` from its claims in `catalog` and the nodes' reports.

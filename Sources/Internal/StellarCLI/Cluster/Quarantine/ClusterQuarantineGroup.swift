@@ -11,6 +11,7 @@ struct ClusterQuarantineGroup: AsyncParsableCommand {
             disconnected for so long that it could bring back deleted data, or if a clock was far off. A quarantined \
             write has no effect until you accept it.
             """,
+        shouldDisplay: false,
         subcommands: [ClusterQuarantineList.self, ClusterQuarantineAccept.self, ClusterQuarantineDrop.self]
     )
 }
@@ -42,10 +43,7 @@ extension Verb {
             $0.writes = writes.names
         }
         let response = try await withClient { try await $0.cluster.changeQuarantine(request) }
-        switch globals.output {
-        case .table: for write in response.writes { console.print("\(write.key) \(done) (\(write.id))".singleLine) }
-        case .json: console.print(response.jsonText())
-        }
+        render(response) { response.writes.map { "\($0.key) \(done) (\($0.id))" }.terminated }
         try response.nodes.failUnlessAll("\(response.writes.map(\.key).joined(separator: ", ")) \(done)".singleLine)
     }
 }

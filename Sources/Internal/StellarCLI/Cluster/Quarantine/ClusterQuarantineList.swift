@@ -15,10 +15,7 @@ struct ClusterQuarantineList: Verb {
 
     func run() async throws {
         let response = try await withClient { try await $0.cluster.quarantine() }
-        switch globals.output {
-        case .table: console.writeOut(Self.table(response.writes, now: Int64(time(nil))))
-        case .json: console.print(response.jsonText())
-        }
+        render(response) { Self.table(response.writes, now: Int64(time(nil))) }
         for complaint in response.nodes.complaints { console.note(complaint.singleLine) }
     }
 
