@@ -107,7 +107,7 @@ struct ProxyService: Sendable {
         if !request.app.isEmpty, await !proxy.routes.apps.contains(request.app) {
             throw RPCError(
                 .notFound,
-                "the proxy serves no app named \"\(request.app.prefix(64))\"; list its apps with: sctl proxy list --status"
+                "the proxy serves no app named \"\(request.app.prefix(64))\"; see: sctl proxy list --status"
             )
         }
         let log = AccessLog(directory: proxy.parts.logDirectory)
