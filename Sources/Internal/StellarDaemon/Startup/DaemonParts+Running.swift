@@ -5,9 +5,11 @@ import StellarCore
 import StellarNet
 import StellarNode
 import StellarPeers
+import StellarProxy
 import StellarRuntime
 import StellarState
 import StellarStore
+import StellarSystem
 
 extension DaemonParts {
     /// Sets up the bridge, firewall and directories, and adopts the containers of an earlier run.
@@ -25,6 +27,11 @@ extension DaemonParts {
         // Load before the API opens, so that a single or restarted node's network and nameserver are ready for the
         // first container.
         try await network.nodeNetwork.load()
+    }
+
+    /// A service that runs `body` until the shutdown cancels it.
+    private func loop(_ body: @escaping @Sendable () async -> Void) -> ClosureService {
+        ClosureService { await cancelWhenGracefulShutdown(body) }
     }
 
     /// Returns the long-running services in start order.
@@ -45,7 +52,8 @@ extension DaemonParts {
         names.directory.reloadAll()
         runtime.reconciler.announceKnown()
         return [
-            StoreService(store: store),
+            // The store stops last, because other services may write until they stop.
+            loop { await store.run() },
             AccessKeeper(context: context, parts: control.access, server: api.servers[0]),
             ReconcileService(controlPlane: runtime.controlPlane, runtime: runtime.runtime),
             StatusService(
@@ -58,11 +66,14 @@ extension DaemonParts {
                 clock: context.clock,
                 logger: context.logger("cluster")
             ),
-            RecordService(directory: directory),
-            NetworkKeeper(network: network.nodeNetwork),
-            ProxyKeeper(proxy: traffic.proxy),
-            PortKeeper(ports: traffic.ports), ServiceAddressKeeper(addresses: traffic.services), runtime.guards,
-            ImageUpkeep(keeper: runtime.images), MemoryService(), MonitorKeeper(monitor: monitor, context: context),
+            loop { await directory.run() },
+            loop { [network] in await network.nodeNetwork.run() },
+            loop { [traffic] in await traffic.proxy.run() },
+            loop { [traffic] in await traffic.ports.run() }, loop { [traffic] in await traffic.services.run() },
+            runtime.guards,
+            loop { [runtime] in await runtime.images.run() },
+            loop { await ProcessMemory.returnFreed(every: .seconds(10)) },
+            MonitorKeeper(monitor: monitor, context: context),
             ReloadService(server: api.servers[0], logger: context.logger("rpc")), GossipService(gossip: gossip),
             StoreSynchronizationService(store: store, gossip: gossip, peers: storeClients, trust: trust), api,
         ]

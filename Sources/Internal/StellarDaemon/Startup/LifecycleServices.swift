@@ -1,11 +1,8 @@
 import Logging
 import ServiceLifecycle
 import StellarAgent
-import StellarNet
-import StellarNode
 import StellarOrchestrator
 import StellarPeers
-import StellarProxy
 import StellarRPC
 import StellarRuntime
 import StellarState
@@ -41,33 +38,6 @@ struct ReconcileService: Service {
                 group.addTask { try? await runtime.killOrphanedCommands() }
             }
         }
-    }
-}
-
-/// Copies pushed images, and removes unused images.
-struct ImageUpkeep: Service {
-    var keeper: ImageKeeper
-
-    func run() async throws {
-        await cancelWhenGracefulShutdown { await keeper.run() }
-    }
-}
-
-/// Periodically returns freed memory to the OS.
-struct MemoryService: Service {
-    private static let period = Duration.seconds(10)
-
-    func run() async throws {
-        await cancelWhenGracefulShutdown { await ProcessMemory.returnFreed(every: Self.period) }
-    }
-}
-
-/// Commits writes to the store. It starts first and stops last, because other services may write until they stop.
-struct StoreService: Service {
-    var store: ReplicatedStore
-
-    func run() async throws {
-        await cancelWhenGracefulShutdown { await store.run() }
     }
 }
 
@@ -149,51 +119,5 @@ struct ReloadService: Service {
                 )
             }
         }
-    }
-}
-
-/// Applies DNS records that were created on other nodes.
-struct RecordService: Service {
-    var directory: ServiceDirectory
-
-    func run() async throws {
-        await cancelWhenGracefulShutdown { await directory.run() }
-    }
-}
-
-/// Forwards published ports to the running replicas. The rules stay when the daemon stops.
-struct PortKeeper: Service {
-    var ports: NodePorts
-
-    func run() async throws {
-        await cancelWhenGracefulShutdown { await ports.run() }
-    }
-}
-
-/// Forwards service addresses to the serving replicas. The rules stay when the daemon stops.
-struct ServiceAddressKeeper: Service {
-    var addresses: ServiceAddresses
-
-    func run() async throws {
-        await cancelWhenGracefulShutdown { await addresses.run() }
-    }
-}
-
-/// Keeps the proxy running and its routes up to date. The proxy keeps running when the daemon stops.
-struct ProxyKeeper: Service {
-    var proxy: NodeProxy
-
-    func run() async throws {
-        await cancelWhenGracefulShutdown { await proxy.run() }
-    }
-}
-
-/// Maintains the node's subnet, the routes to other nodes' containers, and the nameserver. All three stay in place when
-/// the daemon stops.
-struct NetworkKeeper: Service {
-    var network: NodeNetwork
-
-    func run() async throws {
-        await cancelWhenGracefulShutdown { await network.run() }
     }
 }
