@@ -304,7 +304,7 @@ let testTargets = [
         "StellarNetTests",
         [
             "CStellarLinux", "StellarAPI", "StellarCore", "StellarNet", "StellarRPC", "StellarRPCProtobuf",
-            "StellarTestKit", "stellar", lifecycle, logging, nioCore, nioPosix, protobuf,
+            "StellarSystem", "StellarTestKit", "stellar", lifecycle, logging, nioCore, nioPosix, protobuf,
         ]
     ),
     tests(

@@ -1,5 +1,6 @@
 import Logging
 import StellarCore
+import StellarSystem
 
 // Every operation is safe to repeat after a crash at any point: it finishes or undoes the earlier attempt. The daemon may
 // run operations on different containers concurrently, but not on the same container.
@@ -23,7 +24,7 @@ extension ContainerNetwork {
 
     /// Returns the bind mount path of the container's user namespace, which exists only if the container uses one.
     package static func userNamespacePath(beside namespace: String) -> String {
-        "\(FileSystem.parent(of: namespace))/user"
+        "\(Disk.parent(of: namespace))/user"
     }
 
     /// Creates the container's network namespace and the user namespace that owns it, unless both exist.
@@ -43,7 +44,7 @@ extension ContainerNetwork {
 
     /// The path at which a host-network container's bind mount of the node's network namespace is created.
     package static func hostNamespacePath(beside namespace: String) -> String {
-        "\(FileSystem.parent(of: namespace))/host"
+        "\(Disk.parent(of: namespace))/host"
     }
 
     /// Makes the node's network namespace available to a container, because containerd may be running in another one.
@@ -233,7 +234,7 @@ extension ContainerNetwork {
             try NetworkNamespace.deleteNow(at: path)
             try NetworkNamespace.deleteNow(at: Self.userNamespacePath(beside: path))
             try NetworkNamespace.deleteNow(at: Self.hostNamespacePath(beside: path))
-            try FileSystem.removeDirectory(directory)
+            try Disk.removeDirectory(directory)
         }
         if let failure { throw failure }
     }
@@ -243,7 +244,7 @@ extension ContainerNetwork {
     /// - Throws: `StellarError` if the state directory cannot be read.
     public func attachedIDs() async throws -> [String] {
         let directory = directory
-        return try await BlockingThreads.run { try FileSystem.names(in: directory) }
+        return try await BlockingThreads.run { try Disk.names(in: directory) }
     }
 
     /// The progress of an attachment.

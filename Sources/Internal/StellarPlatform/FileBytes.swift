@@ -41,19 +41,14 @@ package enum FileBytes {
     /// - Returns: `false` if the reader has closed the pipe.
     /// - Throws: `WriteError` for any other failure, so that a full disk does not silently truncate the output.
     package static func write(_ bytes: [UInt8], to descriptor: Int32) throws(WriteError) -> Bool {
-        var written = 0
-        while written < bytes.count {
-            let count = bytes.withUnsafeBytes { buffer in
-                Glibc.write(descriptor, buffer.baseAddress?.advanced(by: written), buffer.count - written)
-            }
-            if count < 0 {
-                if errno == EINTR { continue }
-                if errno == EPIPE { return false }
-                throw WriteError(description: Errno(rawValue: errno).description)
-            }
-            written += count
+        do {
+            try FileDescriptor(rawValue: descriptor).writeAll(bytes)
+            return true
+        } catch Errno.brokenPipe {
+            return false
+        } catch {
+            throw WriteError(description: "\(error)")
         }
-        return true
     }
 
     /// Opens /dev/null on any standard descriptor that the parent closed, as in `sctl … >&-`.

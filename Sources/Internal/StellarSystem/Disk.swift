@@ -12,6 +12,12 @@ package enum Disk {
         }
     }
 
+    /// Returns the directory that contains `path`, like dirname(1).
+    package static func parent(of path: String) -> String {
+        let parent = FilePath(path).removingLastComponent()
+        return parent.isEmpty ? "." : parent.string
+    }
+
     /// Replaces a file atomically: a reader sees either the old or the new content, even after a crash.
     ///
     /// - Parameter isDurable: Whether to sync the file to disk, so that the new content survives a power failure.
@@ -82,10 +88,7 @@ package enum Disk {
     }
 
     /// The directory that contains the running binary.
-    package static var ownFolder: String {
-        let path = ownProgram
-        return path.lastIndex(of: "/").map { String(path[..<$0]) } ?? "/"
-    }
+    package static var ownFolder: String { parent(of: ownProgram) }
 
     /// Whether a helper process is still running a binary from before the last upgrade.
     ///

@@ -28,45 +28,32 @@ package enum FileReplacement {
         let temporary = "\(path).new"
         // A temporary file left by a crash may have another mode.
         unlink(temporary)
-        let file = open(temporary, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, mode)
-        guard file >= 0 else { throw failure("create", temporary) }
-        do throws(Failure) {
-            defer { close(file) }
-            try write(bytes, to: file, temporary)
-            guard !isDurable || fsync(file) == 0 else { throw failure("flush", temporary) }
+        var step = (operation: "create", path: temporary)
+        func check(_ result: Int32) throws { if result != 0 { throw Errno(rawValue: errno) } }
+        do {
+            let options: FileDescriptor.OpenOptions = [.create, .truncate, .closeOnExec]
+            let file = try FileDescriptor.open(
+                temporary,
+                .writeOnly,
+                options: options,
+                permissions: .init(rawValue: mode)
+            )
+            try file.closeAfter {
+                step.operation = "write"
+                try file.writeAll(bytes)
+                step.operation = "flush"
+                if isDurable { try check(fsync(file.rawValue)) }
+            }
+            step = ("replace", path)
+            try check(rename(temporary, path))
+            guard isDurable else { return }
+            // Flushing the directory makes the rename durable (fsync(2)).
+            step = ("flush", Disk.parent(of: path))
+            let directory = try FileDescriptor.open(step.path, .readOnly, options: [.directory, .closeOnExec])
+            try directory.closeAfter { try check(fsync(directory.rawValue)) }
         } catch {
             unlink(temporary)
-            throw error
+            throw Failure(operation: step.operation, path: step.path, code: (error as? Errno ?? .ioError).rawValue)
         }
-        guard rename(temporary, path) == 0 else {
-            let error = failure("replace", path)
-            unlink(temporary)
-            throw error
-        }
-        if isDurable { try flushFolder(of: path) }
-    }
-
-    private static func write(_ bytes: [UInt8], to file: Int32, _ path: String) throws(Failure) {
-        var rest = bytes[...]
-        while !rest.isEmpty {
-            let count = rest.withUnsafeBytes { Glibc.write(file, $0.baseAddress, $0.count) }
-            if count < 0, errno == EINTR { continue }
-            guard count > 0 else { throw failure("write", path) }
-            rest = rest.dropFirst(count)
-        }
-    }
-
-    /// Flushes the directory, which makes the rename durable (fsync(2)).
-    private static func flushFolder(of path: String) throws(Failure) {
-        let slash = path.lastIndex(of: "/")
-        let folder = slash.map { $0 == path.startIndex ? "/" : String(path[..<$0]) } ?? "."
-        let descriptor = open(folder, O_RDONLY | O_DIRECTORY | O_CLOEXEC)
-        guard descriptor >= 0 else { throw failure("open", folder) }
-        defer { close(descriptor) }
-        guard fsync(descriptor) == 0 else { throw failure("flush", folder) }
-    }
-
-    private static func failure(_ operation: String, _ path: String) -> Failure {
-        Failure(operation: operation, path: path, code: errno)
     }
 }

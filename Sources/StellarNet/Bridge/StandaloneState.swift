@@ -1,5 +1,6 @@
 import Glibc
 import StellarCore
+import StellarSystem
 
 /// The state directory of a network without a daemon. All methods block.
 ///
@@ -35,7 +36,7 @@ struct StandaloneState: Sendable {
         if let used = try session.addresses().first(where: { $0.subnet?.overlaps(bridge.subnet) == true }) {
             throw StellarError(.alreadyExists, "\(bridge.subnet) overlaps the host's \(used); choose another subnet")
         }
-        guard try FileSystem.names(in: directory).allSatisfy({ $0 == "network.new" }) else {
+        guard try Disk.names(in: directory).allSatisfy({ $0 == "network.new" }) else {
             throw StellarError(.alreadyExists, "\(directory) is not empty; choose another state directory")
         }
         try FileSystem.makeDirectories(directory)
@@ -44,7 +45,7 @@ struct StandaloneState: Sendable {
 
     /// Removes the leases of `host-local`, the record, and the directory if nothing else is in it.
     func remove() throws {
-        try FileSystem.removeDirectory("\(directory)/\(CNIConfiguration.networkName)")
+        try Disk.removeDirectory("\(directory)/\(CNIConfiguration.networkName)")
         try FileSystem.remove(file)
         rmdir(directory)
     }

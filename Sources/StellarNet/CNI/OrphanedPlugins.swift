@@ -8,7 +8,7 @@ enum OrphanedPlugins {
     static func find(under directory: String) throws -> [pid_t] {
         let prefix = "CNI_NETNS=\(directory)/"
         let own = try FileSystem.namespace("mnt", of: "self")
-        return try FileSystem.names(in: "/proc").compactMap { pid_t($0) }.filter { pid in
+        return try Disk.names(in: "/proc").compactMap { pid_t($0) }.filter { pid in
             // The environment is unreadable if the process has exited or belongs to another user.
             guard pid != getpid(), let environment = try? FileSystem.read("/proc/\(pid)/environ") else { return false }
             guard has(environment, prefix) else { return false }

@@ -2,6 +2,7 @@ import CStellarLinux
 import Glibc
 import NIOCore
 import StellarCore
+import StellarSystem
 
 /// Queries the node's nameserver from a container's network namespace, so that the query passes through the host's firewall.
 package enum ContainerDNSCheck {
@@ -22,7 +23,7 @@ package enum ContainerDNSCheck {
     /// Runs the check over UDP from one of the node's containers. Takes up to three seconds.
     package static func run(stateDirectory: String) async -> Outcome {
         let outcome = try? await BlockingThreads.run { () -> Outcome in
-            for id in try FileSystem.names(in: "\(stateDirectory)/ns").sorted() {
+            for id in try Disk.names(in: "\(stateDirectory)/ns").sorted() {
                 let namespace = "\(stateDirectory)/ns/\(id)/net"
                 guard var session = try? RouteSession(namespace: namespace),
                     let gateway = try session.routes().compactMap(\.gateway).first

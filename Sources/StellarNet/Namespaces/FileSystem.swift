@@ -1,25 +1,10 @@
 import Glibc
 import StellarSystem
 
-/// File operations for the networking code. They all block, so call them on ``BlockingThreads``.
+/// File operations that the networking code needs in addition to `Disk`. They all block, so call them on ``BlockingThreads``.
 enum FileSystem {
     /// Like `mkdir -p`, with mode 0711, so other users can traverse the directories but not list them.
-    static func makeDirectories(_ path: String) throws(SystemCallError) {
-        guard mkdir(path, 0o711) != 0 else { return }
-        let failure = errno
-        if failure == EEXIST { return }
-        let parent = parent(of: path)
-        guard failure == ENOENT, parent != path else { throw SystemCallError(failure, "create directory \(path)") }
-        try makeDirectories(parent)
-        guard mkdir(path, 0o711) == 0 || errno == EEXIST else {
-            throw SystemCallError(errno, "create directory \(path)")
-        }
-    }
-
-    static func parent(of path: String) -> String {
-        guard let slash = path.lastIndex(of: "/") else { return "." }
-        return slash == path.startIndex ? "/" : String(path[..<slash])
-    }
+    static func makeDirectories(_ path: String) throws { try Disk.makeDirectory(path, mode: 0o711) }
 
     static func read(_ path: String) throws(SystemCallError) -> String {
         guard let text = ProcFile.read(path) else { throw SystemCallError(errno, "read \(path)") }
@@ -35,23 +20,6 @@ enum FileSystem {
         guard Glibc.write(file, bytes, bytes.count) == bytes.count else {
             throw SystemCallError(errno, "write \(path)")
         }
-    }
-
-    /// Returns the sorted names in a directory, or an empty list if it does not exist.
-    static func names(in directory: String) throws(SystemCallError) -> [String] {
-        guard let stream = opendir(directory) else {
-            if errno == ENOENT { return [] }
-            throw SystemCallError(errno, "list \(directory)")
-        }
-        defer { closedir(stream) }
-        var names: [String] = []
-        while let entry = readdir(stream) {
-            let name = withUnsafePointer(to: &entry.pointee.d_name) { pointer in
-                pointer.withMemoryRebound(to: CChar.self, capacity: 256) { String(cString: $0) }
-            }
-            if name != ".", name != ".." { names.append(name) }
-        }
-        return names.sorted()
     }
 
     /// The inode of a namespace of a process, which is the same for all processes in it (namespaces(7)).
@@ -77,12 +45,6 @@ enum FileSystem {
         guard unlink(path) == 0 || errno == ENOENT || errno == ENOTDIR else {
             throw SystemCallError(errno, "remove \(path)")
         }
-    }
-
-    /// Removes a directory and the regular files in it, if it exists.
-    static func removeDirectory(_ path: String) throws(SystemCallError) {
-        for name in try names(in: path) { try remove("\(path)/\(name)") }
-        guard rmdir(path) == 0 || errno == ENOENT else { throw SystemCallError(errno, "remove directory \(path)") }
     }
 
     /// Replaces a file atomically.

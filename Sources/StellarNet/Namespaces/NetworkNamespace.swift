@@ -84,7 +84,7 @@ package enum NetworkNamespace {
     }
 
     private static func makeFile(_ path: String) throws {
-        try FileSystem.makeDirectories(FileSystem.parent(of: path))
+        try FileSystem.makeDirectories(Disk.parent(of: path))
         let file = open(path, O_CREAT | O_RDONLY | O_CLOEXEC, 0o444)
         guard file >= 0 else { throw SystemCallError(errno, "create \(path)") }
         close(file)

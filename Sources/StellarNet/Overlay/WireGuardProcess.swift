@@ -15,7 +15,7 @@ struct WireGuardProcess {
     /// Finds the process for a device. Blocks.
     init?(device: String) {
         let network = try? FileSystem.namespace("net", of: "self")
-        let found = ((try? FileSystem.names(in: "/proc")) ?? []).compactMap { Int32($0) }.first { pid in
+        let found = ((try? Disk.names(in: "/proc")) ?? []).compactMap { Int32($0) }.first { pid in
             // The name alone proves nothing, because any user or container can choose it.
             guard ProcFile.read("/proc/\(pid)/comm") == "wireguard-go\n",
                 (try? FileSystem.namespace("net", of: "\(pid)")) == network,
@@ -38,7 +38,7 @@ struct WireGuardProcess {
     ///
     /// - Returns: False if the socket is not open yet. A kernel error is ignored, because the tunnel still works.
     func enlargeReceiveBuffer() -> Bool {
-        ((try? FileSystem.names(in: "/proc/\(pid)/fd")) ?? []).compactMap { Int32($0) }.contains { number in
+        ((try? Disk.names(in: "/proc/\(pid)/fd")) ?? []).compactMap { Int32($0) }.contains { number in
             let socket = CStellar_copy_descriptor(pid, number)
             guard socket >= 0 else { return socket != -EBADF }
             defer { close(socket) }

@@ -1,6 +1,7 @@
 import Glibc
 import Logging
 import StellarCore
+import StellarSystem
 import StellarTestKit
 import Testing
 
@@ -11,7 +12,7 @@ import Testing
 @Suite(.requires(.root, .netns, .cni, .busybox), .serialized, .timeLimit(.minutes(10)))
 struct ContainerNetworkTests {
     /// The build's directory with `stellar-cni-ipam`.
-    private static let productDirectory = FileSystem.parent(of: BuiltProduct.path("stellar-cni-ipam"))
+    private static let productDirectory = Disk.parent(of: BuiltProduct.path("stellar-cni-ipam"))
     private static let bridgeName = "stltest0"
 
     struct Fixture {
