@@ -30,7 +30,7 @@ import Testing
         let cluster = try #require(files.first { $0.package == "stellar.services.cluster.v1" })
         let former: [String: [String: Int32]] = [
             "HealthRequest": ["local": 100, "without_peers": 101, "without_problems": 102],
-            "ForgetRequest": ["local": 2], "KeysRequest": ["local": 1], "ChangeKeysRequest": ["local": 4],
+            "ForgetRequest": ["local": 2],
             "RoundTripsRequest": ["local": 1], "StatusRequest": ["local": 1],
             "QuarantineRequest": ["local": 1], "ChangeQuarantineRequest": ["local": 3],
         ]
