@@ -69,7 +69,9 @@ struct RolloutTests {
             }
             try await node.sctl("rollback", "shop")
             #expect(try await update.status != 0)
-            #expect(try await Set(versions(cluster).values) == ["1"])
+            try await eventually("the new replica is removed") {
+                try await Set(versions(cluster).values) == ["1"] ? true : nil
+            }
             #expect(try await node.sctl("why", "shop").contains("undone by a user"))
         }
     }
