@@ -1,3 +1,4 @@
+import StellarPlatform
 import ArgumentParser
 import StellarAPI
 import StellarClient

@@ -1,3 +1,4 @@
+import StellarCompose
 import ArgumentParser
 import StellarCore
 

@@ -1,3 +1,4 @@
+import StellarCore
 import ArgumentParser
 import StellarAPI
 
