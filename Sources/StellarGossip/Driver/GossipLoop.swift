@@ -162,8 +162,9 @@ final class GossipLoop {
         isStopped = true
         timer?.scheduled.cancel()
         timer = nil
-        sockets?.datagrams.close(promise: nil)
         sockets?.streams.close(promise: nil)
+        // Last, because this calls datagramsClosed(), which clears `sockets`.
+        sockets?.datagrams.close(promise: nil)
         sockets = nil
         for stream in inboundStreams.values { stream.channel.close(promise: nil) }
         finishLeaving()
