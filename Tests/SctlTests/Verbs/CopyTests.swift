@@ -1,3 +1,4 @@
+import StellarPlatform
 import StellarAPI
 import StellarTestKit
 import Testing
