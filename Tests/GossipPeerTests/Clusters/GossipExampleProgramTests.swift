@@ -16,13 +16,14 @@ struct GossipExampleProgramTests {
             func waitForOutput(_ line: String) async throws {
                 try await eventually("the example prints \(line)") {
                     String(decoding: try Data(contentsOf: URL(filePath: example.log)), as: UTF8.self).contains(line)
+                        ? true : nil
                 }
             }
             try await waitForOutput("joined go role=db")
             try await eventually("the metadata and the broadcast arrive") {
                 let lines = try peer.output()
                 return lines.contains("message welcome go")
-                    && lines.contains { $0.hasPrefix("join swift ") && $0.hasSuffix("role=watcher") }
+                    && lines.contains { $0.hasPrefix("join swift ") && $0.hasSuffix("role=watcher") } ? true : nil
             }
             peer.command("stream hello")
             try await waitForOutput("message hello")

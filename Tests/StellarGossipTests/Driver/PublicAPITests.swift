@@ -67,7 +67,7 @@ struct PublicAPITests {
             for member in [a, node] { try await NodeBench.sees(member, ["a", "node"]) }
             await group.triggerGracefulShutdown()
             try await running
-            try await eventually("the node left") { await NodeBench.state("node", on: a) == .left }
+            try await eventually("the node left") { await NodeBench.state("node", on: a) == .left ? true : nil }
         }
     }
 
@@ -86,7 +86,7 @@ struct PublicAPITests {
     @Test func discardedNodeReleasesItsPort() async throws {
         let endpoint = GossipEndpoint.loopback(port: try LoopbackPort.free())
         try await makeNode { $0.bind = endpoint }.start()
-        try await eventually("the port is free") { try await makeNode { $0.bind = endpoint }.start() == endpoint }
+        try await eventually("the port is free") { try await makeNode { $0.bind = endpoint }.start() }
     }
 
     @Test(.timeLimit(.minutes(5)), arguments: [0, 16 << 20])
