@@ -62,12 +62,13 @@ struct ClientExampleProgramTests {
                 on: host,
                 running: "touch /data/kept; while echo tick; do sleep 1; done"
             )
+            let list = ["--addr", host.address, "exec", "shop.web", "ls", "/data"]
             let closed = try await ClusterClient.withClient(to: .address(host.address)) { client in
                 try await client.deploy(ComposeProject(directory: directory))
                 _ = try host.file("shop/data/local", "")
                 var project = try ComposeProject(directory: directory)
                 try await client.deploy(project)
-                #expect(try await host.sctl("exec", "shop.web", "ls", "/data") == "kept\n")
+                #expect(try await ChildProcess.check(BuiltProduct.path("sctl"), list) == "kept\n")
                 project.app.labels["changed"] = "yes"
                 await #expect(throws: StellarError.self) { try await client.deploy(project) }
 
