@@ -72,7 +72,8 @@ extension ClusterClient {
     ///   - service: The service, as `APP.SERVICE`.
     ///   - replicas: The number of replicas, from 0 to 10,000.
     ///   - progress: Receives the progress.
-    public func scale(_ service: String, to replicas: Int, progress: @escaping ProgressHandler = { _ in }) async throws {
+    public func scale(_ service: String, to replicas: Int, progress: @escaping ProgressHandler = { _ in }) async throws
+    {
         guard let count = UInt64(exactly: replicas) else {
             throw StellarError(.invalidArgument, "cannot scale \(service) to \(replicas) replicas; use 0 or more")
         }

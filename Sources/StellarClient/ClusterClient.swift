@@ -68,10 +68,10 @@ public struct ClusterClient: Sendable {
         logger: Logger = Logger(label: "stellar.client", factory: { _ in SwiftLogNoOpLogHandler() }),
         _ body: nonisolated(nonsending) (ClusterClient) async throws -> Result
     ) async throws -> Result {
-try await APIClient.connected(to: endpoint.resolve(), configuration: connectionSettings, logger: logger) {
-try await body(ClusterClient($0))
-}
-}
+        try await APIClient.connected(to: endpoint.resolve(), configuration: connectionSettings, logger: logger) {
+            try await body(ClusterClient($0))
+        }
+    }
 
     /// Returns all apps, sorted by name.
     public func apps() async throws -> [AppStatus] {

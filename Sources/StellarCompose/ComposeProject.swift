@@ -26,8 +26,8 @@ public struct ComposeProject: Sendable {
         public var allowedPaths: [String]
         /// The names of the volumes that the app already has in its cluster.
         ///
-        /// An empty bind-mounted directory becomes a volume, and one with content is uploaded. A directory whose volume is
-        /// listed here remains a volume.
+        /// An empty bind-mounted directory becomes a volume, and one with content is uploaded, or refused if it looks like
+        /// data. A directory whose volume is listed here remains a volume.
         public var existingVolumes: Set<String> = []
         /// The content of the file `-`.
         package var standardInput: [UInt8] = []

@@ -11,7 +11,7 @@ struct ClientExampleProgramTests {
     private func writeProject(on host: StellarHost, running command: String, extra: String = "") async throws -> String
     {
         try FileManager.default.createDirectory(
-            atPath: "\(host.directory)/shop/data",
+            atPath: "\(host.directory)/shop/conf",
             withIntermediateDirectories: true
         )
         _ = try host.file("shop/greeting", "hello ")
@@ -22,7 +22,7 @@ struct ClientExampleProgramTests {
                 image: \(try await host.push("busybox", .busybox()))
                 command: [sh, -c, "\(command)"]
                 stop_grace_period: 100ms
-                volumes: ["./greeting:/greeting:ro", "./data:/data"]
+                volumes: ["./greeting:/greeting:ro", "./conf:/conf"]
                 secrets: [token]
                 \(extra)
             secrets:
@@ -60,12 +60,12 @@ struct ClientExampleProgramTests {
         try await StellarHost.with { host in
             let directory = try await writeProject(
                 on: host,
-                running: "touch /data/kept; while echo tick; do sleep 1; done"
+                running: "touch /conf/kept; while echo tick; do sleep 1; done"
             )
-            let list = ["--addr", host.address, "exec", "shop.web", "ls", "/data"]
+            let list = ["--addr", host.address, "exec", "shop.web", "ls", "/conf"]
             let closed = try await ClusterClient.withClient(to: .address(host.address)) { client in
                 try await client.deploy(ComposeProject(directory: directory))
-                _ = try host.file("shop/data/local", "")
+                _ = try host.file("shop/conf/local", "")
                 var project = try ComposeProject(directory: directory)
                 try await client.deploy(project)
                 #expect(try await ChildProcess.check(BuiltProduct.path("sctl"), list) == "kept\n")

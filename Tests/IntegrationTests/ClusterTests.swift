@@ -109,6 +109,7 @@ struct ClusterTests {
             let alive = try await first.run("node", "remove", "--gone", live.name)
             #expect(alive.status == 7 && alive.errors.contains("\(live.name) is alive"), "\(alive)")
             #expect(try await first.run("node", "remove", "--gone", "nobody").status == 4)
+            #expect(try await first.run("node", "remove", "--gone", "--move-apps", "nobody").status == 4)
             #expect(try await first.run("node", "remove", "nobody").status == 4)
 
             // sctl switches to another node, for which a secured cluster needs a login.
@@ -125,7 +126,11 @@ struct ClusterTests {
                 #expect(try await first.sctl("node", "remove", live.name) == "\(live.name) removed\n")
                 #expect(try await !first.sctl("cluster", "access", "list").contains(live.name))
             }
-            #expect(try await live.listed().map(\.node.status) == ["left"])
+            // It must not answer clients as if it were the cluster, or rejoin after a reboot.
+            try await eventually("the removed daemon stops") { live.logs(" stellar stopped") ? true : nil }
+            await live.stop()
+            await #expect(throws: (any Error).self) { try await live.start() }
+            #expect(live.logs("this node was removed"))
 
             dead.kill()
             for node in [first, second] { try await node.sees([(dead, "dead")]) }

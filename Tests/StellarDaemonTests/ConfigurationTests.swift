@@ -35,7 +35,9 @@ import Testing
             #"{"RegistryHostsDirs": ["/a", "/b"], "NodeLabels": {"a": "1", "b": "2"}, "MetadataAccess": true, "VXLANID": 7}"#
         #expect(try ConfigurationFile.text(configuration) == ConfigurationFile.text(apply(file)))
         let error = #expect(throws: ConfigurationError.self) {
-            try configuration.apply(["proxy-http-port": ["70000"], "bind-port": ["x"], "label": ["a"], "overlay": [""]])
+            try configuration.apply([
+                "proxy-http-port": ["70000"], "bind-port": ["x"], "label": ["=a"], "overlay": [""],
+            ])
         }
         #expect(error?.problems.count == 4)
         #expect(ServerFlag.all.count(where: \.isVisible) <= 20)

@@ -38,7 +38,7 @@ final class ClusterNode: Sendable {
         let node = try ClusterNode(kind, name, program: program, in: folder, options)
         try await eventually("\(name) listens") {
             if kind != .serf { return try node.output().contains("ready") ? true : nil }
-            return try await !node.present().isEmpty
+            return try await node.present().isEmpty ? nil : true
         }
         return node
     }

@@ -212,7 +212,7 @@ extension APIClient {
             try await client.call(StellarMethods.Cluster.health, request)
         }
 
-        /// Makes a live node leave the cluster until its daemon restarts. Its containers keep running.
+        /// Makes another node stop its containers and its daemon. The daemon then refuses to start with its data directory.
         public func evict(_ request: ClusterEvictRequest) async throws {
             try await client.send(StellarMethods.Cluster.evict, request)
         }
@@ -749,7 +749,7 @@ extension APIClient {
             try await client.call(StellarMethods.PeerNode.images, request)
         }
 
-        /// Leaves the cluster until the daemon restarts.
+        /// Stops the containers and the daemon, which then refuses to start.
         package func leave(_ request: Google_Protobuf_Empty = .init()) async throws {
             try await client.send(StellarMethods.PeerNode.leave, request)
         }

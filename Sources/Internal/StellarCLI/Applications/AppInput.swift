@@ -1,9 +1,9 @@
-import StellarPlatform
 import ArgumentParser
 import StellarAPI
 import StellarClient
 import StellarCompose
 import StellarCore
+import StellarPlatform
 
 /// The options that say which compose project or app files to read.
 struct AppInput: ParsableArguments {

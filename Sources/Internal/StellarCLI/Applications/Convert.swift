@@ -1,5 +1,5 @@
-import StellarCompose
 import ArgumentParser
+import StellarCompose
 import StellarCore
 
 struct Convert: Verb {

@@ -1,6 +1,6 @@
-import StellarCore
 import ArgumentParser
 import StellarAPI
+import StellarCore
 import StellarPlatform
 import SwiftProtobuf
 

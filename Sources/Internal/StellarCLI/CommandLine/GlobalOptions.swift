@@ -71,10 +71,19 @@ struct GlobalOptions: ParsableArguments {
     @Flag(name: [.long, .customShort("D")], help: "Log connection details to stderr.")
     var debug = false
 
+    /// The address of a node to contact instead of the chosen one, with the same credentials.
+    var otherNode = ""
+
     /// Returns the daemon to connect to, based on the options and the environment.
     ///
     /// - Throws: `Failure` if the options conflict or the address is invalid.
     func endpoint() throws -> StellarEndpoint {
+        let chosen = try chosenEndpoint()
+        guard !otherNode.isEmpty else { return chosen }
+        return try chosen.tls.map(StellarEndpoint(otherNode).with) ?? .known(otherNode)
+    }
+
+    private func chosenEndpoint() throws -> StellarEndpoint {
         guard addr == nil || context == nil else { throw Failure("use either --addr or --context, not both") }
         if addr == nil, let name = context ?? environmentVariable("STELLAR_CONTEXT") { return try .context(name) }
         let tls = ClientTLS(certificate: cert, key: key, authorities: ca, skipVerification: skipVerify)

@@ -1,6 +1,6 @@
-import StellarCore
 import ArgumentParser
 import StellarAPI
+import StellarCore
 
 struct ClusterUpgrade: Verb {
     static let configuration = CommandConfiguration.verb(

@@ -11,8 +11,8 @@ struct NodeRemove: Verb {
         usage: "sctl [global options] node remove [--uninstall | --gone] [options] <node>",
         discussion: """
             Moves the node's replicas and volumes to other nodes, and then revokes its key. The command fails if a \
-            volume or a replica cannot move, and it never deletes data. If this machine has SSH access to the node, \
-            it also stops Stellar there. Only --uninstall requires SSH.
+            volume or a replica cannot move, and it never deletes data. It also stops Stellar on the node. \
+            Only --uninstall requires SSH.
 
             With --gone, nothing is moved first. Replicas with volumes on the node keep waiting, and the command \
             shows how to recover them. Replicas with bind mounts start on other nodes, without that data.
@@ -72,6 +72,9 @@ struct NodeRemove: Verb {
         // After an interrupted removal of the last node, no daemon is left to ask.
         let isStopped = facts?.runsStellar == false && context?.nodes.count == 1
         let nodes = isStopped ? [] : try await withClient { try await $0.cluster.nodes() }
+        guard nodes.first?.nodeStatus != .left else {
+            throw Failure("the contacted node is leaving the cluster; run this on another node", status: .unavailable)
+        }
         let member = nodes.first { $0.id == node }
         if let member { try facts?.checkIsNode(node, at: member.address) }
 
@@ -112,7 +115,7 @@ struct NodeRemove: Verb {
             }
             try context?.forget(node: node)
         } else if !gone {
-            console.warn("Stellar and any global services may still be running on \(node); shut the machine down")
+            console.note("The proxy and the firewall rules of \(node) stay until the machine restarts.")
         }
         report(node, uninstall ? "uninstalled" : "removed")
     }
@@ -149,8 +152,14 @@ struct NodeRemove: Verb {
         guard let contacted = nodes.first, contacted.id == node else { return self }
         for other in nodes.dropFirst() where other.nodeStatus == .alive {
             var command = self
-            command.globals.context = nil
-            command.globals.addr = context?.nodes[other.id]?.description ?? other.address
+            if let host = context?.nodes[other.id] {
+                command.globals.context = nil
+                command.globals.addr = host.description
+            } else {
+                // The contacted node may be stolen, so it must not make sctl run ssh or open a local socket.
+                guard !other.address.contains("/"), !other.address.hasPrefix("unix:") else { continue }
+                command.globals.otherNode = other.address
+            }
             // From this machine, a private address may lead to another cluster.
             guard let seen: [ClusterNode] = try? await command.withClient(nil, { try await $0.cluster.nodes() }),
                 seen.first?.id == other.id, seen.contains(where: { $0.id == node && $0.address == contacted.address })
@@ -182,7 +191,7 @@ struct NodeRemove: Verb {
         if let host { return try stop(host) }
         guard node.nodeStatus == .alive else { return }
         try await withClient { client in
-            // Its daemon keeps running. Unless it knows that it is drained, it takes over the other nodes' replicas.
+            // Unless it knows that it is drained, it may take over the other nodes' replicas while it stops.
             let states = try await client.cluster.converge(ClusterConvergeRequest()).nodes
             guard states.contains(where: { $0.node == node.id && $0.state == "reached" }) else {
                 throw Failure("\(node.id) has not received the latest changes; try again", status: .unavailable)
@@ -260,6 +269,8 @@ struct NodeRemove: Verb {
             do {
                 return try await withClient { try await $0.cluster.forget(node) }
             } catch let error as RPCError where error.code == .notFound && (isLeaving || moveApps) {
+                let apps = isLeaving ? [] : try await withClient { try await $0.application.list() }
+                guard isLeaving || apps.flatMap(\.services).contains(where: { $0.node == node }) else { throw error }
                 return []
             } catch let error as RPCError
                 where error.code == .failedPrecondition && isLeaving && ContinuousClock.now < end

@@ -88,7 +88,12 @@ struct AccessService: Sendable {
                     request.name,
                     isKnown: cluster.nodes().contains { $0.id == request.name }
                 )
-                try await parts.gossipKeys.change(without: request.name)
+                do {
+                    try await parts.gossipKeys.change(without: request.name)
+                } catch  where StellarError(of: error).code == .notFound {
+                    // To the caller, that code would mean that the node does not exist.
+                    throw StellarError(.unavailable, StellarError(of: error).message)
+                }
             },
             .unary(StellarMethods.Access.changeGossipKey) { (_: Google_Protobuf_Empty, _) in
                 try await secured().gossipKeys.change()

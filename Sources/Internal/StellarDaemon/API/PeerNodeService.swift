@@ -24,6 +24,7 @@ struct PeerNodeService: Sendable {
     /// Handles another node's lease request, and returns the refused replicas with their current holders.
     var lease: @Sendable ([LeaseClaim], String, MonotonicTime) async -> [ContainerID: String]
 
+    var eviction: Eviction?
     var meter: ReplicaMeter?
     var history: NodeMeter?
     var volumes: VolumeOperations?
@@ -68,7 +69,10 @@ struct PeerNodeService: Sendable {
             .unary(StellarMethods.PeerNode.history) { (request: MonitorHistoryRequest, _) in
                 await history?.history(request) ?? MonitorHistoryResponse()
             },
-            .unary(StellarMethods.PeerNode.leave) { (_: Google_Protobuf_Empty, _) in await cluster.gossip.leave() },
+            .unary(StellarMethods.PeerNode.leave) { (_: Google_Protobuf_Empty, _) in
+                try eviction?.begin()
+                await cluster.gossip.leave()
+            },
             .unary(StellarMethods.PeerNode.images) { (_: Google_Protobuf_Empty, _) in
                 var response = PeerNodeImagesResponse()
                 response.images = try await runtime.images().map(RuntimeImage.init)

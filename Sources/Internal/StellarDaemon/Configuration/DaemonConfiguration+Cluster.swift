@@ -29,9 +29,10 @@ extension DaemonConfiguration {
 
     /// The warning for an open cluster, or nil if the API requires client certificates.
     var openWarning: String? {
-        guard HostPort(grpcAddress) != nil, tlsServerClientCA.isEmpty else { return nil }
-        let advice = tlsServerCertificate.isEmpty ? "create a new cluster without --insecure" : "set --tls-client-ca"
-        return "anyone who can reach \(grpcAddress) has root access to this node; \(advice)"
+        guard HostPort(self.grpcAddress) != nil, self.tlsServerClientCA.isEmpty else { return nil }
+        let advice =
+            self.tlsServerCertificate.isEmpty ? "create a new cluster without --insecure" : "set --tls-client-ca"
+        return "anyone who can reach \(self.grpcAddress) has root access to this node; \(advice)"
     }
 
     /// Returns the TLS settings for calls to other nodes, or nil for plain text.

@@ -50,6 +50,7 @@ package struct Daemon: Sendable {
         }
         // First, because every later step changes the host or the data directory.
         try StoreArea.checkFormat(configuration)
+        try Eviction(dataDirectory: configuration.dataDirectory).checkCanStart()
         await Confinement.begin(logger)
         let claims = try HostClaims(configuration)
         defer { claims.release() }

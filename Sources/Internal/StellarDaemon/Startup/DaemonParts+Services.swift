@@ -119,6 +119,7 @@ extension DaemonParts {
                 drain: traffic.replicaDrain.handle,
                 holder: network.portHolder,
                 lease: { await reconciler.grant($0, to: $1, sent: $2) },
+                eviction: Eviction(dataDirectory: context.configuration.dataDirectory),
                 meter: meter,
                 history: monitor.meter,
                 volumes: volumes,

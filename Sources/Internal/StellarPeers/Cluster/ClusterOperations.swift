@@ -73,12 +73,15 @@ package struct ClusterOperations: Sendable {
 
     // MARK: Forgetting a node
 
-    /// Makes a live node leave the cluster, so that it can be forgotten.
+    /// Makes another node leave the cluster and stop, so that it can be forgotten.
     package func evict(_ name: String) async throws {
         guard let node = await nodes().first(where: { $0.id == name }) else {
             throw StellarError(.notFound, "node \(name) not found")
         }
-        let results = await everywhere([node], here: { await gossip.leave() }, there: { try await $0.leave() })
+        guard !node.isSelf else {
+            throw StellarError(.failedPrecondition, "\(name) cannot evict itself; call another node")
+        }
+        let results = await everywhere([node], here: {}, there: { try await $0.leave() })
         if let failure = results.firstFailure() { throw StellarError(.unavailable, "\(failure)") }
     }
 
