@@ -58,7 +58,8 @@ public final class ContainerNetwork: Sendable {
 
     /// Prepares a network, runs `body`, and tears the network down, even after an error or cancellation.
     ///
-    /// - Throws: The first error of ``prepare()``, `body` or ``teardown()``.
+    /// - Throws: `StellarError` `alreadyExists` if another call, in any process, is using the network. Otherwise the first error
+    ///   of ``prepare()``, `body` or ``teardown()``.
     public static func withNetwork<Result>(
         _ configuration: ContainerNetworkConfiguration,
         logger: Logger = Logger(label: "stellar.network"),
@@ -66,9 +67,12 @@ public final class ContainerNetwork: Sendable {
         _ body: (ContainerNetwork) async throws -> Result
     ) async throws -> Result {
         let network = ContainerNetwork(configuration, logger: logger)
+        var lock = try network.lockStateDirectory()
         let result: Result
         do {
+            defer { if let lock { close(lock) } }
             try await network.prepare()
+            if lock == nil { lock = try network.lockStateDirectory() }
             result = try await body(network)
         } catch {
             try? await network.teardown()
@@ -76,6 +80,18 @@ public final class ContainerNetwork: Sendable {
         }
         try await network.teardown()
         return result
+    }
+
+    /// Returns a descriptor that holds an exclusive lock (flock(2)); nil if the directory does not exist yet.
+    private func lockStateDirectory() throws(StellarError) -> Int32? {
+        let descriptor = open(configuration.stateDirectory, O_RDONLY | O_DIRECTORY | O_CLOEXEC)
+        guard descriptor >= 0 else { return nil }
+        if flock(descriptor, LOCK_EX | LOCK_NB) == 0 { return descriptor }
+        close(descriptor)
+        throw StellarError(
+            .alreadyExists,
+            "the network in \(configuration.stateDirectory) is in use; choose another bridge"
+        )
     }
 
     /// nil for the daemon's network.

@@ -88,7 +88,7 @@ public final class ContainerRuntime: Sendable {
         return RuntimeVersion(version: response.version, revision: response.revision)
     }
 
-    /// Closes the connection after the calls in progress finish. Containers keep running. Safe to repeat.
+    /// Closes the connection. Containers keep running. Safe to repeat.
     ///
     /// Event sequences end, and calls to ``wait(_:timeout:)`` fail. Let ``run(_:output:)`` and commands finish first, or
     /// cancel them, because they need the connection to clean up.

@@ -87,6 +87,9 @@ struct ClientExampleProgramTests {
             }
             await #expect(throws: StellarError.self) { try await closed.apps() }
             #expect(throws: ComposeError.self) { try ComposeProject(directory: "\(directory)/typo") }
+            try await ChildProcess.check("mkfifo", ["\(directory)/pipe"])
+            _ = try await writeProject(on: host, running: "true", extra: "env_file: pipe")
+            #expect(throws: ComposeError.self) { try ComposeProject(directory: directory) }
         }
     }
 }

@@ -70,7 +70,15 @@ package final class ProjectReader: ProjectFiles {
     }
 
     package func read(_ path: String, limit: Int) throws -> [UInt8] {
-        try path == "-" ? standardInput : FileBytes.read(resolve(path), limit: limit)
+        guard path != "-" else { return standardInput }
+        let real = try resolve(path)
+        // Opening a named pipe blocks until it has a writer.
+        guard kind(of: real) != .other || typed.contains(path) || real.isKernelPath else {
+            throw Problem(
+                description: "it is not a regular file; to read it anyway, add --allow-path \(path.shellQuoted)"
+            )
+        }
+        return try FileBytes.read(real, limit: limit)
     }
 
     package func kind(of path: String) -> ProjectFileKind? {

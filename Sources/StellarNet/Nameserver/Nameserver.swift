@@ -108,6 +108,8 @@ public final class Nameserver: ServiceLifecycle.Service {
 
     /// Starts serving in the background, unless the server is already serving, and returns the port.
     ///
+    /// It serves until you call ``stop()``, even if you release it.
+    ///
     /// - Throws: `StellarError`: `invalidArgument` for an invalid setting; `unavailable` if the port is in use or no interface has
     ///   the address; `permissionDenied` if the port needs root; `failedPrecondition` after the server has stopped. No socket stays
     ///   bound after an error.

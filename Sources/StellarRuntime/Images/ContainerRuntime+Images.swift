@@ -78,7 +78,7 @@ extension ContainerRuntime {
     /// The configuration of an image on this node.
     ///
     /// - Parameters:
-    ///   - reference: The image's full name, as in ``ImageInfo/name``.
+    ///   - reference: The image's name, such as `alpine` or ``ImageInfo/name``.
     ///   - platform: The variant of a multi-platform image.
     /// - Throws: `StellarError` `notFound` if the image is missing or incomplete, or `dataLoss` if it is corrupt.
     public func imageConfiguration(
@@ -86,7 +86,9 @@ extension ContainerRuntime {
         platform: Platform = .current
     ) async throws -> ImageConfiguration {
         try await imageErrors {
-            guard let record = try await imageRecord(reference), let target = Descriptor(record.target) else {
+            var found = try await imageRecord(reference)
+            if found == nil, let full = ImageReference(reference)?.description { found = try await imageRecord(full) }
+            guard let record = found, let target = Descriptor(record.target) else {
                 throw StellarError(.notFound, "image \"\(reference)\" is not on this node: pull it first")
             }
             let store = ContentStore(runtime: self, lease: nil)

@@ -118,10 +118,10 @@ extension ContainerRuntime {
     ///
     /// - Throws: The error from `body`, or `StellarError` (`notFound` if the container has no task or the command cannot
     ///   be executed).
-    public func withCommand<Result: Sendable>(
+    public nonisolated(nonsending) func withCommand<Result: Sendable>(
         _ command: ContainerCommand,
         in id: String,
-        _ body: (RunningCommand) async throws -> Result
+        _ body: nonisolated(nonsending) (RunningCommand) async throws -> Result
     ) async throws -> Result {
         try await withCommand(command, in: id, as: CommandName.next(), authorize: {}, body)
     }
@@ -132,12 +132,12 @@ extension ContainerRuntime {
     ///   - name: The exec ID, which must be unique in the container.
     ///   - authorize: Throws to refuse the command. It is called again once the command is bound to the container's
     ///     task, so a container that replaces the checked one never runs the command.
-    package func withCommand<Result: Sendable>(
+    package nonisolated(nonsending) func withCommand<Result: Sendable>(
         _ command: ContainerCommand,
         in id: String,
         as name: String,
-        authorize: () async throws -> Void,
-        _ body: (RunningCommand) async throws -> Result
+        authorize: nonisolated(nonsending) () async throws -> Void,
+        _ body: nonisolated(nonsending) (RunningCommand) async throws -> Result
     ) async throws -> Result {
         try await authorize()
         let output = try await CommandOutputReader()

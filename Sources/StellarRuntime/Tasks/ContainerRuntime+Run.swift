@@ -31,9 +31,9 @@ extension ContainerRuntime {
     /// - Returns: The exit status. A code other than 0 is not an error.
     /// - Throws: The errors of ``create(_:)``, ``start(_:log:)`` and `output`, or `StellarError` (`aborted`) if the
     ///   container is removed before its status is known.
-    public func run(
+    public nonisolated(nonsending) func run(
         _ specification: ContainerSpecification,
-        output: (ContainerOutput) async throws -> Void = { _ in }
+        output: nonisolated(nonsending) (ContainerOutput) async throws -> Void = { _ in }
     ) async throws -> ExitStatus {
         let id = specification.id
         try await create(specification)
@@ -46,7 +46,10 @@ extension ContainerRuntime {
         return status
     }
 
-    private func runTask(_ id: String, output: (ContainerOutput) async throws -> Void) async throws -> ExitStatus {
+    private nonisolated(nonsending) func runTask(
+        _ id: String,
+        output: nonisolated(nonsending) (ContainerOutput) async throws -> Void
+    ) async throws -> ExitStatus {
         let standardOutput = try await CommandOutputReader()
         defer { standardOutput.close() }
         let standardError = try await CommandOutputReader()
@@ -75,10 +78,10 @@ extension ContainerRuntime {
     ///
     /// - Returns: The exit code, as in ``ExitStatus/code``.
     /// - Throws: The errors of ``withCommand(_:in:_:)`` and `output`.
-    public func exec(
+    public nonisolated(nonsending) func exec(
         _ command: ContainerCommand,
         in id: String,
-        output: (ContainerOutput) async throws -> Void = { _ in }
+        output: nonisolated(nonsending) (ContainerOutput) async throws -> Void = { _ in }
     ) async throws -> UInt32 {
         var command = command
         command.hasInput = false
@@ -89,10 +92,10 @@ extension ContainerRuntime {
     }
 
     /// Reads both streams to their end.
-    private static func forward(
+    private static nonisolated(nonsending) func forward(
         _ output: CommandOutputReader,
         error: CommandOutputReader?,
-        to receive: (ContainerOutput) async throws -> Void
+        to receive: nonisolated(nonsending) (ContainerOutput) async throws -> Void
     ) async throws {
         @Sendable func next(_ stream: ContainerOutput.Stream) async throws -> ContainerOutput? {
             try await (stream == .standardOutput ? output : error)?.next().map {

@@ -121,7 +121,11 @@ extension ContainerRuntime {
     ///   ``stop(_:signal:grace:)``.
     /// - Throws: `StellarError`; deadlineExceeded after `timeout`.
     public func wait(_ id: String, timeout: Duration? = nil) async throws -> ExitStatus? {
-        try await lifetime.run { try await self.waitForExit(id, timeout: timeout) }
+        do {
+            return try await lifetime.run { try await self.waitForExit(id, timeout: timeout) }
+        } catch let error as StellarError where error.code == .deadlineExceeded {
+            throw StellarError(.deadlineExceeded, "timed out waiting for container \"\(id)\" to exit")
+        }
     }
 
     /// Ten years, which keeps deadlines from overflowing.

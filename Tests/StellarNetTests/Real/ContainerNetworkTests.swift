@@ -183,6 +183,10 @@ struct ContainerNetworkTests {
     @Test func standaloneNetworkLeaksNoAddress() async throws {
         let subnet = try IPv4Subnet.parse("10.213.11.0/30")
         try await ContainerNetwork.withNetwork(.init(bridge: "stltest3", subnet: subnet)) { network in
+            let second = await #expect(throws: StellarError.self) {
+                try await ContainerNetwork.withNetwork(.init(bridge: "stltest3", subnet: subnet)) { _ in }
+            }
+            #expect(second?.code == .alreadyExists)
             for delay in stride(from: 0, to: 60, by: 4) {
                 let attach = Task { try await network.attach("cancelled") }
                 try await Task.sleep(for: .milliseconds(delay))

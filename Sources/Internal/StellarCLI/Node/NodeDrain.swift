@@ -85,7 +85,9 @@ struct NodeDrain: Verb {
         guard staying.isEmpty else {
             let advice =
                 volumes.contains { $0.use == .inUse && !$0.global }
-                ? "To move replicas with their volumes: sctl node drain \(node) --with-volumes"
+                ? (withVolumes
+                    ? "Fix the cause, and try again"
+                    : "To move replicas with their volumes: sctl node drain \(node) --with-volumes")
                 : "Change their app files, or stop them with sctl stop, and drain again"
             let summary = "\(node) still runs \(staying.joined(separator: ", ")). \(advice)"
             throw Failure(failures + [summary.singleLine], status: .conflict)
@@ -104,9 +106,17 @@ struct NodeDrain: Verb {
         return try await withClient { client in
             var state = first
             var shown = Set<String>()
+            var nextReminder = ContinuousClock.now + .seconds(15)
             while state.replicas.contains(where: \.staysBecause.isEmpty), .now < end {
                 for replica in state.replicas where !replica.target.isEmpty && shown.insert(replica.id).inserted {
                     console.note("moving \(replica.id) to \(replica.target)".singleLine)
+                }
+                if .now > nextReminder, let replica = state.replicas.first(where: \.staysBecause.isEmpty) {
+                    nextReminder += .seconds(30)
+                    let left = GoDuration.format(.seconds((end - .now).components.seconds))
+                    console.note(
+                        "waiting up to \(left) for \(replica.id) to move; see: sctl why \(replica.id)".singleLine
+                    )
                 }
                 try await Task.sleep(for: .milliseconds(500))
                 state = try await client.cluster.schedule(node, .none)

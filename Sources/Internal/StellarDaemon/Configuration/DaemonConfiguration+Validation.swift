@@ -17,6 +17,7 @@ extension DaemonConfiguration {
             )
         }
         problems += gossipProblems
+        if self.proxyHTTPPort == self.proxyHTTPSPort { problems.append("ProxyHTTPPort and ProxyHTTPSPort must differ") }
         for address in self.upstreamDNSAddress.split(separator: ",").map({ String($0.filter { $0 != " " }) })
         where HostPort(address, defaultPort: 53) == nil {
             problems.append("UpstreamDNSAddr: \"\(address)\" is not host:port, such as 1.1.1.1:53")
