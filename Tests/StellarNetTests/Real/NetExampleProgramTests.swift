@@ -11,7 +11,7 @@ struct NetExampleProgramTests {
             ip link set lo up
             echo 0 > /proc/sys/net/ipv4/ip_forward
             state() {
-                ip -br link; ls /run | grep -v xtables.lock; grep ' /run' /proc/self/mounts
+                ip -br link; ls /run | grep -v xtables.lock; grep example0 /proc/self/mounts
                 { iptables-save; nft list tables; } | grep -iE '^-A|stellar|CNI'; cat /proc/sys/net/ipv4/ip_forward
             }
             start() { coproc { exec "$0"; }; pid=$!; read -r line <&"${COPROC[0]}"; read -r query <&"${COPROC[0]}"; }
