@@ -26,6 +26,8 @@ let package = Package(
         example("LoadCompose", using: "StellarCompose", "StellarCore"),
         example("Embedding", using: "StellarCore"),
         example("AppInCode", using: "StellarCore"),
+        example("WatchMembers", using: "StellarGossip", and: [logging, lifecycle]),
+        example("AttachNamespace", using: "StellarCore", "StellarNet"),
         example("RunContainer", using: "StellarCore", "StellarRuntime"),
     ]
 )

@@ -232,12 +232,12 @@ extension DaemonConfiguration {
         }
         (gossip.bind, gossip.advertise) = (bind, advertise)
         gossip.timing =
-            switch connectionType {
+            switch self.connectionType {
             case .local: .local
             case .lan: .lan
             case .wan: .wan
             }
-        (gossip.label, gossip.keyring, gossip.peers) = (clusterName, keyring, peers)
+        (gossip.label, gossip.keyring, gossip.peers) = (self.clusterName, keyring, self.peers)
         gossip.knownPeersPath = knownPeersPath
         return gossip
     }
