@@ -9,5 +9,4 @@ cd "$(dirname "$0")/../.."
 scripts/build/swift-version.sh
 # Only releases report their commit, so that committing does not cause a rebuild.
 unset STELLAR_COMMIT
-# Only the discovery of XCTest cases needs the index, and all tests use Swift Testing.
-swift_build --disable-index-store --disable-xctest "$@"
+swift_build "$@"
