@@ -198,7 +198,8 @@ struct CertificateOrderTests {
         )
         var texts = [node.logged()] + backup.map { String(decoding: $0.value ?? [], as: UTF8.self) }
         texts.append((try? String(contentsOfFile: "\(node.dataDirectory)/proxy/logs/caddy.log", encoding: .utf8)) ?? "")
-        for verb in ["config", "certs", "status"] { texts.append(try await node.sctl("-o", "json", "proxy", verb)) }
+        for verb in ["config", "certs"] { texts.append(try await node.sctl("-o", "json", "proxy", verb)) }
+        texts.append(try await node.sctl("-o", "json", "proxy", "list", "--status"))
         #expect(!texts.contains { $0.contains(part) }, "\(path)")
     }
 

@@ -50,7 +50,11 @@ struct RolloutTests {
                 #expect(bad.status == 9 && bad.errors.contains("shop was rolled back"), "\(bad)")
                 #expect(try await versions(cluster) == before)
             }
-            let text = try await cluster.nodes[1].sctl("apps", "inspect", "shop")
+            // The second node had no new replica, so it learns of the rollback only through the store.
+            let text = try await eventually("the rollback has replicated") { () -> String? in
+                let text = try await cluster.nodes[1].sctl("apps", "inspect", "shop")
+                return text.contains("Rollout:") ? nil : text
+            }
             #expect(text.contains("Rolled back: shop.web.2 failed") && !text.contains("Rollout:"), "\(text)")
             #expect(try await node.run("apps", "rollout", "resume", "shop").status == 7)
         }

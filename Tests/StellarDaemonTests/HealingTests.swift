@@ -40,7 +40,8 @@ struct HealingTests {
             let pid = try nodes["n3"].host.pid("demo.web.2")
             nodes.takeDown("n3")
             try await eventually("another node runs it") { live(nodes, without: "n3").count == 3 ? true : nil }
-            let move = try #require(try desired(nodes).moves.values.first)
+            // Any node may write the move, so n1 can learn of it later.
+            let move = try await eventually("n1 has the move") { try desired(nodes).moves.values.first }
             #expect(move.from == "n3" && move.reason == .lost)
             try await eventually("other nodes show it") {
                 let services = try await nodes["n2"].view.application("demo").services

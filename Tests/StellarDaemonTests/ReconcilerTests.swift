@@ -555,6 +555,10 @@ struct ReconcilerTests {
                 try await daemon.apps.scale("demo", to: 0) { _ in }
                 try await daemon.apps.delete("demo") { _ in }
                 #expect(daemon.reconciler.cache.current.apps["demo"] == nil)
+                // Without replicas, the delete calls no node, so the reconciler learns of it from the store.
+                try await eventually("the reconciler applies the delete") {
+                    await daemon.reconciler.applied["demo"] == nil ? true : nil
+                }
                 #expect(!daemon.directory.hasName("demo.web.stellar"))
             }
         }
