@@ -20,7 +20,7 @@ public enum DeployEvent: Sendable, Hashable {
         public var node: String?
         /// The new state.
         public var state: ReplicaState
-        /// What it waits for, or why it failed.
+        /// The reason for a wait or a failure.
         public var reason: String?
         /// The last lines of output of a failed replica, oldest first.
         public var log: [String]
@@ -130,7 +130,7 @@ public struct DeployError: Error, Sendable, Hashable, CustomStringConvertible {
     public var outcome: Outcome
     /// The replicas and services that failed; at most 100.
     public var failures: [Failure]
-    /// What failed, and what to do next.
+    /// The error message, with the suggested next step.
     public var description: String
 
     init(_ result: ApplicationResult, message: String) {

@@ -118,6 +118,7 @@ public struct ComposeProject: Sendable {
 
     /// The project as it must be deployed to a cluster in which the app has these volumes.
     package func keeping(volumes: Set<String>) throws(ComposeError) -> ComposeProject {
+        guard document.volumeDependency != nil else { return self }
         let adjusted = document.keeping(volumes: volumes)
         guard adjusted.root.text(indented: false) != document.root.text(indented: false) else { return self }
         guard app == loaded.app else {

@@ -40,7 +40,7 @@ public struct StellarError: Error, Sendable, Hashable, CustomStringConvertible {
 
     /// The kind of the error.
     public var code: Code
-    /// What failed, why, and how to fix it.
+    /// A message for the user that describes the failure and how to fix it.
     public var message: String
 
     /// Creates an error.

@@ -25,10 +25,11 @@ package enum FileBytes {
         var bytes: [UInt8] = []
         var chunk = [UInt8](repeating: 0, count: 65_536)
         while true {
-            let count = Glibc.read(descriptor, &chunk, chunk.count)
-            if count < 0 {
-                if errno == EINTR { continue }
-                throw ReadError(description: Errno(rawValue: errno).description)
+            let count: Int
+            do {
+                count = try chunk.withUnsafeMutableBytes { try FileDescriptor(rawValue: descriptor).read(into: $0) }
+            } catch {
+                throw ReadError(description: "\(error)")
             }
             if count == 0 { return bytes }
             bytes.append(contentsOf: chunk[..<count])

@@ -268,7 +268,7 @@ public final class Nameserver: ServiceLifecycle.Service {
             default:
                 throw StellarError(
                     .internalError,
-                    "nameserver: cannot bind \(place): \(Errno(rawValue: error.errnoCode).description)"
+                    "nameserver: cannot bind \(place): \(Errno(rawValue: error.errnoCode))"
                 )
             }
         }

@@ -2,7 +2,7 @@ public import StellarCore
 
 /// The settings of a ``Nameserver``.
 public struct NameserverConfiguration: Sendable, Hashable {
-    /// Where queries for names outside the zone go.
+    /// The servers that answer queries for names outside the zone.
     public enum Upstreams: Sendable, Hashable {
         /// Nowhere. The response is REFUSED.
         case none
@@ -24,7 +24,7 @@ public struct NameserverConfiguration: Sendable, Hashable {
     ///
     /// Its names are never forwarded. `NAME.lab.test` gets its own records, or else those of `NAME.stellar`, or else NXDOMAIN.
     public var domain: String
-    /// Where queries for other names go.
+    /// The servers to forward queries to, for names outside the zone.
     public var upstreams: Upstreams
     /// Whether to share the port with an earlier nameserver of the same user, which then gets no more datagrams. This replaces
     /// a nameserver without losing queries.

@@ -142,7 +142,7 @@ package struct Overlay: Sendable, Hashable {
             let gateway = route.gateway, !route.isOnLink
         else { return error.description }
         return
-            "\(gateway) is not on the same link as this host (\(Errno(rawValue: error.number).description)); "
+            "\(gateway) is not on the same link as this host (\(Errno(rawValue: error.number))); "
             + "the overlay `routes` needs all nodes on one link; use `vxlan` instead"
     }
 }

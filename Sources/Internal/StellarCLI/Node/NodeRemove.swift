@@ -193,7 +193,7 @@ struct NodeRemove: Verb {
         try await withClient { client in
             // Unless it knows that it is drained, it may take over the other nodes' replicas while it stops.
             let states = try await client.cluster.converge(ClusterConvergeRequest()).nodes
-            guard states.contains(where: { $0.node == node.id && $0.state == "reached" }) else {
+            guard states.contains(where: { $0.node == node.id && $0.convergenceState == .reached }) else {
                 throw Failure("\(node.id) has not received the latest changes; try again", status: .unavailable)
             }
             try await client.cluster.evict(.with { $0.node = node.id })

@@ -61,7 +61,7 @@ extension Setting: AnySetting where Value: SettingValue {
 
     var defaultText: String {
         let json = json(in: DaemonConfiguration(hostName: "", address: ""))
-        let text = kind == .boolean ? "false" : json.scalar?.nonEmpty
+        let text = kind == .boolean ? json.text(indented: false) : json.scalar?.nonEmpty
         return defaultDescription ?? text.map { "`\($0)`" } ?? "none"
     }
 

@@ -63,7 +63,7 @@ struct GossipService: Service {
         try await withThrowingTaskGroup(of: Void.self) { group in
             group.addTask {
                 try await gossip.run()
-                // A node that left stays out until its next start, but the daemon keeps running.
+                // An evicted node leaves first, and shuts down once it has stopped its containers.
                 try? await gracefulShutdown()
             }
             group.addTask {
