@@ -25,7 +25,7 @@ extension ParsableCommand {
     }
 }
 
-struct ContextList: ParsableCommand {
+struct ContextList: Verb {
     static let configuration = CommandConfiguration(
         commandName: "list",
         abstract: "List the contexts.",
@@ -43,10 +43,10 @@ struct ContextList: ParsableCommand {
         }
     }
 
-    func run() {
+    func run() async {
         let current = SavedContext.current()?.name
         let rows = SavedContext.all().map { Row(context: $0, isUsed: $0.name == current) }
-        globals.render(rows) {
+        render(rows) {
             var table = Table(["NAME", "IN USE", "ADDRESS"], minimumWidth: 8)
             for row in rows { table.add(row.context.name, row.isUsed ? "*" : "", row.context.target) }
             return table.text

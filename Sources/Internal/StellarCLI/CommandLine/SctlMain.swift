@@ -55,8 +55,8 @@ package enum SctlMain {
         do {
             var command = try parse()
             globals = (command as? any Verb)?.globals
-            // `cluster init` creates the context that it names.
-            endpoint = command is ClusterInit ? nil : try globals?.endpoint()
+            // `cluster init` creates the context that it names, and `context list` must work if that context is missing.
+            endpoint = command is ClusterInit || command is ContextList ? nil : try globals?.endpoint()
             try await Console.$current.withValue(
                 globals.map { $0.style.printing(to: console, quiet: $0.quiet) } ?? console
             ) {
