@@ -134,9 +134,9 @@ struct NetworkArea: Sendable {
     func prepare(_ context: DaemonContext) async throws {
         do {
             try await network.prepare()
-        } catch let error as StellarError {
+        } catch let error as StellarError where error.code != .resourceExhausted {
             // Each container that needs the network retries this and reports the error. Loopback-only containers still
-            // work.
+            // work, which they would not on a full disk.
             context.logger("network").error("network not ready", metadata: ["reason": "\(error.message)"])
         }
     }
