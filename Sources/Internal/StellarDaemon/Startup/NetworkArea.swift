@@ -134,9 +134,9 @@ struct NetworkArea: Sendable {
     func prepare(_ context: DaemonContext) async throws {
         do {
             try await network.prepare()
-        } catch let error as StellarError where error.code != .resourceExhausted {
+        } catch let error as StellarError {
             // Each container that needs the network retries this and reports the error. Loopback-only containers still
-            // work, which they would not on a full disk.
+            // work.
             context.logger("network").error("network not ready", metadata: ["reason": "\(error.message)"])
         }
     }

@@ -131,7 +131,8 @@ package actor NodeNetwork {
     /// Loads the saved state and reconciles once. If the saved subnet was confirmed, or the node has no peers, the
     /// subnet is in use when this returns.
     ///
-    /// - Throws: `StorageError`, `StoreError`. Errors from configuring the host are logged, and retried by ``run()``.
+    /// - Throws: `StorageError`, `StoreError`, or `StellarError` if the disk is full. Errors from configuring the host are
+    ///   logged, and retried by ``run()``.
     package func load() async throws {
         let peers = await gossip.peers()
         expectsOthers = settings.hasPeers || !peers.isEmpty
@@ -141,7 +142,7 @@ package actor NodeNetwork {
         claims = SubnetClaims(node: settings.node, network: settings.network, confirmed: claim, now: now())
         do {
             try await turn.withLock { try await self.reconcileInTurn() }
-        } catch let error as StellarError {
+        } catch let error as StellarError where error.code != .resourceExhausted {
             await logFailure { throw error }
         }
     }
