@@ -100,9 +100,12 @@ let publicLibraries = [
     library("StellarCore", []),
     library(
         "StellarClient",
-        ["StellarAPI", "StellarCompose", "StellarCore", "StellarPlatform", "StellarRPC", logging, protobuf]
+        [
+            "StellarAPI", "StellarCompose", "StellarCore", "StellarPlatform", "StellarRPC", "StellarRPCProtobuf",
+            "StellarVolumeSync", logging, protobuf,
+        ]
     ),
-    library("StellarCompose", ["COpenSSL", "CYAML", "StellarCore", "StellarPlatform", swiftSystem]),
+    library("StellarCompose", ["CYAML", "StellarCore", "StellarPlatform", "StellarVolumeSync", swiftSystem]),
     library(
         "StellarGossip",
         [
@@ -113,8 +116,9 @@ let publicLibraries = [
     library(
         "StellarRuntime",
         [
-            "CCurl", "COpenSSL", "CSeccomp", "CStellarLinux", "StellarCore", "StellarRPC", "StellarRPCProtobuf",
-            "StellarSystem", logging, nioCore, nioPosix, protobuf, swiftSystem,
+            "CCurl", "COpenSSL", "CSeccomp", "CStellarLinux", "StellarCore", "StellarPlatform", "StellarRPC",
+            "StellarRPCProtobuf", "StellarSystem", "StellarVolumeSync", logging, nioCore, nioPosix, protobuf,
+            swiftSystem,
         ]
     ),
     library(
@@ -149,7 +153,8 @@ let internalLibraries = [
         in: internals,
         [
             "CStellarPackaging", "StellarAPI", "StellarClient", "StellarCompose", "StellarCore", "StellarPlatform",
-            "StellarRPC", "StellarRPCProtobuf", argumentParser, logging, nioCore, nioPosix, protobuf, swiftSystem,
+            "StellarRPC", "StellarRPCProtobuf", "StellarVolumeSync", argumentParser, logging, nioCore, nioPosix,
+            protobuf, swiftSystem,
         ]
     ),
     library(
@@ -159,7 +164,7 @@ let internalLibraries = [
             "StellarAPI", "StellarAgent", "StellarCore", "StellarGateway", "StellarGossip", "StellarLogs",
             "StellarMonitoring", "StellarNet", "StellarNode", "StellarOrchestrator", "StellarPeers", "StellarPlatform",
             "StellarProxy", "StellarRPC", "StellarRPCProtobuf", "StellarRuntime", "StellarState", "StellarStore",
-            "StellarSystem", lifecycle, logging, nioCore, nioPosix, protobuf, signals, swiftSystem,
+            "StellarSystem", "StellarVolumeSync", lifecycle, logging, nioCore, nioPosix, protobuf, signals, swiftSystem,
         ]
     ),
     library(
@@ -193,7 +198,7 @@ let internalLibraries = [
         [
             "StellarAPI", "StellarAgent", "StellarCore", "StellarLogs", "StellarNet", "StellarOrchestrator",
             "StellarPeers", "StellarPlatform", "StellarRPC", "StellarRPCProtobuf", "StellarRuntime", "StellarState",
-            "StellarStore", "StellarSystem", logging, nioCore, nioPosix, protobuf,
+            "StellarStore", "StellarSystem", "StellarVolumeSync", logging, nioCore, nioPosix, protobuf,
         ]
     ),
     library(
@@ -231,6 +236,7 @@ let internalLibraries = [
     library("StellarRPCProtobuf", in: internals, ["StellarRPC", nioCore, protobuf]),
     library("StellarSystem", in: internals, ["COpenSSL", "CStellarLinux", "StellarCore", subprocess, swiftSystem]),
     library("StellarPlatform", in: internals, [swiftSystem]),
+    library("StellarVolumeSync", in: internals, ["COpenSSL", "StellarPlatform"]),
     library("StellarLimits", in: internals, [nioCore]),
     // A logger process runs for each container, so this target has no dependencies.
     library("StellarLogs", in: internals, []),
@@ -278,8 +284,8 @@ let testTargets = [
     tests(
         "StellarRuntimeTests",
         [
-            "CStellarLinux", "StellarCore", "StellarRPC", "StellarRuntime", "StellarSystem", "StellarTestKit", logging,
-            nioCore, protobuf,
+            "CStellarLinux", "StellarCore", "StellarRPC", "StellarRuntime", "StellarSystem", "StellarTestKit",
+            "StellarVolumeSync", logging, nioCore, protobuf,
         ]
     ),
     tests("StellarStoreTests", ["StellarStore", "StellarSystem", "StellarTestKit"]),
@@ -289,7 +295,7 @@ let testTargets = [
             "StellarAPI", "StellarAgent", "StellarCore", "StellarDaemon", "StellarGateway", "StellarGossip",
             "StellarLogs", "StellarMonitoring", "StellarNet", "StellarNode", "StellarOrchestrator", "StellarPeers",
             "StellarProxy", "StellarRPC", "StellarRPCProtobuf", "StellarRuntime", "StellarSimulator", "StellarState",
-            "StellarStore", "StellarSystem", "StellarTestKit", logging, nioCore, protobuf,
+            "StellarStore", "StellarSystem", "StellarTestKit", "StellarVolumeSync", logging, nioCore, protobuf,
         ]
     ),
     tests(

@@ -25,40 +25,11 @@ services:
 END
 }
 
-# Swarm gets a network namespace of its own, because dockerd rewrites the firewall rules.
-netns=${prefix}swarm
-docker=("$work/docker/usr/bin/docker" --config "$work/docker/config" --host "unix://$work/docker.sock")
-start_swarm() {
-    (cd "$work" && within 120 apt-get download docker.io) > "$work/dockerd.log" 2>&1 || return 1
-    dpkg -x "$work"/docker.io_*.deb "$work/docker"
-    ip netns add "$netns"
-    inside ip link set lo up
-    start_containerd moby
-    echo "{\"deprecated-key-path\": \"$work/docker/key.json\"}" > "$work/docker/daemon.json"
-    background dockerd env PATH="$work/docker/usr/sbin:$PATH" dockerd --config-file "$work/docker/daemon.json" \
-        --host "unix://$work/docker.sock" --containerd "$work/containerd.sock" --pidfile "$work/docker/pid" \
-        --data-root "$work/docker/data" --exec-root "$work/docker/run"
-    dockerd_pid=$pid
-    wait_for 60 dockerd within 10 "${docker[@]}" info
-}
-stop_swarm() {
-    [ -n "${dockerd_pid-}" ] || return 0
-    within 30 "${docker[@]}" swarm leave --force > /dev/null 2>&1
-    kill "$dockerd_pid"
-    within 30 tail --pid "$dockerd_pid" -f /dev/null || kill -KILL "$dockerd_pid"
-    awk -v w="$work/docker/" 'index($2, w) == 1 {print $2}' /proc/mounts | sort -r | xargs -r umount -l
-    ip netns delete "$netns"
-}
-trap 'set +e; stop_swarm; lab_teardown' EXIT
-
+source "$root/Benchmarks/docker.sh"
 progress "downloading and starting Docker"
 has_swarm=true
-start_swarm || has_swarm=false
+start_docker || has_swarm=false
 if $has_swarm; then
-    mkdir -p "$work/image"/{bin,tmp}
-    cp /bin/busybox "$work/image/bin"
-    for name in sh httpd; do ln -s busybox "$work/image/bin/$name"; done
-    tar -C "$work/image" -c . | quietly within 60 "${docker[@]}" import - server
     quietly within 60 "${docker[@]}" swarm init --advertise-addr 127.0.0.1
     progress "creating the Swarm service"
     # A host port, because Swarm's routing mesh needs IPVS, which not every kernel has.

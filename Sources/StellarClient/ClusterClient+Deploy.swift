@@ -16,6 +16,7 @@ extension ClusterClient {
     /// - Parameters:
     ///   - project: The project. This method does not build images, so no service may have `build`.
     ///   - allowingEmptyVolumes: Lets a replica start on a new volume although an existing one would no longer be used.
+    ///   - onConflict: What to do if a mounted file has changed on both sides. With nil, the deploy is refused.
     ///   - progress: Receives the progress.
     /// - Returns: The new version and its URLs.
     /// - Throws: ``DeployError`` if the deploy was accepted but did not succeed. `StellarError` if it was refused or the
@@ -24,16 +25,34 @@ extension ClusterClient {
     public func deploy(
         _ project: ComposeProject,
         allowingEmptyVolumes: Bool = false,
+        onConflict: ConflictResolution? = nil,
         progress: @escaping ProgressHandler = { _ in }
     ) async throws -> DeployResult {
-        let existing = project.document.volumeDependency == nil ? [] : try await volumes(of: project.app.name)
-        let request: ApplicationCreateRequest
+        var project = project
         do {
-            request = try ApplicationCreateRequest(project.keeping(volumes: Set(existing.map(\.id.name))))
-        } catch {
+            var seeds = try VolumeSeeds(project)
+            try await Self.convertingErrors {
+                try await seeds.compare(api) {
+                    await progress(.message($0))
+                } resolve: { _, conflicts in
+                    if let onConflict { return onConflict }
+                    throw StellarError(
+                        .aborted,
+                        (conflicts + ["choose a version with onConflict"]).joined(separator: "; ")
+                    )
+                }
+            }
+            project.app = seeds.applied(to: project.app)
+            return try await deploy(
+                ApplicationCreateRequest(project),
+                of: project.app,
+                seeds: seeds,
+                allowingEmptyVolumes,
+                progress
+            )
+        } catch let error as ComposeError {
             throw StellarError(.failedPrecondition, error.description)
         }
-        return try await deploy(request, of: project.app, allowingEmptyVolumes, progress)
     }
 
     /// Deploys or updates an app that needs no uploads, in the same way as a compose project.
@@ -120,6 +139,7 @@ extension ClusterClient {
     private func deploy(
         _ request: ApplicationCreateRequest,
         of app: App,
+        seeds: VolumeSeeds? = nil,
         _ allowsEmptyVolumes: Bool,
         _ progress: @escaping ProgressHandler
     ) async throws -> DeployResult {
@@ -130,7 +150,12 @@ extension ClusterClient {
         var request = request
         request.allowEmptyVolumes = allowsEmptyVolumes
         request.watchStartup = true
-        return try await follow(progress) { try await api.application.create(request, progress: $0) }
+        return try await follow(progress) {
+            try await seeds?.upload(for: request, api) { source, sent, total in
+                if sent == total { await progress(.message("uploaded \(source) (\(HumanSize.format(total)))")) }
+            }
+            try await api.application.create(request, progress: $0)
+        }
     }
 
     @discardableResult
@@ -155,6 +180,12 @@ extension ClusterClient {
 }
 
 extension ApplicationCreateRequest {
+    package mutating func changeApp(_ change: (inout App) -> Void) throws {
+        var submitted = try AppSpec(request: self)
+        change(&submitted.app)
+        spec = submitted.text
+    }
+
     /// Creates the request that deploys a project.
     package init(_ project: ComposeProject) throws(ComposeError) {
         try project.checkSecrets()

@@ -13,8 +13,8 @@ package struct AppDocument: Sendable {
     /// The environment variables that secrets can read their values from.
     var environment: [String: String]
     package var diagnostics: [Diagnostic] = []
-    /// The app's name and its compose model, if the translation depends on the volumes that the app already has.
-    package var volumeDependency: (app: String, model: ComposeModel)?
+    /// The project's name as Docker Compose spells it; nil for an app file.
+    package var composeName: String?
 
     /// Reads a compose project, or each of several app files.
     package static func load(
@@ -71,12 +71,11 @@ package struct AppDocument: Sendable {
         loader.projectName = options.name
         loader.profiles = options.profiles
         loader.envFiles = options.envFiles
-        return [translate(loader.load(), reader: files, volumes: options.existingVolumes)]
+        return [translate(loader.load(), reader: files)]
     }
 
-    private static func translate(_ model: ComposeModel, reader: ProjectReader, volumes: Set<String>) -> AppDocument {
-        let translation = ComposeTranslation(model, files: reader, existingVolumes: volumes)
-        let dependsOnVolumes = translation.shipsDirectories && Name.problem(with: translation.name) == nil
+    private static func translate(_ model: ComposeModel, reader: ProjectReader) -> AppDocument {
+        let translation = ComposeTranslation(model, files: reader)
         return AppDocument(
             root: translation.document,
             directory: model.directory,
@@ -85,13 +84,8 @@ package struct AppDocument: Sendable {
             options: model.options,
             environment: model.environment,
             diagnostics: translation.diagnostics.map(model.sources.locate),
-            volumeDependency: dependsOnVolumes ? (translation.name, model) : nil
+            composeName: model.name
         )
-    }
-
-    /// The document for a cluster in which the app has these volumes.
-    package func keeping(volumes: Set<String>) -> AppDocument {
-        volumeDependency.map { Self.translate($0.model, reader: reader, volumes: volumes) } ?? self
     }
 
     /// Throws the diagnostics that are errors, if there are any.

@@ -24,11 +24,6 @@ public struct ComposeProject: Sendable {
         public var environment: [String: String]?
         /// The files and directories that the project may read outside its own directory or Git repository (`--allow-path`).
         public var allowedPaths: [String]
-        /// The names of the volumes that the app already has in its cluster.
-        ///
-        /// An empty bind-mounted directory becomes a volume, and one with content is uploaded, or refused if it looks like
-        /// data. A directory whose volume is listed here remains a volume.
-        public var existingVolumes: Set<String> = []
         /// The content of the file `-`.
         package var standardInput: [UInt8] = []
         /// Asks the user whether the project may read a path that is not allowed.
@@ -102,6 +97,9 @@ public struct ComposeProject: Sendable {
         unreadableSecrets = secrets.errors.map {
             document.sources.locate(Diagnostic(.warning, "", at: $0.offset, $0.message))
         }
+        for volume in app.services.flatMap(\.volumes) where !volume.source.isEmpty && volume.seed.isEmpty {
+            _ = try localPath(of: volume)
+        }
     }
 
     /// The app as it is submitted. A service keeps its scale unless the file, or a change to ``app``, sets its replicas.
@@ -116,15 +114,15 @@ public struct ComposeProject: Sendable {
         guard unreadableSecrets.isEmpty else { throw ComposeError(diagnostics: unreadableSecrets) }
     }
 
-    /// The project as it must be deployed to a cluster in which the app has these volumes.
-    package func keeping(volumes: Set<String>) throws(ComposeError) -> ComposeProject {
-        guard document.volumeDependency != nil else { return self }
-        let adjusted = document.keeping(volumes: volumes)
-        guard adjusted.root.text(indented: false) != document.root.text(indented: false) else { return self }
-        guard app == loaded.app else {
-            let advice = "load the project with existingVolumes set to \(volumes.sorted()) before you change its app"
-            throw ComposeError("a local directory would replace one of the volumes of \(app.name); \(advice)")
+    /// The path on this machine of a volume's ``Volume/source``, without links if it exists.
+    package func localPath(of volume: Volume) throws(ComposeError) -> String {
+        let path = LexicalPath.absolute(volume.source, in: directory)
+        let kind = document.reader.kind(of: path)
+        guard volume.isFile == (kind == .file), kind != .other else {
+            throw ComposeError("\(volume.source) must be a directory, or a file whose name is the volume's \"subpath\"")
         }
-        return try ComposeProject(adjusted)
+        do { return kind == nil ? path : try document.reader.resolve(path) } catch {
+            throw ComposeError("cannot read \(volume.source): \(error)")
+        }
     }
 }

@@ -19,13 +19,13 @@ struct TranslationTests {
         }
     }
 
-    private func translate(_ text: String, files: [String: String] = [:], volumes: Set<String> = []) -> Result {
+    private func translate(_ text: String, files: [String: String] = [:]) -> Result {
         var contents = ["/my_shop/compose.yaml": text]
         for (path, content) in files { contents["/my_shop/\(path)"] = content }
         let disk = MemoryFiles(contents: contents)
         let project = ComposeLoader(workingDirectory: "/my_shop", environment: [:], files: disk).load()
         return Result(
-            translation: ComposeTranslation(project, files: disk, existingVolumes: volumes),
+            translation: ComposeTranslation(project, files: disk),
             sources: project.sources
         )
     }
@@ -149,29 +149,44 @@ struct TranslationTests {
         #expect(app.service(named: "report")?.job?.timeZone == "Europe/Berlin")
     }
 
-    @Test func aProjectPathBecomesAVolumeOrIsShipped() throws {
+    @Test func everyWritableProjectPathIsAVolume() throws {
         let text =
-            "services: {web: {image: x, volumes: ['./a.conf:/a', './html:/h:ro', './empty:/e', './data:/var/lib/db']}}"
+            "services: {web: {image: x, volumes: ['./a.conf:/a', '/my_shop/html:/h:ro', './empty:/e', '/my_shop/data:/var/lib/db']}}"
         var files = ["a.conf": "a", "html/index.html": "b", "empty/": ""]
         let first = try translate(text, files: files).app().services[0]
-        #expect(first.volumes.map(\.name) == ["dir-empty", "dir-data"])
-        #expect(first.files.map(\.destination) == ["/a", "/h"])
+        #expect(first.volumes.map(\.name) == ["file-a-conf", "dir-empty", "dir-data"])
+        #expect(first.volumes.map(\.source) == ["./a.conf", "./empty", "./data"])
+        #expect(first.files.map(\.destination) == ["/h"] && first.mounts.isEmpty)
+        #expect(translate(text, files: files).messages(.note).count { $0.contains("add :ro") } == 1)
 
         // The user has since run the project with Docker on their laptop.
         files["data/table"] = "rows"
-        #expect(try translate(text, files: files, volumes: ["dir-data"]).app().services[0] == first)
-        #expect(translate(text, files: files).messages(.error).first?.contains("seems to hold") == true)
+        #expect(try translate(text, files: files).app().services[0] == first)
     }
 
-    @Test(arguments: ["./app.db:/srv/app.db", "./pg:/srv/pg", "./html:/data/db"])
-    func dataIsNotShippedAsAFile(mount: String) {
-        let files = ["app.db": "rows", "pg/PG_VERSION": "15", "html/index.html": ""]
-        let result = translate("services: {web: {image: x, volumes: ['\(mount)']}}", files: files)
-        #expect(result.messages(.error).first?.contains("seems to hold") == true)
+    @Test func nestedPathsShowTheSameFiles() throws {
+        let text = "services: {app: {image: x, volumes: ['.:/app']}, web: {image: y, volumes: ['./pub/static:/s:ro']}}"
+        let mounts = try translate(text).app().services.map {
+            $0.volumes.map { "\($0.name) \($0.destination) \($0.readOnly)" }
+        }
+        #expect(mounts == [["dir /app false", "dir-pub-static /app/pub/static false"], ["dir-pub-static /s true"]])
+    }
+
+    @Test func externalAndBoundVolumes() throws {
+        let service = try translate(
+            """
+            services: {a: {image: x, volumes: ['old:/1', 'here:/2', 'there:/3']}}
+            volumes:
+              old: {external: true}
+              here: {driver_opts: {type: none, o: bind, device: /my_shop/here}}
+              there: {driver_opts: {type: none, o: bind, device: /srv}}
+            """
+        ).app().services[0]
+        #expect(service.volumes.map(\.isExternal) == [true, false] && service.volumes.map(\.source) == ["", "./here"])
+        #expect(service.mounts.map(\.source) == ["/srv"] && !service.privileges(allowedMounts: []).isEmpty)
     }
 
     @Test(arguments: [
-        ("services: {a: {image: x, volumes: ['./a.json:/a']}}", "is lost on the next update"),
         ("services: {a: {image: x, volumes: ['v:/v']}}\nvolumes: {v: {name: shared}}", "cannot share it"),
         ("services: {a: {image: x, volumes: ['dta:/v']}}\nvolumes: {data: }", "check its spelling"),
     ])
@@ -226,8 +241,6 @@ struct TranslationTests {
     @Test(arguments: [
         ("services: {a_b: {image: x}, a-b: {image: x}}", "same name"),
         ("services: {a: {image: x, volumes: ['a_b:/1', 'a-b:/2']}}", "the same volume"),
-        ("services: {a: {image: x, volumes: ['./d:/1', './d/e:/2']}}", "one contains the other"),
-        ("services: {a: {image: x, volumes: ['d:/d']}}\nvolumes: {d: {external: true}}", "sctl volumes restore"),
         ("services: {a: {image: x, secrets: [key]}}", "is not declared"),
         ("services: {a: {image: x, networks: [back]}}", "is not defined"),
         ("services: {a: {image: x, networks: [default], network_mode: host}}", "cannot be combined"),

@@ -8,6 +8,7 @@ import StellarRuntime
 import StellarState
 import StellarSystem
 import StellarTestKit
+import StellarVolumeSync
 import Synchronization
 import Testing
 

@@ -1,4 +1,5 @@
 @testable import StellarCore
+@testable import StellarVolumeSync
 
 @Sendable func fuzzFiles(_ input: [UInt8]) {
     guard let tree = FileTree(encoded: input) else { return }
@@ -11,4 +12,16 @@
         }
     }
     checkNames(in: tree)
+}
+
+@Sendable func fuzzSeeds(_ input: [UInt8]) {
+    guard let manifest = SeedManifest(encoded: input) else { return }
+    require(manifest.encoded == input, "a manifest has only one encoding")
+    for entry in manifest.entries {
+        let parts = entry.displayPath.pathParts
+        require(
+            parts.joined(separator: "/") == entry.displayPath && !parts.contains(".."),
+            "a path stays in the volume"
+        )
+    }
 }

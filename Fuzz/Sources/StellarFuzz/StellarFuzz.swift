@@ -17,6 +17,7 @@ let targets: [String: @Sendable ([UInt8]) -> Void] = [
     "deframer": fuzzDeframer,
     "dns": fuzzDNS,
     "files": fuzzFiles,
+    "seeds": fuzzSeeds,
     "gateway": fuzzGateway,
     "headers": fuzzHeaders,
     "http2": fuzzHTTP2,

@@ -20,14 +20,23 @@ package func environmentVariable(_ name: String) -> String? {
     getenv(name).map { String(cString: $0) }.flatMap { $0.isEmpty ? nil : $0 }
 }
 
+#if canImport(Glibc)
+private let streamSocket = CInt(SOCK_STREAM.rawValue)
+#else
+private let streamSocket = CInt(SOCK_STREAM)
+#endif
+
+/// Makes two connected stream sockets that other programs do not inherit (socketpair(2)).
+package func makeSocketPair() -> (CInt, CInt)? {
+    var pair: [CInt] = [-1, -1]
+    guard socketpair(AF_UNIX, streamSocket, 0, &pair) == 0 else { return nil }
+    for descriptor in pair { _ = fcntl(descriptor, F_SETFD, FD_CLOEXEC) }
+    return (pair[0], pair[1])
+}
+
 /// Makes a stream socket for paths (unix(7)) that other programs do not inherit; -1 and `errno` if that fails.
 package func makeUnixSocket() -> CInt {
-    #if canImport(Glibc)
-    let kind = CInt(SOCK_STREAM.rawValue)
-    #else
-    let kind = CInt(SOCK_STREAM)
-    #endif
-    let descriptor = socket(AF_UNIX, kind, 0)
+    let descriptor = socket(AF_UNIX, streamSocket, 0)
     if descriptor >= 0 { _ = fcntl(descriptor, F_SETFD, FD_CLOEXEC) }
     return descriptor
 }
@@ -52,6 +61,15 @@ extension stat {
         st_mtimespec
         #else
         st_mtim
+        #endif
+    }
+
+    /// When the content or the attributes of the file last changed. No program can set this time.
+    package var changeTime: timespec {
+        #if canImport(Darwin)
+        st_ctimespec
+        #else
+        st_ctim
         #endif
     }
 }

@@ -1,6 +1,6 @@
-import COpenSSL
 import StellarCore
 import StellarPlatform
+import StellarVolumeSync
 import SystemPackage
 
 /// Reads the `source` of each entry of `files` in an app's document, and replaces it with the `digest` of its content.
@@ -45,9 +45,7 @@ struct FileUploads {
         if let digest = digests[path] { return digest }
         var reader = TreeReader(source: source, project: reader)
         let bytes = try reader.tree(at: path, shownAs: source).encoded
-        var hash = [UInt8](repeating: 0, count: Int(SHA256_DIGEST_LENGTH))
-        SHA256(bytes, bytes.count, &hash)
-        let digest = "sha256:" + hash.map { ($0 < 16 ? "0" : "") + String($0, radix: 16) }.joined()
+        let digest = "sha256:" + FileHasher.hash(of: bytes).hexadecimal
         if !digests.values.contains(digest) {
             guard uploads.reduce(bytes.count, { $0 + $1.count }) <= FileTree.maximumSizePerApp else {
                 throw .overLimit("with \(source), the app has more than \(FileTree.maximumSizePerApp / 1_000_000) MB")

@@ -81,6 +81,25 @@ package final class ProjectReader: ProjectFiles {
         return try FileBytes.read(real, limit: limit)
     }
 
+    package func isSameDirectory(_ path: String, _ other: String) -> Bool {
+        path.realPath.map { $0 == other.realPath } ?? false
+    }
+
+    package func exceedsUploadLimit(_ path: String) -> Bool {
+        var (pending, size, count) = ([path.realPath ?? path], 0, 0)
+        while let path = pending.popLast() {
+            var status = stat()
+            guard lstat(path, &status) == 0 else { continue }
+            let isDirectory = status.st_mode & S_IFMT == S_IFDIR
+            let names = isDirectory ? (try? FileManager.default.contentsOfDirectory(atPath: path)) ?? [] : []
+            size += path.utf8.count + (isDirectory ? 0 : Int(status.st_size))
+            count += names.count
+            if size > FileTree.maximumSize || count > FileTree.maximumEntries { return true }
+            pending += names.map { "\(path)/\($0)" }
+        }
+        return false
+    }
+
     package func kind(of path: String) -> ProjectFileKind? {
         var status = stat()
         guard stat(path, &status) == 0 else { return nil }

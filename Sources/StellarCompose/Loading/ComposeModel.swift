@@ -76,10 +76,15 @@ package protocol ProjectFiles: Sendable {
     func read(_ path: String, limit: Int) throws -> [UInt8]
     /// Announces a directory that the user chose as the project's. One that a file chose, with `COMPOSE_FILE`, is not announced.
     func enterProject(at directory: String)
+    func isSameDirectory(_ path: String, _ other: String) -> Bool
+    /// Whether a file or directory is too large for an app's `files`.
+    func exceedsUploadLimit(_ path: String) -> Bool
 }
 
 extension ProjectFiles {
     package func enterProject(at directory: String) {}
+    package func isSameDirectory(_ path: String, _ other: String) -> Bool { path == other }
+    package func exceedsUploadLimit(_ path: String) -> Bool { false }
 }
 
 package enum ProjectFileKind: Sendable {

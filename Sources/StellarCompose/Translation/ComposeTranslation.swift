@@ -8,24 +8,17 @@ package struct ComposeTranslation: Sendable {
     package let document: JSONNode
     /// The messages from loading, translating and validating. The app is usable only if none is an error.
     package let diagnostics: [Diagnostic]
-    /// Whether a directory is shipped that would have become a volume if it were empty.
-    package let shipsDirectories: Bool
 
     /// Translates a project.
-    ///
-    /// - Parameter existingVolumes: the names of the volumes that the app has in the cluster. A directory that was deployed
-    ///   as a volume remains one, even if it has content by now.
-    package init(_ project: ComposeModel, files: any ProjectFiles, existingVolumes: Set<String> = []) {
-        var translator = ProjectTranslator(project, files: files, existingVolumes: existingVolumes)
+    package init(_ project: ComposeModel, files: any ProjectFiles) {
+        var translator = ProjectTranslator(project, files: files)
         name = Name.suggestion(for: project.name)
         guard !project.root.isNull else {
             document = project.root
             diagnostics = project.diagnostics
-            shipsDirectories = false
             return
         }
         document = translator.translate(appName: name)
-        shipsDirectories = translator.shipsDirectories
         var found = project.diagnostics + translator.diagnostics.all
         do {
             _ = try AppSpec(document, bytes: project.sources.text)
@@ -50,24 +43,25 @@ struct ProjectTranslator {
     let name: String
     let directory: String
     let files: any ProjectFiles
-    let existingVolumes: Set<String>
+    let home: String?
+    private(set) var mountedPaths: [MountedPath] = []
     /// The services and the jobs.
     let services: [ComposeValue]
     var diagnostics = Diagnostics()
-    var shipsDirectories = false
     /// The compose name or path behind each volume name that has been given out.
     var volumeSources: [String: String] = [:]
     /// The service that each DNS name belongs to, by the name in lower case.
     var nameOwners: [String: String] = [:]
 
-    init(_ project: ComposeModel, files: any ProjectFiles, existingVolumes: Set<String>) {
+    init(_ project: ComposeModel, files: any ProjectFiles) {
         let root = ComposeValue(node: project.root, offset: project.root.offset)
         self.root = root
         name = project.name
         directory = project.directory
         self.files = files
-        self.existingVolumes = existingVolumes
+        home = project.environment["HOME"].flatMap { $0.pathParts.isEmpty ? nil : $0 }
         services = ["services", "jobs", "x-jobs"].flatMap { root[$0]?.entries ?? [] }
+        mountedPaths = findMountedPaths()
     }
 
     mutating func translate(appName: String) -> JSONNode {

@@ -17,8 +17,7 @@ extension ServiceTranslator {
             // Coolify's templates give a file's content in the mount.
             case _ where mount["content"] != nil: ship(mount.with(["content": mount["content"]?.asString]), as: mount)
             case "volume": volume(mount, named: source)
-            case "bind" where source.hasPrefix("/"): bind(source, as: mount)
-            case "bind": projectPath(source, as: mount)
+            case "bind": path(source, as: mount)
             case "tmpfs":
                 if let tmpfs = mount["tmpfs"] { diagnostics.check(tmpfs, reads: ["size", "mode"]) }
                 let size = mount["tmpfs"]?["size"].map { "size=\($0.bytes.map(String.init) ?? $0.text)" }
@@ -49,7 +48,7 @@ extension ServiceTranslator {
 
     private mutating func volume(_ mount: ComposeValue, named source: String) {
         if let options = mount["volume"] {
-            diagnostics.check(options, reads: ["subpath"], ignores: ["nocopy", "labels"])
+            diagnostics.check(options, reads: ["subpath", "nocopy"], ignores: ["labels"])
         }
         guard !source.isEmpty else {
             let name = Name.suggestion(for: "\(service.key)-\(mount["target"]?.text ?? "")")
@@ -74,13 +73,10 @@ extension ServiceTranslator {
         }
         let options = declaration?["driver_opts"]
         let network = "is not supported; mount the storage on the node, and use its path as a bind mount"
-        if let external = declaration?["external"], external.flag != false {
-            let remedy = "remove it, deploy, and then load the existing data with sctl volumes restore"
-            diagnostics.refuse(external, "is not supported, because each volume belongs to one app; \(remedy)")
-        } else if let driver = declaration?["driver"], !["local", ""].contains(driver.text) {
+        if let driver = declaration?["driver"], !["local", ""].contains(driver.text) {
             diagnostics.refuse(driver, network)
-        } else if let device = options?["device"], options?["o"]?.text.contains("bind") == true {
-            device.text.hasPrefix("/") ? bind(device.text, as: mount) : projectPath(device.text, as: mount)
+        } else if let device = declaration?.boundDevice {
+            path(device, as: mount)
         } else if let options, options.entries.contains(where: { !$0.text.isEmpty }) {
             diagnostics.refuse(options, network)
         } else {
@@ -88,14 +84,21 @@ extension ServiceTranslator {
                 Name.suggestion(for: source),
                 for: source,
                 as: mount,
-                scope: declaration?["x-stellar"]?["scope"]?.node
+                scope: declaration?["x-stellar"]?["scope"]?.node,
+                extra: declaration?["external"].map { mount.with(["external": $0.with(.bool($0.flag != false))]) }
             )
         }
     }
 
     /// - Parameter source: the volume's name or path in the compose file.
-    private mutating func addVolume(_ name: String, for source: String, as mount: ComposeValue, scope stated: JSONNode?)
-    {
+    /// - Parameter extra: further members of the volume in the app file.
+    private mutating func addVolume(
+        _ name: String,
+        for source: String,
+        as mount: ComposeValue,
+        scope stated: JSONNode?,
+        extra: JSONNode? = nil
+    ) {
         if let other = project.volumeSources.updateValue(source, forKey: name), other != source {
             return diagnostics.refuse(
                 mount,
@@ -103,8 +106,8 @@ extension ServiceTranslator {
             )
         }
         var scope = stated
-        let replicas = (service["deploy"]?["replicas"] ?? service["scale"]).flatMap { Int($0.text) } ?? 1
-        if scope == nil, service["deploy"]?["mode"]?.text == "global" {
+        let replicas = replicaCount
+        if scope == nil, runsOnEveryNode {
             scope = mount.with("replica")
         } else if scope == nil, replicas > 1, !mount.isReadOnly {
             return diagnostics.refuse(
@@ -115,14 +118,30 @@ extension ServiceTranslator {
         } else if scope == nil, project.services.count(where: { $0.mounts(source) }) > 1 {
             scope = mount.with("app")
         }
-        let volume = mount.with([
+        var volume = mount.with([
             "name": mount.with(name), "destination": mount["target"]?.node, "read_only": mount.readOnlyNode,
             "subpath": mount["volume"]?["subpath"]?.node, "scope": scope,
+            "nocopy": mount["volume"]?["nocopy"]?.flag == true ? mount.with(.bool(true)) : nil,
         ])
+        if let extra { volume.merge(extra) }
         output.append(volume, to: "volumes")
     }
 
+    private var replicaCount: Int { (service["deploy"]?["replicas"] ?? service["scale"]).flatMap { Int($0.text) } ?? 1 }
+    private var runsOnEveryNode: Bool { service["deploy"]?["mode"]?.text == "global" }
+
     // MARK: Paths
+
+    private mutating func path(_ source: String, as mount: ComposeValue) {
+        if let relative = project.projectPath(source) { return projectPath(relative, as: mount) }
+        if let home = project.home, source.isPath(below: home) {
+            diagnostics.warn(
+                mount,
+                "\(source) is a path on the node. To upload this machine's files, use a relative path"
+            )
+        }
+        bind(source, as: mount)
+    }
 
     private mutating func bind(_ source: String, as mount: ComposeValue) {
         guard !source.hasSuffix("/docker.sock") else {
@@ -143,60 +162,70 @@ extension ServiceTranslator {
         output.append(bind, to: "mounts")
     }
 
-    /// A path in the project becomes a volume if it is a place for data, and is shipped if it has content.
+    /// A path in the project becomes a volume if any container can write to it, or if it is too large to ship with the app.
     private mutating func projectPath(_ source: String, as mount: ComposeValue) {
-        let name = Name.suggestion(for: "dir-\(source)")
-        let kind = project.files.kind(of: LexicalPath.absolute(source, in: project.directory))
-        // A service may read a directory that another one fills.
-        let isFilled = project.services.contains { service in
-            service["volumes"]?.items.contains { $0["source"]?.text == source && $0.createsDirectory(source) } == true
+        let path = LexicalPath.absolute(source, in: project.directory)
+        let (kind, target) = (project.files.kind(of: path), mount["target"]?.text ?? "")
+        let overlapping = project.mountedPaths.filter { $0.path.isPath(atOrBelow: path) || path.isPath(below: $0.path) }
+        if kind == .other { return diagnostics.refuse(mount, "\(source) is not a regular file or a directory") }
+        if kind == nil, mount["type"]?.text == "bind",
+            !overlapping.contains(where: { $0.mount.isMissingDirectory(source) })
+        {
+            return diagnostics.refuse(mount, "\(source) does not exist; create it, or remove the mount")
         }
-        if project.existingVolumes.contains(name) || kind == nil && isFilled || kind == .emptyDirectory {
-            let paths = project.volumeSources.values
-            if let other = paths.sorted().first(where: { $0.hasPrefix(source + "/") || source.hasPrefix($0 + "/") }) {
+        if runsOnEveryNode, !mount.isReadOnly {
+            guard kind == nil || kind == .emptyDirectory else {
                 return diagnostics.refuse(
                     mount,
-                    "\(source) and \(other) would be separate volumes, although one contains the other; use named volumes"
+                    "a global service cannot write to \(source); add :ro, or use a named volume"
                 )
             }
-            if project.volumeSources[name] == nil { diagnostics.note("\(source) is stored in the volume \(name)") }
-            return addVolume(name, for: source, as: mount, scope: nil)
-        }
-        let target = mount["target"]?.text ?? ""
-        let remedy = "use a named volume, and load existing data with sctl volumes restore"
-        switch kind {
-        case nil where mount.isMissingDirectory(source):
+            addVolume(Self.volumeName(for: source, isFile: false), for: source, as: mount, scope: nil)
+        } else if !runsOnEveryNode, project.isWritable(path) || project.files.exceedsUploadLimit(path) {
+            addSeededVolume(path, at: target, as: mount)
+            // A path inside this one has its own volume, so mount that too, unless another mount covers its place.
+            let targets = (service["volumes"]?.items ?? []).compactMap { $0["target"]?.text }.filter {
+                $0.isPath(below: target)
+            }
+            for inner in Set(overlapping.map(\.path)).sorted()
+            where inner.isPath(below: path) && project.isWritable(inner) {
+                let place = LexicalPath.absolute(LexicalPath.relative(inner, to: path), in: target)
+                if !targets.contains(where: place.isPath(atOrBelow:)) { addSeededVolume(inner, at: place, as: mount) }
+            }
+        } else if kind == nil {
             diagnostics.warn(mount, "\(source) does not exist, so the container sees an empty directory")
-            return tmpfs(at: target, options: ["ro"], from: mount)
-        case nil: return diagnostics.refuse(mount, "\(source) does not exist; create it, or remove the mount")
-        case .other: return diagnostics.refuse(mount, "\(source) is not a regular file or a directory")
-        case .directory, .file, .emptyDirectory: break
+            tmpfs(at: target, options: ["ro"], from: mount)
+        } else {
+            ship(mount.with(["source": mount.with(source)]), as: mount)
         }
-        if kind == .directory { project.shipsDirectories = true }
-        if !mount.isReadOnly {
-            guard !holdsData(source, isFile: kind == .file, mountedAt: target) else {
-                let advice = kind == .file ? "put its directory on a named volume" : remedy
-                return diagnostics.refuse(
-                    mount,
-                    "\(source) seems to hold the service's data, which an update would reset. If so, \(advice). If not, add :ro"
-                )
-            }
-            diagnostics.warn(
-                mount,
-                "the container gets a copy of \(source), and anything it writes there is lost on the next update. If it only reads it, add :ro"
-            )
-        }
-        ship(mount.with(["source": mount.with(source)]), as: mount)
     }
 
-    /// Whether a path in the project looks like a database or another place that the service writes its data to.
-    private func holdsData(_ source: String, isFile: Bool, mountedAt target: String) -> Bool {
-        guard !isFile else { return target.contains(/(\.(db|sqlite3?|rdb|aof)|\/acme\.json)$/) }
-        let path = LexicalPath.absolute(source, in: project.directory)
-        // PostgreSQL, MySQL, MongoDB and Redis.
-        let markers = ["PG_VERSION", "ibdata1", "WiredTiger", "dump.rdb"]
-        return target.contains(/^\/(var\/lib\/|bitnami\/|data$|data\/db$)/)
-            || markers.contains { project.files.kind(of: "\(path)/\($0)") != nil }
+    private mutating func addSeededVolume(_ path: String, at target: String, as mount: ComposeValue) {
+        let source = LexicalPath.relative(path, to: project.directory)
+        let kind = project.files.kind(of: path)
+        let name = Self.volumeName(for: source, isFile: kind == .file)
+        let users = project.mountedPaths.filter { path.isPath(atOrBelow: $0.path) }
+        let services = Set(users.map(\.service)).sorted()
+        if project.volumeSources[name] == nil {
+            let mayBeConfiguration =
+                [.file, .directory].contains(kind) && users.contains { $0.path == path && !$0.mount.isReadOnly }
+            diagnostics.note(
+                "\(source) is stored in the volume \(name), which ties \(services.joined(separator: " and ")) to one node"
+                    + (mayBeConfiguration ? ". If nothing writes to it, add :ro" : "")
+            )
+        }
+        let extra = mount.with([
+            "source": mount.with(source), "destination": mount.with(target),
+            "subpath": kind == .file ? path.pathParts.last.map(mount.with) : nil,
+        ])
+        let isShared = kind == .file || services.count > 1 || replicaCount > 1
+        addVolume(name, for: source, as: mount, scope: isShared ? mount.with("app") : nil, extra: extra)
+    }
+
+    private static func volumeName(for source: String, isFile: Bool) -> String {
+        let name = Name.suggestion(for: "\(isFile ? "file" : "dir")-\(source)")
+        let isDistinct = source.hasPrefix("./") && source.allSatisfy(\.isASCII) && source.count < 50
+        return isDistinct ? name : Name.suggestion(for: "\(name.prefix(50))-\(fingerprint(of: source).suffix(6))")
     }
 
     private mutating func ship(_ file: JSONNode, as mount: ComposeValue) {
@@ -247,7 +276,43 @@ extension ServiceTranslator {
     }
 }
 
+extension ProjectTranslator {
+    /// A service's mount of a path in the project. The path is absolute.
+    typealias MountedPath = (path: String, service: String, mount: ComposeValue)
+
+    /// The relative form of a mount's source; nil for a path on the node.
+    fileprivate func projectPath(_ source: String) -> String? {
+        let path = LexicalPath.absolute(source, in: directory)
+        guard source.isAbsolutePath else { return LexicalPath.relative(path, to: directory) }
+        // The shell's $PWD can reach the project through a symbolic link.
+        let parents = sequence(first: path) { LexicalPath.parent(of: $0) }.prefix { $0 != "/" }
+        return parents.first { files.isSameDirectory($0, directory) }.map { LexicalPath.relative(path, to: $0) }
+    }
+
+    func findMountedPaths() -> [MountedPath] {
+        services.flatMap { service in
+            (service["volumes"]?.items ?? []).compactMap { mount in
+                guard let source = mount["source"]?.text, mount["content"] == nil else { return nil }
+                let path = mount["type"]?.text == "bind" ? source : root["volumes"]?[source]?.boundDevice
+                return path.flatMap(projectPath).map { (LexicalPath.absolute($0, in: directory), service.key, mount) }
+            }
+        }
+    }
+
+    /// Whether a container can write to a path or to anything in it.
+    fileprivate func isWritable(_ path: String) -> Bool {
+        mountedPaths.contains {
+            !$0.mount.isReadOnly && ($0.path.isPath(atOrBelow: path) || path.isPath(below: $0.path))
+        }
+    }
+}
+
 extension ComposeValue {
+    /// The path behind a volume whose `driver_opts` make it a bind mount.
+    fileprivate var boundDevice: String? {
+        self["driver_opts"].flatMap { $0["o"]?.text.contains("bind") == true ? $0["device"]?.text : nil }
+    }
+
     fileprivate var isReadOnly: Bool { self["read_only"]?.flag == true }
 
     fileprivate var readOnlyNode: JSONNode? { isReadOnly ? with(.bool(true)) : nil }

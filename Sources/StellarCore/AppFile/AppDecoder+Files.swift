@@ -46,10 +46,7 @@ extension AppDecoder {
         guard let text = reader.string(fields, name) else { return nil }
         if name == "content" { return .text(text) }
         if name == "source", !text.isEmpty { return .source(text) }
-        let digits = text.utf8.dropFirst(7)
-        if text.hasPrefix("sha256:"), digits.count == 64, digits.allSatisfy("0123456789abcdef".utf8.contains) {
-            return .digest(text)
-        }
+        if text.isSHA256Digest { return .digest(text) }
         let expected = name == "source" ? "a path such as \"./nginx.conf\"" : "\"sha256:\" and 64 hexadecimal digits"
         reader.report(fields.path(name), at: fields.offset(name), "expected \(expected), not \(quoted(text))")
         return nil
@@ -95,5 +92,12 @@ extension ServiceFile {
         add("uid", uid.map { .number("\($0)") })
         add("gid", gid.map { .number("\($0)") })
         return JSONNode(.object(members))
+    }
+}
+
+extension String {
+    /// Whether this is `sha256:` and 64 hexadecimal digits.
+    var isSHA256Digest: Bool {
+        hasPrefix("sha256:") && utf8.count == 71 && utf8.dropFirst(7).allSatisfy("0123456789abcdef".utf8.contains)
     }
 }

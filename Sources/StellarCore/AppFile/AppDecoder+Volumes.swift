@@ -27,9 +27,7 @@ extension AppDecoder {
 
     private mutating func volume(_ place: DocumentReader.Place) -> Volume? {
         if case .string(let text) = place.node.value { return volume(text, place) }
-        let hints = [
-            "target": "use \"destination\"", "source": "use \"name\"; for a host directory, use \"mounts\"",
-        ]
+        let hints = ["target": "use \"destination\""]
         guard
             let fields = reader.object(
                 place.node,
@@ -51,6 +49,9 @@ extension AppDecoder {
         guard let name, let destination else { return nil }
         var volume = Volume(name: name, destination: destination, scope: scope)
         volume.readOnly = reader.bool(fields, "read_only") ?? false
+        volume.isExternal = reader.bool(fields, "external") ?? false
+        volume.copiesImage = reader.bool(fields, "nocopy") != true
+        readSource(fields, into: &volume)
         guard let subpath = reader.string(fields, "subpath"), !subpath.isEmpty else { return volume }
         volume.subpath = subpath.pathParts.joined(separator: "/")
         if subpath.isAbsolutePath || PathRule.problem(with: "/" + subpath) != nil {
@@ -59,6 +60,28 @@ extension AppDecoder {
             reader.report(fields.path("subpath"), at: fields.offset("subpath"), message)
         }
         return volume
+    }
+
+    private mutating func readSource(_ fields: DocumentReader.Fields, into volume: inout Volume) {
+        volume.source = reader.string(fields, "source") ?? ""
+        volume.seed = reader.string(fields, "seed") ?? ""
+        if !volume.seed.isEmpty, volume.source.isEmpty || !volume.seed.isSHA256Digest {
+            reader.report(
+                fields.path("seed"),
+                at: fields.offset("seed"),
+                "is invalid; remove it, and sctl deploy sets it"
+            )
+        }
+        guard !volume.source.isEmpty else { return }
+        let problem: String
+        if !volume.source.hasPrefix(".") || volume.source.utf8.contains(0) || volume.source.utf8.count > 4095 {
+            problem = "must be a path in the project, such as \"./config\"; for a host directory, use \"mounts\""
+        } else if volume.scope == .replica {
+            problem = "needs \"scope\": \"app\"; to give each replica a copy, use \"files\""
+        } else {
+            return
+        }
+        reader.report(fields.path("source"), at: fields.offset("source"), problem)
     }
 
     /// The short form of compose files: `NAME:DESTINATION`, or with `:ro` at the end.

@@ -80,6 +80,10 @@ extension AppFile {
         members.add("destination", .string(volume.destination))
         if volume.readOnly { members.add("read_only", .bool(true)) }
         if !volume.subpath.isEmpty { members.add("subpath", .string(volume.subpath)) }
+        if !volume.source.isEmpty { members.add("source", .string(volume.source)) }
+        if !volume.seed.isEmpty { members.add("seed", .string(volume.seed)) }
+        if volume.isExternal { members.add("external", .bool(true)) }
+        if !volume.copiesImage { members.add("nocopy", .bool(true)) }
         if let scope = volume.scope { members.add("scope", .string(scope.rawValue)) }
         return members.node
     }

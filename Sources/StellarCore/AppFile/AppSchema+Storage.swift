@@ -69,6 +69,18 @@ extension AppSchema {
                 )
             ),
             (
+                "source",
+                .string.described(
+                    """
+                    A directory in the project, such as `./config`, whose files each deploy merges into the volume. For \
+                    a single file, also set `subpath` to its name.
+                    """
+                )
+            ),
+            ("seed", .string.described("The version of `source` that was uploaded. `sctl deploy` sets it.")),
+            ("external", .boolean.described("If true, the volume must exist before the deploy.")),
+            ("nocopy", .boolean.described("If true, a new volume does not start with the image's files.")),
+            (
                 "scope",
                 .words(of: Volume.Scope.self).described(
                     """

@@ -22,6 +22,16 @@ public struct Volume: Sendable, Hashable {
     /// The volume's scope. `nil` means ``Scope/app``, but fails validation if several replicas of the service would
     /// write to the volume.
     public var scope: Scope?
+    /// The directory in the project whose files each deploy merges into the volume, such as `./config`, or empty for none.
+    ///
+    /// If ``subpath`` is set, this is a single file, and ``subpath`` is its name in the volume.
+    public var source = ""
+    /// The version of ``source``, as `sha256:` and 64 hexadecimal digits. The client sets it when it uploads the files.
+    public var seed = ""
+    /// Whether the volume must exist before the deploy, so that the service never starts on an empty one by mistake.
+    public var isExternal = false
+    /// Whether a new volume starts with the image's files at ``destination``. One with a source or a subpath never does.
+    public var copiesImage = true
 
     /// Creates a volume mount. ``App/validate()`` checks its values.
     public init(name: String, destination: String, readOnly: Bool = false, subpath: String = "", scope: Scope? = nil) {
@@ -34,6 +44,8 @@ public struct Volume: Sendable, Hashable {
 
     /// Whether the volume comes from the image's `VOLUME` instruction instead of the app file.
     public var isOfImage: Bool { name.hasPrefix("_") }
+
+    package var isFile: Bool { !source.isEmpty && !subpath.isEmpty }
 
     /// Returns the ID of the volume that the given replica mounts.
     public func id(for replica: ContainerID) -> VolumeID {
@@ -178,6 +190,12 @@ extension Service {
 }
 
 extension App {
+    /// One mount of each volume that has a ``Volume/source``.
+    package var seededVolumes: [VolumeID: Volume] {
+        let mounts = services.flatMap(\.volumes).filter { !$0.source.isEmpty }
+        return Dictionary(mounts.map { (VolumeID(app: name, name: $0.name), $0) }) { first, _ in first }
+    }
+
     /// Returns the services that mount a volume. The replica that owns a per-replica volume need not currently exist.
     package func services(using volume: VolumeID) -> [Service] {
         services.filter { service in

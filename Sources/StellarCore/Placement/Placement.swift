@@ -163,6 +163,8 @@ public struct PlacementInput: Sendable, Hashable {
     public var takenPorts: [String: [TakenPort]] = [:]
     /// The node of each existing volume. Replicas that mount the volume run there, even if the node is unavailable.
     public var homes: [VolumeID: String] = [:]
+    /// The names of the app's volumes that hold only the files of their ``Volume/source``, and therefore no data.
+    package var unchangedVolumes: Set<String> = []
     /// The paths that each image declares as volumes, for the images that have been pulled.
     package var imageVolumes: [String: [String]] = [:]
     /// The IDs of the ``unavailable`` nodes that an operator has cordoned. Their replicas keep running.

@@ -39,7 +39,7 @@ struct LayeredRoot {
     }
 
     /// `O_PATH` of open(2), which Glibc does not export to Swift.
-    private static let pathOnly: Int32 = 0o10000000
+    static let pathOnly: Int32 = 0o10000000
 
     /// The contents of a file; nil if it does not exist or is not a regular file.
     func contents(_ path: String) throws -> [UInt8]? {

@@ -14,7 +14,7 @@ extension VolumeFolders {
         }
     }
 
-    /// Prepares a service's volumes and returns their mounts. Blank volumes are filled from the image. Blocking.
+    /// Prepares a service's volumes and returns their mounts. Blank volumes are filled from their seed or the image. Blocking.
     ///
     /// - Parameter others: the node's other containers. List them before this call, because one may create a link and exit.
     /// - Throws: if a volume's directory is missing. It is never created here.
@@ -33,17 +33,26 @@ extension VolumeFolders {
             )
         }
         try checkNesting(of: mounts, others: others)
-        for (volume, mount) in zip(service.volumes, mounts) {
+        for volume in service.volumes {
             let id = volume.id(for: replica)
             guard Self.isDirectory(data(id)) else {
                 throw SpecError(description: "the data of volume \(id) is missing: \(data(id)) is not a directory")
             }
-            if try isBlank(id) {
-                try fill(id, from: volume.subpath.isEmpty ? root : nil, at: volume.destination, owner: owner)
+            guard try isBlank(id) else { continue }
+            let usesImage = volume.subpath.isEmpty && volume.source.isEmpty && volume.copiesImage
+            try fill(id, from: usesImage ? root : nil, at: volume.destination, owner: owner)
+            if !volume.seed.isEmpty { try SeedStore(of: id, in: self).apply(volume.seed, containers: others) }
+        }
+        // A seed can contain links, so check the subpaths only now.
+        for (volume, mount) in zip(service.volumes, mounts) {
+            let id = volume.id(for: replica)
+            if volume.isFile {
+                try checkFile(volume, at: mount.source)
+            } else {
+                try createSubpath(volume.subpath, in: id, owner: owner)
             }
-            try createSubpath(volume.subpath, in: id, owner: owner)
             try OwnerShift.shift(
-                volume: mount.source,
+                volume: volume.isFile ? data(id) : mount.source,
                 UserMapping(container: "\(replica)"),
                 isMapped: service.userNamespace == .auto
             )
@@ -90,6 +99,15 @@ extension VolumeFolders {
         }
     }
 
+    private func checkFile(_ volume: Volume, at path: String) throws(SpecError) {
+        var status = stat()
+        guard !volume.subpath.hasSlash, lstat(path, &status) == 0, status.st_mode & S_IFMT == S_IFREG else {
+            throw SpecError(
+                description: "volume \(volume.name) has no file \(volume.subpath); to upload it, run sctl deploy"
+            )
+        }
+    }
+
     /// Creates the missing directories of a subpath, without following links.
     private func createSubpath(_ subpath: String, in id: VolumeID, owner: ImageUser) throws(SpecError) {
         var folder = open(data(id), O_RDONLY | O_DIRECTORY | O_CLOEXEC)
@@ -112,7 +130,7 @@ extension VolumeFolders {
     }
 
     /// The host paths that a container mounts. If its spec cannot be read, it is assumed to mount all volumes.
-    private func sources(of container: ContainerInfo) -> [String] {
+    func sources(of container: ContainerInfo) -> [String] {
         let data = Data(container.specification.value)
         guard let read = try? JSONDecoder().decode(Specification.self, from: data) else { return [directory] }
         return read.mounts.compactMap(\.source)

@@ -9,6 +9,7 @@ import SystemPackage
 ///
 ///     VOLUME/data/              the files that containers see
 ///     VOLUME/volume.json        the status of that data
+///     VOLUME/seeds/             the versions of a project's files; see ``SeedStore``
 ///     VOLUME/incoming-TOKEN/    staged data, while rsync links its files to those of data/
 ///     .staging/TOKEN/VOLUME/    a volume that is being received, restored or filled
 ///     .trash/ITEM/              a volume that was replaced, moved away or deleted
@@ -23,6 +24,7 @@ package struct VolumeFolders: Sendable {
     package func home(_ id: VolumeID) -> String { "\(directory)/\(id)" }
     /// The directory that containers mount.
     package func data(_ id: VolumeID) -> String { "\(home(id))/data" }
+    func seeds(_ id: VolumeID) -> String { "\(home(id))/seeds" }
     package var staging: String { "\(directory)/.staging" }
     /// The counterpart of ``home(_:)`` in the staging area.
     package func staged(_ id: VolumeID, token: String) -> String { "\(staging)/\(token)/\(id)" }

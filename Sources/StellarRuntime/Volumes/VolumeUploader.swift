@@ -2,6 +2,7 @@ import CStellarLinux
 import Glibc
 import NIOCore
 package import StellarCore
+import StellarVolumeSync
 import Synchronization
 
 /// Sends volumes to other nodes with rsync, in two passes.
@@ -70,6 +71,9 @@ package final class VolumeUploader: Sendable {
             let overwritable = try await pass.list(.flush)
             let versions = Set(files.entries.map(\.version))
             unfinished.withLock { $0[route] = Baseline(token: token, versions: versions, overwritable: overwritable) }
+        }
+        if VolumeFolders.isDirectory(folders.seeds(volume)) {
+            try await pass.run(.copySeeds, from: folders.seeds(volume))
         }
         pass.reportProgress()
         return files.size
@@ -164,16 +168,17 @@ package final class VolumeUploader: Sendable {
         /// - Parameter files: nil for the whole volume.
         /// - Returns: false if rsync skipped a file that still exists.
         @discardableResult
-        func run(_ step: TransferStep, files: [FileList.Entry]? = nil) async throws -> Bool {
+        func run(
+            _ step: TransferStep,
+            files: [FileList.Entry]? = nil,
+            from directory: String? = nil
+        ) async throws -> Bool {
             guard files?.isEmpty != true else { return true }
             let pipes = try await HostProgram.Pipes()
             defer { pipes.close() }
-            // In place of ssh, this connects rsync to the pipes. It ignores the host and command that rsync appends.
-            let relay = "exec 3<&0 <&5 2>/dev/null; cat <&3 >&6 & exec cat 3<&-"
-            let selection = files == nil ? [] : ["--files-from=-", "--from0", "--ignore-missing-args"]
-            let arguments =
-                step.options + selection
-                + ["--no-inc-recursive", "--blocking-io", "--rsh=sh -c '\(relay)' sh", "\(source)/", "receiver:."]
+            let source = directory ?? source
+            let selection = files == nil ? [] : TransferStep.listOptions
+            let arguments = step.options + selection + TransferStep.senderOptions + ["\(source)/", "receiver:."]
             let names = try await HostProgram.Pipes()
             defer { names.close() }
             async let end = Sandbox(readable: [source]).run("rsync", arguments, pipes: names, channel: pipes)

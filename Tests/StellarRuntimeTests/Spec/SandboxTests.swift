@@ -2,6 +2,7 @@ import Glibc
 import NIOCore
 import StellarCore
 import StellarTestKit
+import StellarVolumeSync
 import Testing
 
 @testable import StellarRuntime

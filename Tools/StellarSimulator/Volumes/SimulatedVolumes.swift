@@ -47,6 +47,10 @@ struct SimulatedVolumes: VolumePort {
         try await host.step(.installVolume) { try $0.install(source, as: status, displaced: displaced) }
     }
 
+    /// Simulated volumes have no files, and therefore no seeds.
+    func apply(seed: String, to volume: VolumeID) -> [String] { [] }
+    func isUnchanged(_ volume: VolumeID) -> Bool { false }
+
     func discardStaging(token: String) async {
         try? await host.step(.discardStaging) { $0.disk.staging[token] = nil }
     }

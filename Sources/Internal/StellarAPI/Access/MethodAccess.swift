@@ -65,7 +65,8 @@ public enum MethodAccess: Sendable, Hashable {
             Methods.Application.startStream, Methods.Application.rollbackStream, Methods.Application.plan,
             Methods.Replicas.exec, Methods.Replicas.forward, Methods.Jobs.start,
             Methods.Secrets.set, Methods.Secrets.delete, Methods.Images.push,
-            Methods.Volumes.create, Methods.Volumes.delete, Methods.Volumes.copy, Methods.Volumes.move,
+            Methods.Volumes.create, Methods.Volumes.seed, Methods.Volumes.delete, Methods.Volumes.copy,
+            Methods.Volumes.move,
             Methods.Volumes.backup, Methods.Volumes.undelete, Methods.Volumes.rename, Methods.Volumes.promote,
             Methods.Volumes.reset,
             Methods.Node.pullImage, Methods.Scheduler.schedule,
@@ -95,7 +96,7 @@ public enum MethodAccess: Sendable, Hashable {
             Methods.Node.restartContainer, Methods.Node.deleteImage,
             Methods.Proxy.reload, Methods.Proxy.config, Methods.Proxy.setCertificate,
             // The archive is unpacked as root on the host.
-            Methods.Volumes.restore,
+            Methods.Volumes.restore, Methods.Volumes.ingest,
         ]
     }()
 }

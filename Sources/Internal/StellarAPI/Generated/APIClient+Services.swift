@@ -1060,5 +1060,15 @@ extension APIClient {
         public func restore<Result: Sendable>(_ body: (RPCTypedCall<VolumeRestoreRequest, VolumeRestoreResponse>) async throws -> Result) async throws -> Result {
             try await client.withCall(StellarMethods.Volumes.restore, body)
         }
+
+        /// Compares a project's files with a volume, and uploads them. The volume changes when the app names the new seed.
+        public func seed<Result: Sendable>(_ body: (RPCTypedCall<VolumeSeedRequest, VolumeSeedResponse>) async throws -> Result) async throws -> Result {
+            try await client.withCall(StellarMethods.Volumes.seed, body)
+        }
+
+        /// Runs one step of the creation of a volume from the data that the client sends with rsync.
+        public func ingest<Result: Sendable>(_ body: (RPCTypedCall<VolumeIngestRequest, VolumeIngestResponse>) async throws -> Result) async throws -> Result {
+            try await client.withCall(StellarMethods.Volumes.ingest, body)
+        }
     }
 }

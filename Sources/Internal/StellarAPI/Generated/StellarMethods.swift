@@ -317,5 +317,7 @@ public enum StellarMethods {
         public static let reset = RPCMethod(serviceName, "Reset")
         public static let backup = RPCMethod(serviceName, "Backup")
         public static let restore = RPCMethod(serviceName, "Restore")
+        public static let seed = RPCMethod(serviceName, "Seed")
+        public static let ingest = RPCMethod(serviceName, "Ingest")
     }
 }

@@ -22,6 +22,11 @@ package protocol VolumePort: Sendable {
     /// Deletes the data that a transfer or restore has staged, if there is any.
     func discardStaging(token: String) async
 
+    /// Merges an uploaded seed into a volume, unless that has been done. Returns the paths that kept their content.
+    func apply(seed: String, to volume: VolumeID) async throws -> [String]
+    /// Whether a volume has nothing but the files of its seed.
+    func isUnchanged(_ volume: VolumeID) async throws -> Bool
+
     /// Moves a volume to the trash. This must work when the disk is full.
     func trash(_ item: TrashedVolume) async throws
     func trashed() async throws -> [TrashedVolume]

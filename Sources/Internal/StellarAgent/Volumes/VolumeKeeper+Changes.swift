@@ -14,6 +14,7 @@ extension VolumeKeeper {
             case .commit(let transfer): return try await commit(transfer, &local)
             case .discard(let token): return await discard(token)
             case .accept: return try await checkPrimaries(volumes, local)
+            case .inspect: return try await inspect(volumes, &local)
             case .promote: return try await promote(volumes, &local)
             default: try await checkUnused(volumes, local)
             }
@@ -47,7 +48,7 @@ extension VolumeKeeper {
             try await disk.install(.volume(volume), as: status, displaced: .none)
             local.remove(volume)
             local.update(status)
-        case .promote, .copy, .move, .prepare, .commit, .discard, .accept: break
+        case .promote, .copy, .move, .prepare, .commit, .discard, .accept, .inspect: break
         }
     }
 
@@ -158,6 +159,27 @@ extension VolumeKeeper {
         StellarError(.notFound, "\(node) has no data for volume \(volume) (see: sctl volumes list)")
     }
 
+    // MARK: Imports
+
+    /// Lets a client stage the data of a new volume. Returns the token of the transfer.
+    package func beginImport(of volume: VolumeID) async throws -> String {
+        try await changing(volume.app) { try checkAbsent(volume, $0) }
+        if let earlier = incoming[volume] { await discard(earlier.token) }
+        let token = newToken()
+        incoming[volume] = (token, clock.now)
+        return token
+    }
+
+    /// Creates the volume from its staged data.
+    package func finishImport(of volume: VolumeID, token: String) async throws {
+        try await changing(volume.app) { local in
+            try checkIncoming(volume, token: token)
+            try checkAbsent(volume, local)
+            try await install(.staged(token: token), as: newPrimary(volume, local), &local)
+            incoming[volume] = nil
+        }
+    }
+
     // MARK: Receiving copies
 
     private func prepare(_ transfer: VolumeTransfer, _ local: inout LocalVolumes) async throws {
@@ -197,7 +219,7 @@ extension VolumeKeeper {
         }
     }
 
-    private func discard(_ token: String) async {
+    package func discard(_ token: String) async {
         incoming = incoming.filter { $0.value.token != token }
         await disk.discardStaging(token: token)
     }

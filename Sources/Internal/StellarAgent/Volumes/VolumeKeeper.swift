@@ -26,7 +26,7 @@ package actor VolumeKeeper {
     /// this lock for hours.
     nonisolated let operations = KeyedLock<String>()
     /// Maps each volume in the last phase of a move to its target node. No container may start with these volumes.
-    private var leaving: [VolumeID: String] = [:]
+    private(set) var leaving: [VolumeID: String] = [:]
     /// For each volume being received from another node: the token of the transfer that may write to the staging directory, and
     /// the time of that transfer's last activity.
     var incoming: [VolumeID: (token: String, time: ContinuousClock.Instant)] = [:]
@@ -89,6 +89,7 @@ package actor VolumeKeeper {
                     try status.checkAccess(by: .restricted)
                 }
                 try status.checkAccess(by: Requester.current)
+                try await applySeed(to: volume, local)
             }
             return try await body()
         }
@@ -250,6 +251,8 @@ package actor VolumeKeeper {
                 try await changing(app) { local in
                     try await cleanUp(&local, of: app)
                     try await publish(app, local)
+                    // A deploy that fails before it replaces a container must get its earlier files back too.
+                    for volume in local.statuses.keys.sorted() { try await applySeed(to: volume, local) }
                 }
             } catch {
                 failure = error

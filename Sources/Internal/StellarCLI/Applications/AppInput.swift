@@ -49,9 +49,7 @@ struct AppInput: ParsableArguments {
     var allowPath: [String] = []
 
     /// Reads the compose project, or each app file. Warnings go to `console`.
-    ///
-    /// - Parameter volumes: returns the names of the volumes that an app has in the cluster.
-    func projects(console: Console, volumes: (String) async throws -> Set<String>) async throws -> [ComposeProject] {
+    func projects(console: Console) throws -> [ComposeProject] {
         var options = ComposeProject.Options(
             files: file,
             name: projectName,
@@ -66,8 +64,7 @@ struct AppInput: ParsableArguments {
             throw Failure("cannot read stdin: \(error)", status: .badAppFile)
         }
         var projects: [ComposeProject] = []
-        for var document in try AppDocument.load(in: ".", options: options) {
-            if let app = document.volumeDependency?.app { document = document.keeping(volumes: try await volumes(app)) }
+        for document in try AppDocument.load(in: ".", options: options) {
             try document.checkDiagnostics()
             let messages = Dictionary(grouping: document.diagnostics, by: \.severity)
             for warning in messages[.warning] ?? [] { console.note("warning: \(warning)".singleLine) }

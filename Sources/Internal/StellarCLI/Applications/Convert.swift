@@ -22,7 +22,7 @@ struct Convert: Verb {
     @OptionGroup var input: AppInput
 
     func run() async throws {
-        for project in try await input.projects(console: console, volumes: { _ in [] }) {
+        for project in try input.projects(console: console) {
             let app = try JSONReader.read(Array(project.document.validated().text.utf8), maximumSize: .max)
             for warning in project.unreadableSecrets { console.note("warning: \(warning)".singleLine) }
             console.writeOut(globals.output == .json ? app.text(indented: true) : YAML.text(app))

@@ -1,8 +1,9 @@
-import ArgumentParser
+package import ArgumentParser
 import StellarAPI
 import StellarClient
 import StellarCompose
 import StellarCore
+import StellarPlatform
 import StellarRPC
 import SwiftProtobuf
 
@@ -29,6 +30,7 @@ struct Deploy: Verb {
               sctl deploy               # Deploy compose.yaml from this directory
               sctl deploy -f shop.yaml  # Deploy a compose file or an app file
               sctl deploy --dry-run     # Show what would change
+              sctl deploy --from-docker # Move the project's data from Docker first
             """
     )
 
@@ -44,9 +46,28 @@ struct Deploy: Verb {
 
     @Flag(
         name: [.long, .customShort("y")],
-        help: "Do not ask before switching to other files or removing a host name."
+        help: "Do not ask before switching to other files, removing a host name, or stopping a Docker project."
     )
     var yes = false
+
+    @Option(
+        help: ArgumentHelp(
+            "What to do if a mounted file has changed both here and in the cluster: keep the cluster's version, "
+                + "overwrite it, or skip all local changes to that mount. (default: ask)",
+            valueName: "choice"
+        )
+    )
+    var onConflict: ConflictResolution?
+
+    @Option(
+        defaultAsFlag: "localhost",
+        parsing: .next,
+        help: ArgumentHelp(
+            "Copy the project's volumes and directories from Docker, stop it there, and then deploy. Needs the admin role.",
+            valueName: "user@host"
+        )
+    )
+    var fromDocker: String?
 
     func run() async throws { try await deploy(likeOriginal: false) }
 
@@ -54,13 +75,15 @@ struct Deploy: Verb {
     ///   replicas of a new app.
     func deploy(likeOriginal: Bool) async throws {
         // Validate all files before deploying any of them.
-        let requests = try await input.projects(console: console, volumes: volumeNames).map {
-            try $0.request(buildsImages: !noBuild, recordsOptions: !likeOriginal)
-        }
+        let projects = try input.projects(console: console)
+        let requests = try projects.map { try $0.request(buildsImages: !noBuild, recordsOptions: !likeOriginal) }
         for (request, _) in requests where !likeOriginal { try await confirm(App(request: request)) }
-        for (var request, builds) in requests {
+        for (project, (var request, builds)) in zip(projects, requests) {
             request.allowEmptyVolumes = volumes.allowEmptyVolumes
             request.watchStartup = !likeOriginal
+            var move: DockerMove?
+            if let fromDocker { move = try await DockerMove(project, request, from: fromDocker, by: self) }
+            let seeds = try await readSeeds(of: project, into: &request, imported: move?.volumeIDs ?? [])
             if !builds.isEmpty, dry.dryRun {
                 console.note("A dry run does not build images. This plan uses the ones that were pushed last.")
             } else if !builds.isEmpty {
@@ -68,8 +91,54 @@ struct Deploy: Verb {
                 _ = try await plan(.with { $0.create = request })
                 try await buildAndPush(builds, app: request.name, progress: progress.progress)
             }
-            try await create(request, printsResult: !likeOriginal)
+            guard let move, !dry.dryRun else {
+                try await create(request, with: seeds, printsResult: !likeOriginal)
+                continue
+            }
+            try move.adjust(&request)
+            try await move.run {
+                // The old containers may have written to the project's directories until they stopped.
+                let seeds = try await readSeeds(of: project, into: &request, imported: move.volumeIDs)
+                try await create(request, with: seeds, printsResult: !likeOriginal)
+            }
         }
+    }
+
+    /// Compares the project's mounted files with their volumes, and puts their versions into the request.
+    private func readSeeds(
+        of project: ComposeProject,
+        into request: inout ApplicationCreateRequest,
+        imported: Set<VolumeID>
+    ) async throws -> VolumeSeeds {
+        let cache = environmentVariable("XDG_CACHE_HOME") ?? environmentVariable("HOME").map { "\($0)/.cache" }
+        var seeds = try VolumeSeeds(project, cacheDirectory: cache.map { "\($0)/stellar/seeds" })
+        guard !seeds.isEmpty else { return seeds }
+        try await withClient(limit: nil) {
+            try await seeds.compare($0, imported: imported, note: { console.note($0.singleLine) }, resolve: resolve)
+        }
+        try request.changeApp { $0 = seeds.applied(to: $0) }
+        return seeds
+    }
+
+    private func resolve(conflictsIn source: String, _ conflicts: [String]) throws -> ConflictResolution {
+        if onConflict != nil || console.isInteractive || dry.dryRun {
+            for conflict in conflicts { console.warn(conflict) }
+            if let onConflict { return onConflict }
+            if dry.dryRun || console.confirm("Keep the cluster's version, and deploy the other changes?") {
+                return .keep
+            }
+            if console.confirm("Overwrite or delete it in the cluster?") { return .overwrite }
+        }
+        throw Failure(
+            conflicts.map(\.singleLine),
+            status: .conflict,
+            notes: [
+                "Nothing was deployed. To look at the cluster's version, use sctl cp. Then add one of these:",
+                "  --on-conflict keep       keeps the cluster's version of these files",
+                "  --on-conflict overwrite  makes these files match the local ones",
+                "  --on-conflict skip       ignores all local changes to \(source.singleLine)",
+            ]
+        )
     }
 
     /// Says what is deployed where, and asks before a change that is often a mistake.
@@ -77,7 +146,10 @@ struct Deploy: Verb {
         let options = app.labels[DeployWarnings.optionsLabel] ?? ""
         if !dry.dryRun { console.note("Deploying \(app.name) to \(try globals.endpoint()) with \(options)".singleLine) }
         guard !yes else { return }
-        let warnings = try await deployedApp(app.name).map { DeployWarnings.all(replacing: $0, with: app) } ?? []
+        let warnings =
+            try await withClient { try await $0.deployedApp(app.name) }.map {
+                DeployWarnings.all(replacing: $0, with: app)
+            } ?? []
         guard !warnings.isEmpty else { return }
         guard console.isInteractive || dry.dryRun else {
             throw Failure(warnings, status: .conflict, notes: ["Nothing was deployed. To deploy anyway, add --yes."])
@@ -88,21 +160,15 @@ struct Deploy: Verb {
         }
     }
 
-    private func deployedApp(_ name: String) async throws -> App? {
-        do {
-            let definition = try await withClient { try await $0.application.get(name) }.definition
-            return definition.decodedSpec
-        } catch let error as RPCError where error.code == .notFound {
-            return nil
-        }
-    }
-
-    private func volumeNames(of app: String) async throws -> Set<String> {
-        Set(try await withClient { try await $0.volumeSummaries(of: app) }.map(\.id.name))
-    }
-
-    private func create(_ request: ApplicationCreateRequest, printsResult: Bool) async throws {
+    private func create(_ request: ApplicationCreateRequest, with seeds: VolumeSeeds, printsResult: Bool) async throws {
         if dry.dryRun { return try await showPlan(.with { $0.create = request }) }
+        if !seeds.isEmpty {
+            let counter = ByteCounter(console: console, mode: progress.progress)
+            defer { counter.finish() }
+            try await withClient(limit: nil) {
+                try await seeds.upload(for: request, $0) { counter.show("Uploading \($0)", $1, of: $2) }
+            }
+        }
         try await follow(progress.progress, creating: request.name, printsResult: printsResult) { client, report in
             do {
                 try await client.application.create(request, progress: report)
@@ -115,3 +181,5 @@ struct Deploy: Verb {
         if !printsResult { try await reportApp(request.name) }
     }
 }
+
+extension ConflictResolution: ExpressibleByArgument {}

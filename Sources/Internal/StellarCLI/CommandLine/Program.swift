@@ -1,6 +1,9 @@
+import NIOCore
+import NIOPosix
 import StellarAPI
 import StellarCore
 import StellarPlatform
+import StellarRPC
 import Synchronization
 import SystemPackage
 
@@ -63,11 +66,7 @@ struct Program {
 
     /// Starts the program, calls `body`, and returns the exit status, or -1 if a signal killed the program.
     private func supervise(_ arguments: [String], actions: inout SpawnActions, _ body: () -> Void) throws -> Int {
-        let words = ([name] + arguments).map { strdup($0) }
-        defer { for word in words { free(word) } }
-        var pid = pid_t()
-        let error = posix_spawnp(&pid, name, &actions, nil, words + [nil], environ)
-        guard error == 0 else { throw Failure("cannot run \(name): \(Errno(rawValue: error))") }
+        let pid = try spawn(arguments, actions: &actions)
         Self.child.store(pid, ordering: .relaxed)
         Self.forwardedSignal.store(0, ordering: .relaxed)
         let signals = [SIGINT, SIGTERM, SIGHUP]
@@ -78,12 +77,47 @@ struct Program {
             }
         }
         body()
-        var status: CInt = -1
-        while waitpid(pid, &status, 0) < 0 && errno == EINTR {}
+        let status = Self.wait(for: pid)
         for (number, handler) in zip(signals, previous) { signal(number, handler) }
         guard Self.forwardedSignal.load(ordering: .relaxed) == 0 else {
             throw Failure("interrupted", status: .interrupted)
         }
+        return status
+    }
+
+    /// Runs the program with its input and output connected to `body`, and returns its exit status.
+    func connect(_ arguments: [String], _ body: (ForwardedConnection) async throws -> Void) async throws -> Int {
+        guard let (own, other) = makeSocketPair() else { throw Failure("cannot run \(name): too many open files") }
+        var actions = makeSpawnActions()
+        defer { posix_spawn_file_actions_destroy(&actions) }
+        for target in [STDIN_FILENO, STDOUT_FILENO] { posix_spawn_file_actions_adddup2(&actions, other, target) }
+        let reader = ByteReader()
+        let channel = try await ClientBootstrap(group: Connection.eventLoop)
+            .channelOption(.autoRead, value: false)
+            .channelOption(.recvAllocator, value: FixedSizeRecvByteBufferAllocator(capacity: 256 << 10))
+            .channelInitializer { $0.pipeline.addHandler(reader) }
+            .withConnectedSocket(own).get()
+        defer { channel.close(promise: nil) }
+        let spawned = Result { try spawn(arguments, actions: &actions) }
+        close(other)
+        let pid = try spawned.get()
+        try await body(ForwardedConnection(channel: channel, reader: reader))
+        try? await channel.close()
+        return Self.wait(for: pid)
+    }
+
+    private func spawn(_ arguments: [String], actions: inout SpawnActions) throws -> pid_t {
+        let words = ([name] + arguments).map { strdup($0) }
+        defer { for word in words { free(word) } }
+        var pid = pid_t()
+        let error = posix_spawnp(&pid, name, &actions, nil, words + [nil], environ)
+        guard error == 0 else { throw Failure("cannot run \(name): \(Errno(rawValue: error))") }
+        return pid
+    }
+
+    private static func wait(for pid: pid_t) -> Int {
+        var status: CInt = -1
+        while waitpid(pid, &status, 0) < 0 && errno == EINTR {}
         // WIFEXITED and WEXITSTATUS of wait(2), which are macros.
         return status & 0x7F == 0 ? Int(status >> 8 & 0xFF) : -1
     }

@@ -73,7 +73,7 @@ enum Connection {
     static let answerLimit = ClusterClient.queryTimeout
 
     /// The event loop of `MainThread`. If there is none, as in tests, a spare one that lasts until the process exits.
-    fileprivate static var eventLoop: any EventLoop { MainThread.eventLoop ?? spare.next() }
+    static var eventLoop: any EventLoop { MainThread.eventLoop ?? spare.next() }
 
     private static let spare = MultiThreadedEventLoopGroup(numberOfThreads: 1)
 

@@ -16,7 +16,8 @@ final class RemoteHost {
     /// A temporary directory on the host, for the script and its files.
     private var directory: String?
     private var sudo: [String] = []
-    private var password: [UInt8] = []
+    private(set) var password: [UInt8] = []
+    private var compression = ["-C"]
 
     private init(_ target: SSHHost) throws {
         self.target = target
@@ -26,8 +27,9 @@ final class RemoteHost {
     /// Connects to a host and uploads the script. If sudo needs a password, this asks for it.
     ///
     /// - Throws: ``Failure`` if the host cannot be reached, or the user cannot become root.
-    static func connect(to target: SSHHost) throws -> RemoteHost {
+    static func connect(to target: SSHHost, compressed: Bool = true) throws -> RemoteHost {
         let host = try RemoteHost(target)
+        if !compressed { host.compression = [] }
         let user = try host.lastLine(of: "id -u")
         // The path is passed to the remote shell, so accept only the form that mktemp produces.
         let directory = try host.lastLine(of: "mktemp -d /tmp/stellar.XXXXXXXX")
@@ -64,6 +66,11 @@ final class RemoteHost {
             "\(name): \(lines.first ?? "the step \"\(command)\" failed")",
             notes: lines.dropFirst().map { "  \($0)" }
         )
+    }
+
+    /// The local command that runs `words` as root on the host. Its input must start with ``password``.
+    func command(_ words: [String]) -> [String] {
+        ["ssh"] + arguments + [(sudo + words).map(\.shellQuoted).joined(separator: " ")]
     }
 
     /// Describes the host.
@@ -115,7 +122,8 @@ final class RemoteHost {
     }
 
     private var arguments: [String] {
-        ["-o", "ControlPath=\(controlDirectory)/ssh", "-o", "ControlMaster=auto", "-o", "ControlPersist=10m", "-C"]
+        ["-o", "ControlPath=\(controlDirectory)/ssh", "-o", "ControlMaster=auto", "-o", "ControlPersist=10m"]
+            + compression
             + target.arguments
     }
 

@@ -7,6 +7,7 @@ import Synchronization
 /// signal number, as shells do.
 enum Interruption {
     private static let signals = [SIGINT, SIGTERM, SIGHUP]
+    private static let isPending = Atomic(false)
     private static let hidesCursor = Atomic(false)
     private static let outlivesUs = Atomic(false)
 
@@ -34,6 +35,16 @@ enum Interruption {
                 _exit(128 + number)
             }
         }
+    }
+
+    /// Makes the signals only take effect at the next ``check()``, so that the command can undo its work.
+    static func postpone() {
+        _ = isPending.load(ordering: .relaxed)
+        for number in signals { signal(number) { _ in Interruption.isPending.store(true, ordering: .relaxed) } }
+    }
+
+    static func check() throws {
+        if isPending.exchange(false, ordering: .relaxed) { throw Failure("interrupted", status: .interrupted) }
     }
 
     static func unwatch() {

@@ -30,6 +30,8 @@ extension VolumeDeleteRequest: AppRequest {}
 extension VolumeRenameRequest: AppRequest {}
 extension VolumeReplaceRequest: AppRequest {}
 extension VolumeRestoreStart: AppRequest {}
+extension VolumeSeedStart: AppRequest {}
+extension VolumeIngestStart: AppRequest {}
 extension VolumeUndeleteRequest: AppRequest {}
 extension ApplicationHistoryRequest: AppRequest { var names: [String] { [name] } }
 extension ApplicationWhyRequest: AppRequest { var names: [String] { [name] } }

@@ -9,6 +9,7 @@ import StellarRPC
 import StellarRPCProtobuf
 import StellarRuntime
 import StellarState
+import StellarVolumeSync
 import SwiftProtobuf
 
 /// Implements the gRPC service `io.stellar.peer.v1.Volumes`, which other nodes call to work on this node's volumes.

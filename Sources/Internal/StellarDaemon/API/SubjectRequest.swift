@@ -50,4 +50,6 @@ extension VolumeDeleteRequest: SubjectRequest { var subject: String { name } }
 extension VolumeRenameRequest: SubjectRequest { var subject: String { name } }
 extension VolumeReplaceRequest: SubjectRequest { var subject: String { name } }
 extension VolumeRestoreStart: SubjectRequest { var subject: String { name } }
+extension VolumeSeedStart: SubjectRequest { var subject: String { name } }
+extension VolumeIngestStart: SubjectRequest { var subject: String { name } }
 extension VolumeUndeleteRequest: SubjectRequest { var subject: String { name } }

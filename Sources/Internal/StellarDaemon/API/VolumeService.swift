@@ -84,16 +84,27 @@ struct VolumeService: Sendable {
                 try Self.checkSize(of: request)
                 try await permissions.acting(for: call) { try await volumes.backup(request, to: writer) }
             },
-            .bidirectional(Methods.restore) { (requests: RPCRequests<VolumeRestoreRequest>, writer, call) in
-                var iterator = requests.makeAsyncIterator()
-                guard case .start(let start)? = try await iterator.next()?.content else {
-                    throw AppError(.invalidArgument, "the first request must name the volume to restore")
-                }
-                try call.accept(start)
-                try Self.checkSize(of: start)
-                try await permissions.acting(for: call) { try await volumes.restore(start, from: requests, to: writer) }
-            },
+            upload(Methods.restore, start: { $0.start }, volumes.restore),
+            upload(Methods.seed, start: { $0.start }, volumes.seed),
+            upload(Methods.ingest, start: { $0.start }, volumes.ingest),
         ]
+    }
+
+    /// A method whose first request names the volume, and whose other requests have data.
+    private func upload<Request: Message, Response: Message, Start: Message & VolumeMessage>(
+        _ method: RPCMethod,
+        start: @escaping @Sendable (Request) -> Start,
+        _ body: @escaping @Sendable (Start, RPCRequests<Request>, RPCResponseWriter<Response>) async throws -> Void
+    ) -> RPCMethodHandler {
+        .bidirectional(method) { (requests: RPCRequests<Request>, writer: RPCResponseWriter<Response>, call) in
+            var iterator = requests.makeAsyncIterator()
+            guard let start = try await iterator.next().map(start), start.texts.first != "" else {
+                throw AppError(.invalidArgument, "the first request must name the volume")
+            }
+            try call.accept(start)
+            try Self.checkSize(of: start)
+            try await permissions.acting(for: call) { try await body(start, requests, writer) }
+        }
     }
 
     private func change<Request: Message & VolumeMessage>(
@@ -153,6 +164,8 @@ extension VolumeListRequest: VolumeMessage { var texts: [String] { names + [node
 extension VolumeRenameRequest: VolumeMessage { var texts: [String] { [name, newName] } }
 extension VolumeReplaceRequest: VolumeMessage { var texts: [String] { [name, node] } }
 extension VolumeRestoreStart: VolumeMessage { var texts: [String] { [name, node] } }
+extension VolumeSeedStart: VolumeMessage { var texts: [String] { [name, digest] } }
+extension VolumeIngestStart: VolumeMessage { var texts: [String] { [name, node, step, token] } }
 extension VolumeUndeleteRequest: VolumeMessage { var texts: [String] { [name, item] } }
 
 extension VolumeOutcome {

@@ -96,6 +96,17 @@ package struct HostVolumes: VolumePort {
         }
     }
 
+    package func apply(seed: String, to volume: VolumeID) async throws -> [String] {
+        let seeds = SeedStore(of: volume, in: folders)
+        guard try await VolumeFolders.blocking({ seeds.applied }) != seed else { return [] }
+        let users = try await mounting([volume])
+        return try await VolumeFolders.blocking { try seeds.apply(seed, containers: users) }
+    }
+
+    package func isUnchanged(_ volume: VolumeID) async throws -> Bool {
+        try await VolumeFolders.blocking { try SeedStore(of: volume, in: folders).isUnchanged() }
+    }
+
     package func trash(_ item: TrashedVolume) async throws {
         removeInBackground(try await onDisk { try $0.moveToTrash(item) })
         uploader.forget(item.status.volume)
@@ -170,6 +181,7 @@ package struct HostVolumes: VolumePort {
     func unpack(_ id: VolumeID, token: String, _ next: () async throws -> ArchivePart?) async throws {
         do {
             try await stageArchive(of: id, token: token, next)
+            try await VolumeFolders.blocking { try SeedStore(of: id, in: folders).link(toStaging: token) }
         } catch {
             let cause = StellarError(of: error)
             throw StellarError(cause.code, "cannot restore volume \(id), so nothing was changed: \(cause.message)")

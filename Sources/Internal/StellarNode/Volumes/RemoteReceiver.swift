@@ -7,6 +7,7 @@ import StellarRPC
 import StellarRPCProtobuf
 import StellarRuntime
 import StellarState
+import StellarVolumeSync
 import SwiftProtobuf
 
 /// The receiving side of a transfer on another node, called over gRPC.

@@ -29,7 +29,7 @@ package struct VolumeOperations: Sendable {
         self.apps = apps
     }
 
-    private var own: String { cluster.own.id }
+    var own: String { cluster.own.id }
 
     // MARK: List
 

@@ -43,7 +43,29 @@ struct CommandChecks {
     func checkVolumes(of next: DesiredApp, replacing previous: DesiredApp?, allowsEmpty: Bool) throws {
         let catalog = context.cache.volumeCatalog(of: next.app.name)
         try next.checkVolumesAreTogether(catalog, previous: previous)
-        if !allowsEmpty { try next.checkKeepsData(of: previous, catalog: catalog) }
+        guard !allowsEmpty else { return }
+        try next.checkKeepsData(
+            of: previous,
+            catalog: catalog,
+            unchanged: context.store.unchangedVolumes(of: next.app.name)
+        )
+    }
+
+    /// Throws unless the volumes that a deploy may not create are there.
+    func checkVolumesExist(of app: App) throws {
+        let catalog = context.cache.volumeCatalog(of: app.name)
+        for volume in app.services.flatMap(\.volumes) where volume.isExternal || !volume.source.isEmpty {
+            let id = VolumeID(app: app.name, name: volume.name)
+            guard volume.scope != .replica, !catalog.exists(id) else { continue }
+            var problem =
+                "volume \(id) needs the files of \(volume.source); deploy the project with sctl, without \"seed\""
+            if volume.isExternal {
+                problem =
+                    "external volume \(id) does not exist. To copy it from Docker: sctl deploy --from-docker. "
+                    + "To start empty: sctl volumes create \(id). Apps cannot share a volume; for that, mount a host directory"
+            }
+            throw AppError(.failedPrecondition, problem)
+        }
     }
 
     /// Throws if the cluster cannot run the app, whoever asks for it.

@@ -66,7 +66,11 @@ package struct CommandRunner: Sendable {
         let write = try await rollouts.watching(command, progress) {
             let result: (write: AppVersion.Write?, started: Started?) = try await context.withApp(command.app) {
                 try checks.checkAccess(for: command)
-                if let spec = command.spec(given: cache.apps[command.app]) { try await checks.checkCanRun(spec) }
+                if let spec = command.spec(given: cache.apps[command.app]) {
+                    try await checks.checkCanRun(spec)
+                    try checks.checkVolumesExist(of: spec)
+                    await VolumeCommands(context: context).inspectSeededVolumes(of: spec)
+                }
                 if let spec = command.newSpec {
                     try await AppFiles(app: spec.name, store: context.store)
                         .save(for: spec, uploads: files, clock: context.clock)
@@ -110,6 +114,7 @@ package struct CommandRunner: Sendable {
         if let spec = command.newSpec {
             try AppFiles(app: spec.name, store: context.store).contents(of: spec, uploads: files)
             try await checks.checkCanRun(spec)
+            await VolumeCommands(context: context).inspectSeededVolumes(of: spec)
         }
         let known = current?.images ?? [:]
         // A dry run should work without the registry. If the lookup fails, fall back to the app's current image digests.

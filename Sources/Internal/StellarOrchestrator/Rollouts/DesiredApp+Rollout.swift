@@ -45,7 +45,11 @@ extension DesiredApp {
         for (slot, node) in before.assignment.entries where services.contains(slot.service) {
             // If the new spec drops a replica that has volumes, remove that replica right away. Left in the rollout, a batch
             // might remove a different replica instead, and each replica has its own data.
-            if assignment[slot] == nil, app.service(named: slot.service)?.volumes.isEmpty == false { continue }
+            if assignment[slot] == nil,
+                app.service(named: slot.service)?.volumes.contains(where: \.source.isEmpty) == true
+            {
+                continue
+            }
             started.assignment[slot] = node
             guard let former = before.service(of: slot), let service = after.app.service(named: slot.service) else {
                 continue
@@ -203,8 +207,8 @@ extension DesiredApp {
                 replicas.hasNodeInTrouble = slots.contains {
                     input.responding.contains($0.node) && !available.contains($0.node)
                 }
-                if !startsFirst(service) { replicas.lost = [] }
-                let batch = RolloutBatch(service, replicas, startsFirst: addsReplicas && startsFirst(service))
+                if !startsFirst(service, input) { replicas.lost = [] }
+                let batch = RolloutBatch(service, replicas, startsFirst: addsReplicas && startsFirst(service, input))
                 numbers[service.name] = batch.numbers(of: slots.map(\.slot))
                 rollout.release(batch.replaced + batch.removed)
                 startsNothing = startsNothing && batch.startsNothing
@@ -220,7 +224,10 @@ extension DesiredApp {
 
     /// Whether a rollout can start an extra replica of `service` before stopping an old one. The service must allow it, and
     /// the extra replica's higher number must not make the container id too long.
-    private func startsFirst(_ service: Service) -> Bool {
+    private func startsFirst(_ service: Service, _ input: PlacementInput) -> Bool {
+        // Two replicas can share the project's files as long as they only read them.
+        var service = service
+        service.volumes.removeAll { !$0.source.isEmpty && ($0.readOnly || input.unchangedVolumes.contains($0.name)) }
         let last = ContainerID(
             app: app.name,
             service: service.name,

@@ -114,6 +114,7 @@ struct Scheduler {
         input.responding = unavailable.availableIDs
         input.before = apps[app]?.app
         input.homes = context.cache.volumeCatalog(of: app).homes
+        input.unchangedVolumes = store.unchangedVolumes(of: app)
         input.takenPorts = PortTable.taken(by: apps.values, without: app)
         return input
     }

@@ -6,12 +6,14 @@ extension DesiredApp {
     /// mistake.
     ///
     /// - Parameter catalog: the app's volumes, which may be left from an app of the same name that was deleted.
-    func checkKeepsData(of previous: DesiredApp?, catalog: VolumeCatalog) throws {
+    /// - Parameter unchanged: the names of the volumes that have only the project's files.
+    func checkKeepsData(of previous: DesiredApp?, catalog all: VolumeCatalog, unchanged: Set<String> = []) throws {
+        let catalog = VolumeCatalog(all.claims.filter { !unchanged.contains($0.volume.name) })
         let confirm = "To start with empty data instead, deploy with --allow-empty-volumes"
         let unused = catalog.volumes.filter {
             catalog.claims(of: $0).contains(where: \.hasData) && app.services(using: $0).isEmpty
         }
-        for volume in volumeUsers.flatMap(\.volumes) where !catalog.exists(volume) {
+        for volume in volumeUsers.flatMap(\.volumes) where !all.exists(volume) {
             if let renamed = catalog.claims(of: volume).compactMap(\.renamedTo).first(where: unused.contains) {
                 throw AppError(
                     .failedPrecondition,
@@ -53,6 +55,18 @@ extension DesiredApp {
             data(mount) == data(other) && mount.destination.pathParts == other.destination.pathParts
         }
         let added = service.volumes.filter { mount in !before.volumes.contains { isSame($0, as: mount) } }
+        for outer in before.volumes
+        where !outer.source.isEmpty && catalog.exists(VolumeID(app: app.name, name: outer.name)) {
+            let inner = added.first {
+                $0.source.isPath(below: outer.source) && $0.destination.isPath(below: outer.destination)
+            }
+            guard let inner else { continue }
+            throw AppError(
+                .failedPrecondition,
+                "\(inner.source) would become a separate volume, and hide what \(app.name).\(service.name) has written to "
+                    + "\(inner.destination). Copy those files to \(inner.source) with sctl cp, and add --allow-empty-volumes"
+            )
+        }
         for old in before.volumes where !service.volumes.contains(where: { isSame($0, as: old) }) {
             let hasData = catalog.claims.contains { claim in
                 claim.hasData

@@ -31,11 +31,13 @@ package struct VolumeRequest: StoredValue {
         case discard(token: String)
         /// Completes a move: the node turns its copies into primaries, as the claims in ``VolumeRequest/known`` specify.
         case accept
+        /// Updates ``VolumeStatus/isUnchanged``. The node that runs a deploy sends this to the primary's node.
+        case inspect
 
-        /// Whether the action is a step of a transfer between nodes, which users may not request directly.
+        /// Whether the action is a step between nodes, which users may not request directly.
         package var isInternal: Bool {
             switch self {
-            case .prepare, .commit, .discard, .accept: true
+            case .prepare, .commit, .discard, .accept, .inspect: true
             case .create, .delete, .rename, .promote, .reset, .undelete, .copy, .move: false
             }
         }
@@ -72,7 +74,7 @@ package struct VolumeRequest: StoredValue {
             isValid =
                 isValid && VolumeTransfer.isToken(transfer.token) && transfer.copies.map(\.volume) == volumes
                 && transfer.copies.allSatisfy { $0.role == .copy && $0.handover.isEmpty }
-        case .create, .delete, .promote, .reset, .copy, .move, .accept: break
+        case .create, .delete, .promote, .reset, .copy, .move, .accept, .inspect: break
         }
         guard isValid, Set(named.map(\.app)).count == 1 else {
             throw StellarError(.invalidArgument, "invalid volume request")

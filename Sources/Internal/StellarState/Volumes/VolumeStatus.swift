@@ -32,6 +32,8 @@ package struct VolumeStatus: StoredValue {
     package var handover: [VolumeClaim] = []
     /// Whether a service that requires the admin role has used the volume. The flag remains set after the app is deleted.
     package var needsAdmin = false
+    /// Whether no container had written to a seeded volume when it was last inspected; nil if it never was.
+    package var isUnchanged: Bool?
 
     package init(claim: VolumeClaim, role: Role, createdAt: Int64) {
         self.claim = claim
@@ -116,5 +118,16 @@ extension StorePort {
     package func trashedVolumes() -> [(node: String, item: TrashedVolume)] {
         rows(in: Tables.volumeTrash).map { (node: $0.key.parent, item: $0.value) }
             .sorted { ($0.item.time, $0.item.id) > ($1.item.time, $1.item.id) }
+    }
+}
+
+extension StorePort {
+    /// The names of an app's volumes whose primaries have ``VolumeStatus/isUnchanged`` set.
+    package func unchangedVolumes(of app: String) -> Set<String> {
+        let primaries = volumes(of: app).filter { $0.status.role == .primary }
+        return Set(
+            Dictionary(grouping: primaries, by: \.id.name).filter { $1.allSatisfy { $0.status.isUnchanged == true } }
+                .keys
+        )
     }
 }

@@ -1,49 +1,7 @@
 import Glibc
 package import NIOCore
 package import StellarCore
-
-/// One call that ``VolumeUploader`` makes to the receiving node. The receiver derives all arguments and paths from it.
-///
-/// Unchanged files in the staging directory are hard links to the receiver's existing copy. To keep that copy intact, no step
-/// changes the contents or attributes of such a file: it is replaced instead.
-package enum TransferStep: String, Sendable, CaseIterable {
-    /// Lists the files of the existing copy that have several names.
-    case listLinked
-    /// First pass: copies the listed files, sending their differences from the existing copy.
-    case copyChanged
-    /// First pass: links the other files to the existing copy if their size and modification time match, or else copies them.
-    case copyRest
-    /// Like ``copyRest``, but compares checksums.
-    case copyRestByChecksum
-    /// Writes the staged data to disk, and lists its large files that have only one name.
-    case flush
-    /// Final pass: updates the listed files in place. They must be among those that ``flush`` listed.
-    case overwrite
-    /// Final pass: replaces the listed files.
-    case replace
-    /// Final pass: adds and deletes files and links, and sets the attributes of directories.
-    case finish
-
-    /// The options for rsync on both sides. They need rsync 3.2 or later.
-    var options: [String] {
-        // Links, hard links, owners, devices, times, modes, ACLs, extended attributes and sparse files.
-        let common = ["-lHogDtpAXS", "--numeric-ids", "--modify-window=-1", "--force"]
-        let listed = ["--relative", "--dirs", "--ignore-times"]
-        switch self {
-        case .copyChanged, .replace: return common + listed
-        case .overwrite: return common + listed + ["--inplace"]
-        case .copyRest: return common + ["--recursive", "--ignore-existing"]
-        case .copyRestByChecksum: return common + ["--recursive", "--ignore-existing", "--checksum"]
-        case .finish: return common + ["--recursive", "--delete"]
-        case .listLinked, .flush: return []
-        }
-    }
-
-    /// Whether rsync succeeded. While the data changes, files may shrink (status 23) or vanish (24).
-    func accepts(status: Int32) -> Bool {
-        status == 0 || [.copyChanged, .copyRest, .copyRestByChecksum].contains(self) && [23, 24].contains(status)
-    }
-}
+package import StellarVolumeSync
 
 /// Returns the next bytes of a stream, or nil at its end.
 package typealias ByteSource = @Sendable () async throws -> ByteBuffer?
@@ -93,6 +51,14 @@ extension VolumeFolders {
             try await Self.moving(target, to: incoming) {
                 try await rsync(into: incoming, ["--link-dest", copy], in: Sandbox(writable: [home(id)]))
             }
+        case .copySeeds:
+            try await Self.blocking { try create(".staging", token, "\(id)", "seeds") }
+            let (new, earlier) = ("\(staged(id, token: token))/seeds", [seeds(id)].filter(Self.isDirectory))
+            try await rsync(
+                into: new,
+                earlier.flatMap { ["--copy-dest", $0] },
+                in: Sandbox(writable: [new], readable: earlier)
+            )
         default: try await rsync(into: target, in: Sandbox(writable: [target]))
         }
     }

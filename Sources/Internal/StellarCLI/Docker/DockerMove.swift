@@ -1,0 +1,288 @@
+import NIOCore
+import StellarAPI
+import StellarClient
+import StellarCompose
+import StellarCore
+import StellarPlatform
+import StellarRPC
+import StellarRPCProtobuf
+import StellarVolumeSync
+import SwiftProtobuf
+
+/// Moves a project's data from Docker into new volumes, for `sctl deploy --from-docker`. Docker's data is only read.
+final class DockerMove {
+    private let verb: Deploy
+    private let host: DockerHost
+    private let app: App
+    private let project: String
+    private let nodes: [ContainerID: String]
+    private var data: [DockerData] = []
+    /// The project's containers, oldest first. Compose creates a service after those that it depends on.
+    private var containers: [DockerHost.Container] = []
+    private var tokens: [VolumeID: String] = [:]
+    /// The app's volumes from before the move.
+    private let existing: Set<VolumeID>
+
+    private var console: Console { verb.console }
+    private var running: [String] { containers.filter(\.isRunning).map(\.name) }
+    var volumeIDs: Set<VolumeID> { Set(data.map(\.volume)) }
+
+    /// Finds the data and prints where it will go. Changes nothing.
+    init(
+        _ compose: ComposeProject,
+        _ request: ApplicationCreateRequest,
+        from address: String,
+        by verb: Deploy
+    ) async throws {
+        guard let name = compose.document.composeName else {
+            throw Failure("--from-docker needs a compose file, not an app file")
+        }
+        let app = try App(request: request)
+        (self.verb, self.app, project) = (verb, app, name)
+        (existing, nodes) = try await verb.withClient { client in
+            guard try await client.deployedApp(app.name) == nil else {
+                let advice = "to update it, leave out --from-docker; to start over: sctl rm \(app.name)"
+                throw Failure("\(app.name) is already deployed; \(advice)", status: .conflict)
+            }
+            return (
+                Set(try await client.volumeSummaries(of: app.name).map(\.id)),
+                try await client.plannedNodes(for: request)
+            )
+        }
+        host = try DockerHost(address)
+        try findData(of: compose)
+        if let taken = existing.intersection(volumeIDs).sorted().nonEmpty {
+            let advice = taken.map { "  sctl volumes delete \($0)" }
+            throw Failure(
+                "the cluster already has data of \(app.name)",
+                status: .conflict,
+                notes: ["If you do not need it, run:"] + advice
+            )
+        }
+        for item in data { console.note("\(item.path) on \(host.name) becomes volume \(item.volume)".singleLine) }
+        for (replica, node) in nodes.sorted(by: { $0.key < $1.key }) where replica.replica == 0 {
+            for path in app.service(named: replica.service)?.writableFolders.sorted() ?? [] {
+                console.warn(
+                    "\(path) is outside the project, so it is not copied; \(replica.service) needs it on \(node)"
+                )
+            }
+        }
+        guard running.isEmpty || verb.yes || verb.dry.dryRun || console.isInteractive else {
+            throw Failure("this stops \(project) on Docker; to confirm, add --yes", status: .conflict)
+        }
+    }
+
+    private func findData(of compose: ComposeProject) throws {
+        let volumes = try host.volumes()
+        let all = try host.containers(given: volumes)
+        containers = all.filter { $0[compose: "project"] == project && $0[compose: "oneoff"] != "True" }
+        var paths = try DockerData.find(in: containers, for: app, replicas: Set(nodes.keys))
+        // After `docker compose down`, only the named volumes and the directories are left.
+        for volume in volumes where volume.labels?["com.docker.compose.project"] == project {
+            let id = VolumeID(
+                app: app.name,
+                name: Name.suggestion(for: volume.labels?["com.docker.compose.volume"] ?? "")
+            )
+            if paths[id] == nil, !app.services(using: id).isEmpty { paths[id] = volume.path }
+        }
+        let shared = app.services.flatMap(\.volumes).filter { $0.scope != .replica }
+        guard !containers.isEmpty || !paths.isEmpty || host.isLocal && shared.allSatisfy({ !$0.source.isEmpty }) else {
+            let advice = "choose a name from \"docker compose ls -a\" with -p NAME"
+            throw Failure("Docker on \(host.name) has no project \(project); \(advice)", status: .notFound)
+        }
+        for volume in shared where paths[VolumeID(app: app.name, name: volume.name)] == nil {
+            let id = VolumeID(app: app.name, name: volume.name)
+            if host.isLocal, !volume.source.isEmpty {
+                paths[id] = try compose.localPath(of: volume).realPath.map { _ in
+                    LexicalPath.absolute(volume.source, in: compose.directory)
+                }
+            } else if !existing.contains(id) {
+                let advice = "run \"docker compose create\" there first, or to start empty: sctl volumes create \(id)"
+                throw Failure(
+                    "cannot find \(volume.source.nonEmpty ?? "volume \(volume.name)") on \(host.name); \(advice)",
+                    status: .notFound
+                )
+            }
+        }
+        for (id, path) in paths.sorted(by: { $0.key < $1.key }) {
+            let others = all.filter { other in other.isRunning && !containers.contains { $0.name == other.name } }
+            if let other = others.first(where: {
+                $0.mounts?.contains { $0.isWritable && $0.source.isPath(atOrBelow: path) } == true
+            }) {
+                throw Failure(
+                    "the container \(other.name) also writes to \(path), and would not see the copy; stop it first"
+                        .singleLine,
+                    status: .conflict
+                )
+            }
+            if let volume = volumes.first(where: { $0.path == path && $0.isMountedOnDemand }) {
+                throw Failure(
+                    "volume \(volume.name) is not on Docker's own disk; mount its storage on the node, and use a bind mount"
+                        .singleLine
+                )
+            }
+            let seeded = app.seededVolumes[id]
+            let inner = seeded.map { compose.volumes(inside: $0).keys.sorted() } ?? []
+            data.append(DockerData(volume: id, path: path, isFile: seeded?.isFile == true, excluded: inner))
+        }
+    }
+
+    /// Keeps the first deploy from starting without its data.
+    func adjust(_ request: inout ApplicationCreateRequest) throws {
+        // The volumes of images count as unused until the images have been pulled.
+        request.allowEmptyVolumes = true
+        try request.changeApp { app in
+            for (number, service) in app.services.enumerated() {
+                for index in service.mounts.indices { app.services[number].mounts[index].createsSource = false }
+            }
+        }
+    }
+
+    /// Copies the data, stops the Docker project, and calls `deploy`. If anything fails, Docker runs the project again.
+    func run(_ deploy: () async throws -> Void) async throws {
+        var isStopped = false
+        do {
+            let time = try await copyWhileRunning()
+            guard
+                running.isEmpty || verb.yes
+                    || console.confirm("Stop \(project) on Docker, copy the last changes and deploy?")
+            else {
+                throw Failure("nothing was deployed, and Docker still runs \(project)", status: .conflict)
+            }
+            let current = try host.containers(given: host.volumes())
+            guard
+                containers.allSatisfy({ old in
+                    current.contains { $0.name == old.name && Set($0.mounts ?? []) == Set(old.mounts ?? []) }
+                })
+            else {
+                throw Failure("\(project) has changed on Docker during the copy; try again", status: .conflict)
+            }
+            Interruption.postpone()
+            isStopped = true
+            if !running.isEmpty {
+                console.note(
+                    "Stopping \(project) on Docker. To undo that: docker start \(running.joined(separator: " "))"
+                        .singleLine
+                )
+            }
+            for container in containers.reversed() { try host.docker("stop", [container.name]) }
+            try await copy("Sending the last changes to", [(.replace, time), (.finish, nil)])
+            for item in data { try await call("commit", item.volume) }
+            try Interruption.check()
+            try await deploy()
+        } catch {
+            var failure = error as? Failure ?? Failure(error, endpoint: try? verb.globals.endpoint())
+            if isStopped { failure.notes = await undo() }
+            for volume in tokens.keys { try? await call("discard", volume) }
+            throw failure
+        }
+        // With `restart: always`, the old containers would return after a reboot.
+        do { try host.docker("update --restart=no", containers.map(\.name)) } catch {
+            console.warn("the old containers may start again after a reboot; remove them with: docker compose down")
+        }
+        console.note("\(project) has moved. Its containers on Docker are stopped, and its data there is unchanged.")
+    }
+
+    /// - Returns: the time on the Docker host before the copy began.
+    private func copyWhileRunning() async throws -> Int {
+        for item in data { try await call("begin", item.volume) }
+        // This shortens the downtime. The other nodes get the images from this one.
+        for image in Set(app.services.map(\.image)).sorted() where ImageReference(image)?.owner == nil {
+            try? await verb.withClient(limit: nil) { try await $0.node.pullImage(image, snapshotter: "") { _ in } }
+        }
+        let time = try host.markTime(flushing: data.map(\.path))
+        try await copy("Copying", [(.copyRest, nil)])
+        for item in data { try await call(TransferStep.flush.rawValue, item.volume) }
+        return time
+    }
+
+    /// Removes the app and its new volumes, and starts the old containers. Returns what the user needs to know.
+    private func undo() async -> [String] {
+        Interruption.postpone()
+        var notes: [String] = []
+        do {
+            try await verb.withClient(limit: .seconds(120)) { client in
+                if try await client.deployedApp(app.name) != nil {
+                    try await client.application.delete(app.name) { _ in }
+                }
+                for volume in Set(try await client.volumeSummaries(of: app.name).map(\.id)).subtracting(existing) {
+                    _ = try await client.volumes.delete(.with { $0.name = "\(volume)" })
+                }
+            }
+            notes.append("\(app.name) was removed from the cluster again. Its volumes there are in the trash.")
+        } catch {
+            notes.append("\(app.name) may still be in the cluster. To remove it: sctl rm \(app.name)")
+        }
+        guard !running.isEmpty else { return notes }
+        guard (try? host.docker("start", running)) != nil else {
+            return notes + [
+                "\(project) is DOWN. Run this on \(host.name): docker start \(running.joined(separator: " "))"
+                    .singleLine
+            ]
+        }
+        return notes + ["Docker runs \(project) again, with its data unchanged."]
+    }
+
+    // MARK: Calls to the node
+
+    private func start(_ step: String, _ volume: VolumeID) -> VolumeIngestRequest {
+        var request = VolumeIngestRequest()
+        (request.start.name, request.start.node) = ("\(volume)", app.node(for: volume, among: nodes) ?? "")
+        (request.start.step, request.start.token) = (step, tokens[volume] ?? "")
+        return request
+    }
+
+    private func call(_ step: String, _ volume: VolumeID) async throws {
+        try await verb.withClient(limit: nil) { client in
+            try await client.volumes.ingest { call in
+                try? await call.send(start(step, volume))
+                call.finishSending()
+                for try await response in call.responses where step == "begin" { tokens[volume] = response.token }
+            }
+        }
+    }
+
+    private func copy(_ title: String, _ steps: [(step: TransferStep, since: Int?)]) async throws {
+        let counter = ByteCounter(console: console, mode: verb.progress.progress)
+        defer { counter.finish() }
+        for item in data {
+            var total: UInt64 = 0
+            for (step, time) in steps {
+                try await host.send(item, step, since: time) { rsync in
+                    total += try await relay(rsync, start(step.rawValue, item.volume)) { [total] in
+                        counter.show("\(title) \(item.volume)", total + $0)
+                    }
+                }
+            }
+        }
+    }
+
+    /// Connects the Docker host's rsync to the node's. Returns the number of bytes that it has sent.
+    private func relay(
+        _ rsync: ForwardedConnection,
+        _ start: VolumeIngestRequest,
+        progress: @escaping @Sendable (UInt64) -> Void
+    ) async throws -> UInt64 {
+        try await verb.withClient(limit: nil) { client in
+            try await client.volumes.ingest { call in
+                try? await call.send(start)
+                async let sent = {
+                    defer { call.finishSending() }
+                    var sent: UInt64 = 0
+                    while let bytes = try? await rsync.reader.next(from: rsync.channel) {
+                        // If a send fails, the call has ended, and its responses have the reason.
+                        try? await call.send(.with { $0.data = bytes.withUnsafeReadableBytes { Data($0) } })
+                        sent += UInt64(bytes.readableBytes)
+                        progress(sent)
+                    }
+                    return sent
+                }()
+                for try await response in call.responses {
+                    try? await rsync.channel.writeAndFlush(ByteBuffer(bytes: response.data))
+                }
+                try? await rsync.channel.close(mode: .output)
+                return await sent
+            }
+        }
+    }
+}

@@ -1,0 +1,140 @@
+/// Lists the files of a seed: one version of a project's directory or file, which a deploy merges into a volume.
+///
+/// The encoding is a sequence of entries in ascending byte order of their paths. Each has the fields of ``Entry`` in order.
+/// Numbers are big-endian, and a byte string starts with its length in two bytes.
+package struct SeedManifest: Sendable, Hashable {
+    /// A relative path, which need not be UTF-8. It is empty for the top directory.
+    package typealias Path = [UInt8]
+
+    package enum Kind: UInt8, Sendable { case file, directory, link }
+
+    package struct Entry: Sendable, Hashable {
+        package var path: Path
+        package var kind: Kind
+        /// The SHA-256 hash of a file, or the target of a link.
+        package var content: [UInt8] = []
+        package var mode: UInt16
+        /// Whether the owner is the user who deploys. That user's ID differs from machine to machine.
+        package var isOwn = true
+        package var uid: UInt32 = 0
+        package var gid: UInt32 = 0
+        /// A file's size in bytes.
+        package var size: UInt64 = 0
+        /// A file's modification time and change time, in nanoseconds since 1970.
+        package var modified: UInt64 = 0
+        package var changed: UInt64 = 0
+
+        package init(path: Path, kind: Kind, mode: UInt16) {
+            self.path = path
+            self.kind = kind
+            self.mode = mode
+        }
+
+        package var displayPath: String { String(decoding: path, as: UTF8.self) }
+        package func hasContent(of other: Entry?) -> Bool { kind == other?.kind && content == other?.content }
+        package func hasOwner(of other: Entry) -> Bool {
+            isOwn && other.isOwn || uid == other.uid && gid == other.gid
+        }
+    }
+
+    /// The limit for the encoding, in bytes. That is about half a million files.
+    package static let maximumSize = 64 << 20
+    package static let maximumPathLength = 4095
+
+    package let entries: [Entry]
+
+    package init(_ entries: [Entry]) { self.entries = entries.sorted { $0.path.lexicographicallyPrecedes($1.path) } }
+
+    /// Identifies the seed. It ignores what differs between two checkouts of a project: the times, and the user's own ID.
+    package var digest: String {
+        var hasher = FileHasher()
+        for var entry in entries {
+            (entry.modified, entry.changed) = (0, 0)
+            if entry.isOwn { (entry.uid, entry.gid) = (0, 0) }
+            hasher.update(Self.encode(entry))
+        }
+        return "sha256:" + hasher.finish().hexadecimal
+    }
+
+    package var encoded: [UInt8] { entries.flatMap(Self.encode) }
+
+    private static func encode(_ entry: Entry) -> [UInt8] {
+        var bytes: [UInt8] = []
+        func add(_ number: some FixedWidthInteger) { withUnsafeBytes(of: number.bigEndian) { bytes += $0 } }
+        add(UInt16(clamping: entry.path.count))
+        bytes += entry.path
+        add(entry.kind.rawValue)
+        add(UInt16(clamping: entry.content.count))
+        bytes += entry.content
+        add(entry.mode)
+        bytes.append(entry.isOwn ? 1 : 0)
+        for id in [entry.uid, entry.gid] { add(id) }
+        for number in [entry.size, entry.modified, entry.changed] { add(number) }
+        return bytes
+    }
+
+    /// Decodes untrusted bytes. Returns nil unless they describe one tree, in which every parent is a listed directory.
+    package init?(encoded: [UInt8]) {
+        guard (1...Self.maximumSize).contains(encoded.count) else { return nil }
+        var parser = Parser(rest: encoded[...])
+        var entries: [Entry] = []
+        var directories: Set<Path> = []
+        while !parser.rest.isEmpty {
+            guard let entry = parser.entry() else { return nil }
+            if let previous = entries.last {
+                guard previous.path.lexicographicallyPrecedes(entry.path), directories.contains(entry.path.parent),
+                    entry.path.first != UInt8(ascii: "/"), !entry.path.contains(0), entry.path.name.count <= 255,
+                    !"..".utf8.starts(with: entry.path.name)
+                else { return nil }
+            } else if !entry.path.isEmpty || entry.kind != .directory {
+                return nil
+            }
+            if entry.kind == .directory { directories.insert(entry.path) }
+            entries.append(entry)
+        }
+        self.entries = entries
+    }
+
+    private struct Parser {
+        var rest: ArraySlice<UInt8>
+        var isValid = true
+
+        mutating func entry() -> Entry? {
+            let path = string()
+            guard let kind = Kind(rawValue: number()) else { return nil }
+            let content = string()
+            var entry = Entry(path: path, kind: kind, mode: number())
+            let ownFlag: UInt8 = number()
+            (entry.content, entry.isOwn) = (content, ownFlag == 1)
+            (entry.uid, entry.gid) = (number(), number())
+            (entry.size, entry.modified, entry.changed) = (number(), number(), number())
+            let isContentValid =
+                switch kind {
+                case .file: content.count == 32
+                case .directory: content.isEmpty
+                case .link: !content.isEmpty && !content.contains(0)
+                }
+            return isValid && isContentValid && ownFlag <= 1 && entry.mode <= 0o7777 && entry.size < 1 << 43
+                ? entry : nil
+        }
+
+        private mutating func number<Number: FixedWidthInteger>() -> Number {
+            take(Number.bitWidth / 8).reduce(0) { $0 << 8 | Number($1) }
+        }
+
+        private mutating func string() -> [UInt8] { Array(take(Int(number() as UInt16))) }
+
+        private mutating func take(_ count: Int) -> ArraySlice<UInt8> {
+            if count > min(rest.count, maximumPathLength) { isValid = false }
+            defer { rest = rest.dropFirst(count) }
+            return rest.prefix(count)
+        }
+    }
+}
+
+extension SeedManifest.Path {
+    package var parent: Self { Array(self[..<(lastIndex(of: UInt8(ascii: "/")) ?? 0)]) }
+    package var name: Self { Array(self[(lastIndex(of: UInt8(ascii: "/")).map { $0 + 1 } ?? 0)...]) }
+    package func appending(name: Self) -> Self { isEmpty ? name : self + [UInt8(ascii: "/")] + name }
+    package var cString: [CChar] { map(CChar.init(truncatingIfNeeded:)) + [0] }
+}

@@ -1,0 +1,247 @@
+package import FoundationEssentials
+import Glibc
+package import StellarCore
+import StellarPlatform
+package import StellarVolumeSync
+import Synchronization
+import SystemPackage
+
+/// The seeds of one volume. All methods block.
+///
+/// An upload only adds a seed to the store. The volume changes when the app's revision names that seed, so a rollback
+/// restores the earlier files in the same way. The store is a flat directory that is copied and moved with the volume:
+///
+///     applied          the digest of the seed that was merged last
+///     DIGEST.manifest  see `SeedManifest`
+///     DIGEST.forced    see ``SeedPlan/forced``; deleted once it has been applied
+///     protected        see ``SeedPlan/protected``
+///     KEY              a version of a file that is not in the volume now
+package struct SeedStore: Sendable {
+    /// The largest manifest that this node has the memory for, in bytes.
+    package static let maximumManifestSize = min(SeedManifest.maximumSize, Sandbox.memoryLimit / 12)
+    /// How long an uploaded seed waits for its deploy, in seconds.
+    private static let gracePeriod = 3600
+
+    private let folders: VolumeFolders
+    private let id: VolumeID
+    private var directory: String { folders.seeds(id) }
+
+    package init(of id: VolumeID, in folders: VolumeFolders) {
+        self.folders = folders
+        self.id = id
+    }
+
+    package var applied: String? { read("applied").map { String(decoding: $0, as: UTF8.self) } }
+
+    /// Whether the volume has nothing but the files of its seed.
+    package func isUnchanged() throws(SpecError) -> Bool {
+        guard let manifest = manifest(applied) else { return try folders.isBlank(id) }
+        return try tree().equals(manifest)
+    }
+
+    // MARK: Uploads
+
+    package func plan(_ new: SeedManifest, overwrites: Bool) throws(SpecError) -> SeedPlan {
+        let (tree, old) = (try tree(), manifest(applied))
+        let isUnchanged = old.map(tree.equals) ?? false
+        let changes = SeedChange.all(from: old, to: new).filter { !$0.keepsContent }
+        return SeedPlan(
+            changes.map { ($0, isUnchanged ? .old : tree.find($0)) },
+            protected: paths("protected"),
+            isUnchanged: isUnchanged,
+            overwrites: overwrites
+        )
+    }
+
+    /// The positions in `new` of the files that the client must send.
+    package func missingFiles(of new: SeedManifest, _ plan: SeedPlan) throws(SpecError) -> [Int] {
+        let store = try tree().store
+        return plan.written.filter {
+            let entry = new.entries[$0]
+            return entry.kind == .file && !SeedTree.matches(entry, SeedTree.key(entry), in: store)
+        }
+    }
+
+    package func writer(of files: [SeedManifest.Entry]) -> SeedWriter { SeedWriter(files, in: directory) }
+
+    /// Adds a seed whose files have arrived.
+    ///
+    /// - Parameter plan: nil takes the seed as the base for later merges, and leaves the volume as it is.
+    package func add(_ new: SeedManifest, _ plan: SeedPlan?) throws(SpecError) {
+        try folders.create("\(id)", "seeds")
+        try VolumeFolders.flush(directory)
+        let digest = new.digest
+        let protected = plan?.protected ?? Set(new.entries.map(\.path))
+        try write(protected.flatMap { $0 + [0] }, to: "protected")
+        try write((plan?.forced ?? []).flatMap { $0 + [0] }, to: "\(digest).forced")
+        try write(new.encoded, to: "\(digest).manifest")
+        if plan == nil { try write(Array(digest.utf8), to: "applied") }
+    }
+
+    /// Deletes the old seeds that no revision needs, and their files.
+    package func prune(keeping digests: Set<String>) throws(SpecError) {
+        let store = try tree().store
+        let names = try VolumeFolders.names(in: directory)
+        var unused = Set(names).subtracting(["applied", "protected"])
+        for name in names where name.hasSuffix(".manifest") {
+            let digest = String(name.prefix { $0 != "." })
+            let age = time(nil) - (store.status(of: Array(name.utf8))?.st_mtim.tv_sec ?? 0)
+            guard digests.contains(digest) || digest == applied || age < Self.gracePeriod else { continue }
+            unused.subtract([name, "\(digest).forced"])
+            for entry in manifest(digest)?.entries ?? [] {
+                unused.remove(String(decoding: SeedTree.key(entry), as: UTF8.self))
+            }
+        }
+        for name in unused { unlinkat(store.descriptor, name, 0) }
+    }
+
+    /// Gives the seeds to the staged data of a restore, which then counts as a change by the containers.
+    package func link(toStaging token: String) throws(SpecError) {
+        guard applied != nil else { return }
+        try folders.create(".staging", token, "\(id)", "seeds")
+        for name in try VolumeFolders.names(in: directory) {
+            guard Glibc.link("\(directory)/\(name)", "\(folders.staged(id, token: token))/seeds/\(name)") == 0 else {
+                throw VolumeFolders.failure("copy", "\(directory)/\(name)")
+            }
+        }
+    }
+
+    // MARK: Merging
+
+    /// Merges a seed into the volume. Repeat the call if it is interrupted. A blank volume waits for its first container.
+    ///
+    /// - Parameter containers: The node's containers.
+    /// - Returns: The paths that kept a container's version, or whose other version is gone.
+    @discardableResult
+    package func apply(_ digest: String, containers: [ContainerInfo]) throws(SpecError) -> [String] {
+        guard applied != digest, try !folders.isBlank(id) else { return [] }
+        // After a reset, or the promotion of an old copy, the seed is missing until the next deploy uploads it.
+        guard let new = manifest(digest) else { return [] }
+        // runc follows a link in the source of a mount each time that it starts the container.
+        let mounted = containers.flatMap(folders.sources).filter { $0.isPath(below: folders.data(id)) }
+        for entry in new.entries where entry.kind == .link {
+            let parts = "\(folders.data(id))/\(entry.displayPath)".pathParts
+            guard mounted.contains(where: { $0.pathParts.starts(with: parts) }) else { continue }
+            throw SpecError(description: "\(entry.displayPath) cannot become a link, because a container mounts it")
+        }
+        let (tree, forced, protected) = (try tree(), paths("\(digest).forced"), paths("protected"))
+        let isNew = applied == nil && tree.root.names(limit: 1) == []
+        var skipped: [String] = []
+        for change in SeedChange.all(from: manifest(applied), to: new) {
+            let path = change.path
+            if change.keepsContent || isNew && path.isEmpty {
+                guard let parent = tree.root.directory(at: path.parent), let current = parent.status(of: path.name)
+                else { continue }
+                try tree.setAttributes(change, of: path.name, in: parent, current: current)
+                continue
+            }
+            let found = tree.find(change)
+            let isAllowed = forced.contains(path) || found == .old && (change.new != nil || !protected.contains(path))
+            if found == .new { continue }
+            if isAllowed, found != .obstacle, try tree.apply(change) { continue }
+            if let new = change.new { skipped.append(new.displayPath) }
+        }
+        try VolumeFolders.flush(directory)
+        try write(Array(digest.utf8), to: "applied")
+        unlink("\(directory)/\(digest).forced")
+        return skipped
+    }
+
+    // MARK: Files
+
+    private func tree() throws(SpecError) -> SeedTree {
+        mkdir(directory, 0o700)
+        guard let root = OpenDirectory(Array(folders.data(id).utf8)), let store = OpenDirectory(Array(directory.utf8))
+        else {
+            throw VolumeFolders.failure("open", folders.home(id))
+        }
+        return SeedTree(root: root, store: store)
+    }
+
+    private func manifest(_ digest: String?) -> SeedManifest? {
+        digest.flatMap { read("\($0).manifest") }.flatMap(SeedManifest.init(encoded:))
+    }
+
+    private func paths(_ name: String) -> Set<SeedManifest.Path> {
+        Set((read(name) ?? []).split(separator: 0).map(Array.init))
+    }
+
+    private func read(_ name: String) -> [UInt8]? {
+        try? FileBytes.read("\(directory)/\(name)", limit: SeedManifest.maximumSize)
+    }
+
+    private func write(_ bytes: [UInt8], to name: String) throws(SpecError) {
+        let path = "\(directory)/\(name)"
+        let file = open("\(path).new", O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0o600)
+        defer { close(file) }
+        guard file >= 0, (try? FileBytes.write(bytes, to: file)) == true, fsync(file) == 0,
+            rename("\(path).new", path) == 0
+        else {
+            throw VolumeFolders.failure("write", path)
+        }
+    }
+}
+
+/// Splits a stream into the files of a seed, and stores each one whose hash is right.
+package final class SeedWriter: Sendable {
+    private struct State: ~Copyable {
+        var files: ArraySlice<SeedManifest.Entry>
+        var descriptor: CInt = -1
+        var written: UInt64 = 0
+        var hasher = FileHasher()
+    }
+
+    private let directory: String
+    private let state: Mutex<State>
+    private var partial: String { "\(directory)/partial" }
+
+    fileprivate init(_ files: [SeedManifest.Entry], in directory: String) {
+        self.directory = directory
+        state = Mutex(State(files: files[...]))
+    }
+
+    deinit {
+        state.withLock { _ = close($0.descriptor) }
+        unlink(partial)
+    }
+
+    /// - Returns: whether all files are complete.
+    package func write(_ data: Data) throws -> Bool {
+        try state.withLock { state in
+            var rest = data[...]
+            while let file = state.files.first {
+                if state.descriptor < 0 {
+                    state.descriptor = open(partial, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0o600)
+                }
+                let part = rest.prefix(Int(file.size - state.written))
+                guard state.descriptor >= 0, (try? FileDescriptor(rawValue: state.descriptor).writeAll(part)) != nil
+                else {
+                    throw VolumeFolders.failure("store", file.displayPath)
+                }
+                state.hasher.update(part)
+                state.written += UInt64(part.count)
+                rest = rest.dropFirst(part.count)
+                guard state.written == file.size else { return false }
+                try finish(file, &state)
+            }
+            return true
+        }
+    }
+
+    private func finish(_ file: SeedManifest.Entry, _ state: inout State) throws {
+        guard state.hasher.finish() == file.content else {
+            throw StellarError(
+                .aborted,
+                "\(file.displayPath) changed during the upload; stop the program that writes it, and try again"
+            )
+        }
+        let time = timespec(tv_sec: Int(file.modified / 1_000_000_000), tv_nsec: Int(file.modified % 1_000_000_000))
+        let path = Array(directory.utf8).appending(name: SeedTree.key(file))
+        guard futimens(state.descriptor, [time, time]) == 0, rename(partial, path.cString) == 0 else {
+            throw VolumeFolders.failure("store", file.displayPath)
+        }
+        close(exchange(&state.descriptor, with: -1))
+        state.written = 0
+        state.files.removeFirst()
+    }
+}
