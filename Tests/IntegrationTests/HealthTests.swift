@@ -47,8 +47,9 @@ struct HealthTests {
                 try await health(second) == Array(repeating: "starting (GET /ok on port 8080: status 404)", count: 2)
                     ? true : nil
             }
-            // The replica's own DNS name still resolves.
-            #expect(try await second.lookUp("tasks.shop.web.stellar").isEmpty)
+            try await eventually("both can be found while neither is healthy") {
+                try await second.lookUp("tasks.shop.web.stellar").count == 2 ? true : nil
+            }
             #expect(try await second.lookUp("shop.web.0.stellar").count == 1)
             #expect(try await first.sctl("apps", "list").contains("running, 2 starting"))
 
@@ -116,7 +117,7 @@ struct HealthTests {
             #expect(try await node.run("cluster", "health").errors.contains("shop.web.0 is unhealthy"))
             let why = try await node.sctl("why", "shop.web.0")
             #expect(why.contains("1 of 1 replica running, 1 not ready."), "\(why)")
-            #expect(why.contains("shop.web.0 is unhealthy, so it receives no requests"), "\(why)")
+            #expect(why.contains("shop.web.0 is unhealthy, so the proxy sends it no requests"), "\(why)")
 
             // Disabling the check does not restart the process.
             let before = try await tasks(node)

@@ -65,7 +65,12 @@ struct TranslationTests {
             #""endpoints": ["a.test:80/https"], "ports": [{"port": "81:80", "mode": "host"}]"#
         ),
         ("network_mode: host, ports: ['80:80']", #""network": "host""#),
-        ("container_name: My_Web, hostname: www", #""aliases": ["My_Web", "www"], "hostname": "www""#),
+        (
+            "container_name: My_Web, hostname: www",
+            #""aliases": ["My_Web", "www"], "hostname": "www", "update": {"order": "stop_first"}"#
+        ),
+        ("container_name: web, ports: ['81:80']", #""ports": ["81:80"]"#),
+        ("restart: unless-stopped", #""restart": true"#),
         (
             "volumes: ['db_data:/d', /cache]",
             #""volumes": ["db-data:/d", {"name": "web-cache", "destination": "/cache", "scope": "replica"}]"#
@@ -99,6 +104,7 @@ struct TranslationTests {
         var expected = try AppFile.parse(
             #"{"name": "my-shop", "services": [{"name": "web", "image": "x", "stop_grace_period": "10s", \#(fields)}]}"#
         )
+        if !keys.contains("restart") { expected.services[0].restart = .onFailure }
         if expected.services[0].networkMode == .cluster {
             expected.services[0].networks = [ServiceNetwork(name: "my_shop_default", isExternal: true)]
         }

@@ -130,6 +130,17 @@ struct ReadinessTests {
         }
     }
 
+    @Test func aMissingProgramIsRecognizedByTheShellsLastMessage() {
+        for output in [
+            "/bin/sh: curl: not found\n", "/bin/sh: 1: curl: not found", "bash: line 1: curl: command not found",
+        ] {
+            #expect(HostProbes.lacksProgram(status: 1, output: output))
+        }
+        for output in ["", "error: not found", "sh: curl: not found\nwget: connection refused"] {
+            #expect(!HostProbes.lacksProgram(status: 1, output: output))
+        }
+    }
+
     @Test func socketTablesExplainAClosedPort() {
         func result(_ sockets: String...) -> ProbeResult {
             let rows = sockets.map { "0: \($0) 00000000:0000 0A 0:0 0:0 0 0 0 7\n" }

@@ -6,6 +6,20 @@ import Testing
 @testable import StellarNode
 
 struct ServiceAddressPlanTests {
+    @Test func startingReplicasGetConnectionsAfterAShortWait() {
+        var plan = ServiceAddressPlan()
+        let start = ContinuousClock.now
+        let entry = ServiceAddressPlan.Entry(
+            address: IPv4Address(172, 16, 3, 1),
+            targets: [IPv4Address(172, 16, 0, 2)],
+            isStopped: false,
+            isStarting: true
+        )
+        let (held, next) = plan.update(["shop.web": entry], now: start)
+        #expect(held[0].targets.isEmpty && !held[0].refuses && next == start + ServiceAddressPlan.startLimit)
+        #expect(plan.update(["shop.web": entry], now: next ?? start).forwards[0].targets == entry.targets)
+    }
+
     @Test func connectionsWaitForAReplicaOnlyForAWhile() {
         var plan = ServiceAddressPlan()
         let start = ContinuousClock.now

@@ -78,6 +78,19 @@ import Testing
         #expect(world.machine.tracker?.restartsInARow == 1)
     }
 
+    @Test func aReplicaThatWasNeverHealthyIsNotRestarted() throws {
+        var world = World()
+        try world.check(.missingProgram("curl: not found"))
+        #expect(
+            world.machine.status.health == .starting && world.machine.status.healthReason.contains("lacks a program")
+        )
+        try world.check(.missingProgram("curl: not found", isListening: true))
+        #expect(world.machine.status.health == .unhealthy && world.timers.isEmpty)
+        #expect(ReplicaStatus(world.machine.status, endpoints: []).wasNeverHealthy == true)
+        let adopted = SlotRunner.Running(pid: 7, address: SlotTable.address, health: .unhealthy, wasNeverHealthy: true)
+        #expect(World(adopted).timers.isEmpty)
+    }
+
     @Test func restartPolicyCanForbidUnhealthyRestart() throws {
         var world = World(restart: .never)
         try world.check(.healthy)

@@ -49,16 +49,42 @@ extension Reconciler {
             if machines[id]?.desired?.slot.service.networkMode == .host { listeners.removeAll { $0.port != port } }
             let cause = ProbeResult.notReady(port: port, address: planned.address, listeners: listeners)
             if planned.check.isReadinessOnly {
+                let isDue = checks.tracker.acceptsOtherPort(now: clock.now)
                 result = cause
+                if isDue, await servesOtherPort(planned, among: listeners) { result = .healthy }
             } else if case .wrongAddress(let text) = cause, !listeners.contains(Listener(host: "[::]", port: port)) {
                 // A socket on [::] usually accepts IPv4 too, so the check's own output is then the better explanation.
                 result = .unhealthy(text)
             }
+        }
+        if case .missingProgram(let text, _) = result, let machine = machines[id], machine.status.health == .starting,
+            machine.desired?.slot.service.networkMode != .host
+        {
+            let listeners = await runner.probes.listeningSockets(ofProcess: machine.status.pid)
+            result = .missingProgram(text, isListening: listeners.contains { !$0.host.hasPrefix("127.") })
         }
         let wasStarting = machines[id]?.status.health == .starting
         send(id) { $0.checked(planned.number, result, now: now) }
         // A deploy may be waiting for this replica, so report it without the usual delay. If this write fails, the delayed
         // one retries it.
         if wasStarting, machines[id]?.status.health == .healthy { _ = try? await writeStatus() }
+    }
+
+    /// Whether a replica whose first port is closed is ready all the same, because another port of its service is open.
+    private func servesOtherPort(_ planned: PlannedCheck, among listeners: [Listener]) async -> Bool {
+        let id = planned.id
+        guard let service = machines[id]?.desired?.slot.service,
+            let other = listeners.first(where: {
+                service.isAlternativePort($0.port)
+                    && ["0.0.0.0", "[::]", planned.address?.description].contains($0.host)
+            })
+        else { return false }
+        // If another replica serves the first port, this one would refuse its share of those connections.
+        if let sibling = directory.serving(["\(id.app).\(id.service)"]).values.joined().first,
+            await runner.probes.run(planned.check, id, at: sibling.address) == .healthy
+        {
+            return false
+        }
+        return await runner.probes.run(.readiness(port: other.port), id, at: planned.address) == .healthy
     }
 }

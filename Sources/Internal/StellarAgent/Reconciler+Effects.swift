@@ -55,10 +55,12 @@ extension Reconciler {
                 replica.isPublished = !slot.service.ports.isEmpty
                 replica.drainTimeout = slot.service.drainTimeout
                 replica.isServing = machines[id]?.status.isServing ?? true
+                replica.isStarting = machines[id]?.status.health == .starting
                 directory.set(id, on: node.id, replica)
             case .serve(let isServing):
                 guard var replica = directory.replica(id, on: node.id) else { break }
                 replica.isServing = isServing
+                replica.isStarting = machines[id]?.status.health == .starting
                 directory.set(id, on: node.id, replica)
             case .check(let number, let check, let address, let moment):
                 plan(PlannedCheck(id: id, number: number, check: check, address: address), at: moment)
@@ -191,6 +193,7 @@ extension Reconciler {
             }
         }
         var observation = SlotObservation(container: container)
+        observation.hasCompleted = container == nil && hasCompletedBeforeMove(slot)
         let report = store.report(of: slot.id, on: node.id)
         if let (status, time) = report, let task = container?.task,
             status.pid == task.pid && status.startedAt > 0
@@ -200,6 +203,7 @@ extension Reconciler {
             let past = PreviousSlotStatus(status, at: time, task)
             (observation.restarts, observation.restartsInARow) = (past.restarts, past.restartsInARow)
             if case .known(let health) = status.health { observation.health = health }
+            observation.wasNeverHealthy = status.wasNeverHealthy == true
         }
         if container?.task?.isAlive == true { observation.check = await runner.healthCheck(slot.service) }
         // `isAttached` is only used to decide whether an interrupted create had completed. So the network namespace is
@@ -218,6 +222,16 @@ extension Reconciler {
             observation.health = health ?? observation.health
         }
         return observation
+    }
+
+    /// Whether a replica completed on another node. Once the move has ended, only this node's status says so, without a pid.
+    private func hasCompletedBeforeMove(_ slot: Slot) -> Bool {
+        guard slot.service.restart.condition != .always, !slot.service.isRestartedServer else { return false }
+        let source = cache.current.apps[slot.id.app]?.moves[slot.id].flatMap { store.status(of: slot.id, on: $0.from) }
+        let own = store.status(of: slot.id, on: node.id).flatMap { $0.pid == 0 && $0.endedPID == nil ? $0 : nil }
+        return [source, own].contains {
+            $0?.hasCompleted == true && $0?.specification == SpecificationHash(of: slot.service)
+        }
     }
 
     /// Releases an address left over from a revision of the service that had a network.

@@ -114,10 +114,11 @@ extension ClusterSnapshot {
             let replicas = (placed[spec.name] ?? []).map { id, node in
                 guard up.contains(node) else { return ReplicaState(node: node, condition: .unavailable) }
                 let isCrashing = store.get(node, from: Tables.crashLoops)?.contains("\(id)") == true
-                return ReplicaState(
-                    node: node,
-                    condition: isCrashing ? .crashing : .init(store.status(of: id, on: node))
-                )
+                let status = store.status(of: id, on: node)
+                if status?.hasCompleted == true, spec.isRestartedServer {
+                    return ReplicaState(node: node, condition: .unavailable)
+                }
+                return ReplicaState(node: node, condition: isCrashing ? .crashing : .init(status))
             }
             services.append(ServiceState(app: app, spec: spec, replicas: replicas))
         }

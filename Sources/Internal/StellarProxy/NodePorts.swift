@@ -53,7 +53,7 @@ package actor NodePorts {
 
     /// All published ports of the cluster, with the number of replicas behind them.
     package func all() -> [(entry: PortTable.Entry, replicas: Int)] {
-        let serving = directory.serving()
+        let serving = directory.reachable()
         return PortTable(cache.current.apps.values).entries.map { ($0, serving[$0.service]?.count ?? 0) }
     }
 
@@ -93,7 +93,7 @@ package actor NodePorts {
         }
         if !table.entries.isEmpty {
             let present = Set(published?.map(\.port) ?? [])
-            let (all, own) = (directory.serving(services), directory.serving(services, on: node))
+            let (all, own) = (directory.reachable(services), directory.reachable(services, on: node))
             for (_, forward) in table.forwards(on: node, all: all, own: own) {
                 if !present.contains(forward.port), let program = holder(forward.port) {
                     taken[forward.port] = "it is in use by \(program); stop that process, or publish another port"

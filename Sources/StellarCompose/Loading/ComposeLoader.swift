@@ -68,7 +68,9 @@ package struct ComposeLoader {
             profiles: Set(profiles.isEmpty ? listed : profiles)
         )
         project.options = options(files: paths, profiles: resolver.profiles, in: project.directory)
-        let root = resolver.resolve(reader.model(of: parsed))
+        let model = reader.model(of: parsed)
+        project.inactiveServices = resolver.inactiveServices(of: model)
+        let root = resolver.resolve(model)
         if context.isUsable { project.root = root }
         return project
     }

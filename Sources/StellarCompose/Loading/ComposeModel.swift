@@ -17,6 +17,8 @@ package struct ComposeModel: Sendable {
     package var environment: [String: String] = [:]
     /// The command-line options that select the same files and profiles, with paths relative to ``directory``.
     package var options: [String] = []
+    /// The services that are left out of ``root``, because none of their profiles is enabled.
+    package var inactiveServices: [String] = []
     package var sources = SourceMap()
     /// Errors and warnings from loading. A value that has an error is left out of ``root``.
     package var diagnostics: [Diagnostic] = []

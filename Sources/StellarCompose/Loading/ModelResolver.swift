@@ -22,6 +22,12 @@ struct ModelResolver {
         }
     }
 
+    func inactiveServices(of model: JSONNode) -> [String] {
+        Normalizer.serviceSections.flatMap { model[key: $0]?.objectMembers ?? [] }.filter { !isEnabled($0.node) }.map(
+            \.name
+        )
+    }
+
     private func isEnabled(_ service: JSONNode) -> Bool {
         let own = service[key: "profiles"]?.arrayElements?.compactMap(\.scalarText) ?? []
         return own.isEmpty || profiles.contains("*") || own.contains(where: profiles.contains)

@@ -88,7 +88,7 @@ package struct ComposeKey: Sendable {
         ComposeKey(
             "container_name",
             as: .translated { $0.addAlias($1.text, at: $1) },
-            "becomes a DNS name of the service"
+            "becomes a DNS name; without ports, an update stops the old replica first"
         ),
         ComposeKey("hostname", as: .translated { $0.hostname($1) }),
         ComposeKey("links", as: elsewhere),
@@ -97,8 +97,12 @@ package struct ComposeKey: Sendable {
             as: .translated { $0.dependencies($1) },
             "a service that must complete becomes a [job](../Guides/Jobs.md)"
         ),
-        ComposeKey("healthcheck", as: .translated { $0.healthCheck($1) }, "an unhealthy replica is restarted"),
-        ComposeKey("restart", as: .translated { $0.restart($1) }, "the default is `always`"),
+        ComposeKey(
+            "healthcheck",
+            as: .translated { $0.healthCheck($1) },
+            "a replica that stops being healthy is restarted"
+        ),
+        ComposeKey("restart", as: .translated { $0.restart($1) }, "the default is `on-failure`"),
         ComposeKey("stop_grace_period", as: sameName),
         ComposeKey("pre_start", as: .translated { $0.preStart($1) }, "with the service's own image, once per deploy"),
         ComposeKey("logging", as: .translated { $0.logging($1) }, "`max-size` and `max-file`"),

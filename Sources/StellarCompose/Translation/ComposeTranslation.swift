@@ -39,6 +39,7 @@ extension JSONNode {
 /// Translates the top level of a compose file, and holds what the services need to know about each other.
 struct ProjectTranslator {
     let root: ComposeValue
+    let inactiveServices: [String]
     /// The project's name, as Docker Compose spells it.
     let name: String
     let directory: String
@@ -56,6 +57,7 @@ struct ProjectTranslator {
     init(_ project: ComposeModel, files: any ProjectFiles) {
         let root = ComposeValue(node: project.root, offset: project.root.offset)
         self.root = root
+        inactiveServices = project.inactiveServices
         name = project.name
         directory = project.directory
         self.files = files
@@ -82,6 +84,7 @@ struct ProjectTranslator {
             app.append(translator.translate(), to: "services")
             self = translator.project
         }
+        for name in inactiveServices { app.append(root.with(Name.suggestion(for: name)), to: "inactive_services") }
         checkNetworks()
         for secret in root["secrets"]?.entries ?? [] {
             guard let source = source(ofSecret: secret) else { continue }

@@ -56,6 +56,7 @@ struct ServiceTranslator {
             output.set("stop_grace_period", to: service.with(Self.stopGracePeriod))
         }
         if let native = service["x-stellar"] { output.merge(native.node) }
+        if !isJob { lifeCycleDefaults() }
         return output
     }
 
@@ -178,6 +179,17 @@ struct ServiceTranslator {
     }
 
     // MARK: Life cycle
+
+    private mutating func lifeCycleDefaults() {
+        // As in Docker, an exit with status 0 is final. Unlike there, the service returns after a crash or a reboot.
+        if output[key: "restart"] == nil { output.set("restart", to: service.with("on-failure")) }
+        // Docker cannot run two containers with one name, and schedulers and bots rely on that. A server with published
+        // ports gains more from an update without downtime.
+        let isServer = output[key: "ports"] != nil || output[key: "endpoints"] != nil
+        if service["container_name"]?.text.isEmpty == false, !isServer, output[key: "update"]?[key: "order"] == nil {
+            output.set("update.order", to: service.with(UpdatePolicy.Order.stopFirst.rawValue))
+        }
+    }
 
     mutating func dependencies(_ value: ComposeValue) {
         for dependency in value.entries {

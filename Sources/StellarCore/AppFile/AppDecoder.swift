@@ -5,6 +5,7 @@ struct AppDecoder {
     var reader = DocumentReader()
     /// The names of the replicated services that do not state a number of replicas.
     var servicesWithoutReplicas: Set<String> = []
+    var inactiveServices: Set<String> = []
 
     mutating func app(_ node: JSONNode) -> App? {
         guard let fields = reader.object(node, "", of: "an app", known: AppSchema.app.names) else { return nil }
@@ -26,6 +27,7 @@ struct AppDecoder {
         let services = services(places, app: name)
         var app = App(name: name ?? "", labels: labels, services: services)
         app.secrets = secretSources(fields)
+        inactiveServices = Set(limitedStrings(fields, "inactive_services", of: "service names").map(\.text))
         return app
     }
 

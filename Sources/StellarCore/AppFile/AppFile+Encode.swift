@@ -5,11 +5,12 @@ extension AppFile {
         node(of: app, services: app.services.map(node(of:)))
     }
 
-    static func node(of app: App, services: [JSONNode]) -> JSONNode {
+    static func node(of app: App, services: [JSONNode], inactive: [String] = []) -> JSONNode {
         var members = ObjectBuilder()
         members.add("name", .string(app.name))
         members.add("labels", strings: app.labels.list)
         members.add("services", .array(services))
+        members.add("inactive_services", strings: inactive)
         members.add("secrets", object: node(of: app.secrets))
         return members.node
     }

@@ -223,13 +223,15 @@ extension AppSchema {
     ])
     .described(
         """
-        Only healthy replicas get traffic. An unhealthy replica is restarted according to `restart`, unless it \
-        recovers first. `sctl why` shows the check's output.
+        Traffic goes to the healthy replicas. While there are none, the service's name and published ports lead to the \
+        running ones, but the proxy does not. A replica that was healthy and becomes unhealthy is restarted according \
+        to `restart`, unless it recovers first. `sctl why` shows the check's output.
 
         Without `health_check`, Stellar uses the image's `HEALTHCHECK`. If there is none, a replica is ready once its \
         port accepts a TCP connection. Stellar checks the first `http` endpoint, or else the first `tcp` endpoint, or \
-        else the first published TCP port. This readiness check stops at its first success, and never restarts a \
-        replica. `type: none` turns both off.
+        else the first published TCP port. Without an `http` endpoint, another of these ports is enough after it has \
+        been open for five seconds, unless another replica serves the first one. This readiness check stops at its \
+        first success, and never restarts a replica. `type: none` turns both off.
 
         A deploy waits up to `update.progress_deadline` for the port to open. It fails sooner if the process listens \
         only on 127.0.0.1, or only on other ports, for 30 seconds. If your app opens another port long before its main \
@@ -295,6 +297,6 @@ extension AppSchema {
         ),
     ])
     .described(
-        "A job without `schedule` or `manual` runs in each deploy that adds or changes it."
+        "A job without `schedule` or `manual` runs in each deploy that adds or changes it or a service that depends on it."
     )
 }

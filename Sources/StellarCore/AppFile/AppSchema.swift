@@ -48,6 +48,13 @@ enum AppSchema {
                 )
             ),
             ("secrets", .map(of: secretSource).described("The secrets whose values are set by a deploy, by name.")),
+            (
+                "inactive_services",
+                .strings.described(
+                    "The names of other services that a deploy keeps as they are, if the app has them. For a compose file, "
+                        + "these are the services whose profiles are not enabled."
+                )
+            ),
             ("$schema", .string.described("The location of the JSON Schema, for editors. Stellar ignores it.")),
         ]
     )

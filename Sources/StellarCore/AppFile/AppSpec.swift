@@ -4,6 +4,8 @@
 package struct AppSpec: Sendable, Hashable {
     package var app: App
     package var servicesWithoutReplicas: Set<String> = []
+    /// The services that a deploy does not remove although ``app`` lacks them: those of inactive compose profiles.
+    package var inactiveServices: Set<String> = []
 
     /// Creates a spec that states the number of replicas of every service.
     package init(_ app: App) {
@@ -40,6 +42,7 @@ package struct AppSpec: Sendable, Hashable {
         }
         self.app = app
         servicesWithoutReplicas = decoder.servicesWithoutReplicas
+        inactiveServices = decoder.inactiveServices
     }
 
     /// The spec as an app file without white space. Unlike ``AppFile/encode(_:)``, it keeps a stated `"replicas": 1`.
@@ -51,6 +54,6 @@ package struct AppSpec: Sendable, Hashable {
             guard statesDefault, case .object(let members) = node.value else { return node }
             return JSONNode(.object(members + [JSONNode.Member("replicas", JSONNode(.number("1")))]))
         }
-        return AppFile.node(of: app, services: services).text(indented: false)
+        return AppFile.node(of: app, services: services, inactive: inactiveServices.sorted()).text(indented: false)
     }
 }

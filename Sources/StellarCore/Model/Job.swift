@@ -1,7 +1,7 @@
 /// The settings of a job: a service that runs to completion and succeeds by exiting with status 0.
 ///
-/// A job that has no ``schedule`` and is not manual runs once in each deploy that adds or changes it. `sctl jobs run`
-/// can start any job. Runs of the same job never overlap.
+/// A job that has no ``schedule`` and is not manual runs once in each deploy that adds or changes it, or a service
+/// that depends on it. `sctl jobs run` can start any job. Runs of the same job never overlap.
 public struct JobPolicy: Sendable, Hashable {
     /// The job's cron schedule, or `nil` if it is not scheduled. It cannot be combined with ``isManual``.
     public var schedule: CronSchedule?

@@ -1,12 +1,25 @@
 extension Service {
     /// The port that must accept connections before a replica without a health check is ready.
     ///
-    /// This is the port of the first HTTP endpoint, or else of the first TCP endpoint or published TCP port. The other ports
-    /// are not checked, because they are often optional.
+    /// This is the port of the first HTTP endpoint, or else of the first TCP endpoint or published TCP port. See also
+    /// ``isAlternativePort(_:)``.
     package var readinessPort: UInt16? {
         guard network else { return nil }
         let endpoint = endpoints.first { $0.protocol == .http } ?? endpoints.first { $0.protocol == .tcp }
         return endpoint?.port ?? ports.first { $0.transport == .tcp }?.containerPort
+    }
+
+    /// Whether the service has a port and a restart policy, so that an exit with status 0 is an outage and not a finished task.
+    package var isRestartedServer: Bool { readinessPort != nil && restart.condition != .never }
+
+    /// Whether `port` can stand in for a ``readinessPort`` that stays closed. Many files publish ports that are unused, but
+    /// the port of an HTTP endpoint is required.
+    package func isAlternativePort(_ port: UInt16) -> Bool {
+        guard port != readinessPort, !endpoints.contains(where: { $0.protocol == .http }) else { return false }
+        return endpoints.contains { $0.protocol == .tcp && $0.port == port }
+            || ports.contains {
+                $0.transport == .tcp && (0..<$0.ports.count).contains(Int(port) - Int($0.containerPort))
+            }
     }
 
     /// The check that runs against the service's replicas: its own, or else the image's, or else the readiness check.
@@ -38,6 +51,11 @@ extension HealthCheck {
     /// How long a process may listen only on other addresses or ports before its readiness check fails. Some images run a
     /// temporary local server while they initialize, as PostgreSQL's does.
     package static let wrongAddressLimit = Duration.seconds(30)
+    /// How long the readiness check waits for a service's first port once another one is open. A debugging or metrics port
+    /// often opens shortly before the main one.
+    static let firstPortLimit = Duration.seconds(5)
+    /// How long a container without an open port has to install the program that its health check calls.
+    static let missingProgramLimit = Duration.seconds(30)
 
     /// The check of a service that has a port but no health check.
     package static func readiness(port: UInt16) -> HealthCheck {

@@ -68,6 +68,19 @@ public struct HealthTracker<Moment: InstantProtocol>: Sendable where Moment.Dura
         if since.duration(to: now) >= HealthCheck.wrongAddressLimit { health = .unhealthy }
     }
 
+    /// Records a probe that failed because it calls a program that the container lacks.
+    ///
+    /// Some containers install programs when they start, so a process that has no open port yet gets some time.
+    package mutating func foundMissingProgram(isListening: Bool, now: Moment) {
+        checked(isHealthy: false, now: now)
+        if health == .starting, isListening || age >= HealthCheck.missingProgramLimit { health = .unhealthy }
+    }
+
+    /// Whether the process has listened only on other ports for so long that the checked port is probably unused.
+    package func acceptsOtherPort(now: Moment) -> Bool {
+        wrongAddressSince.map { $0.duration(to: now) >= HealthCheck.firstPortLimit } ?? false
+    }
+
     /// Records the result of a probe, and updates ``health``.
     ///
     /// - Parameters:
@@ -93,6 +106,6 @@ public enum Health: String, Sendable, Hashable, Codable, CaseIterable {
     case starting
     /// The replica has passed its health check, and receives traffic.
     case healthy
-    /// The replica is failing its health check, and receives no traffic.
+    /// The replica is failing its health check. Traffic goes to the healthy replicas, if there are any.
     case unhealthy
 }

@@ -20,6 +20,8 @@ package enum ProbeResult: Sendable, Hashable {
     case unhealthy(String)
     /// The readiness check failed, and the process listens on other addresses or ports, as the text explains.
     case wrongAddress(String)
+    /// The check calls a program that the container lacks. `isListening` says whether the process has opened a port.
+    case missingProgram(String, isListening: Bool = false)
     /// The check could not be run, through no fault of the replica.
     case unknown
 }

@@ -7,8 +7,8 @@ package enum SlotEffect: Sendable, Hashable {
     case perform(SlotStep, [SlotMachine.Token])
     /// Cancel the image pull in progress. The `pull` step then fails.
     case endPull
-    /// Register the replica in DNS with this address and start time (seconds since 1970). The service's name resolves
-    /// to it only while ``SlotStatus/isServing`` is true.
+    /// Register the replica in DNS with this address and start time (seconds since 1970). The service's name prefers
+    /// replicas for which ``SlotStatus/isServing`` is true.
     case publish(Slot, IPv4Address, since: Int64)
     /// Start or stop sending requests to the replica.
     case serve(Bool)
@@ -78,6 +78,9 @@ struct SlotObservation: Sendable, Hashable {
     var check: HealthCheck?
     /// The health that this node last reported for the process.
     var health: Health?
+    var wasNeverHealthy = false
+    /// Whether the replica has no container here, because it completed on the node that it was moved from.
+    var hasCompleted = false
 }
 
 /// A log message about a replica.

@@ -36,8 +36,12 @@ extension SlotMachine {
         if startsOver {
             previous = nil
             status.healthReason = ""
+            status.hasBeenHealthy = false
         }
         let known = previous?.tracker.health ?? (startsOver && !check.isReadinessOnly ? nil : running.health)
+        if previous == nil, known == .healthy || known == .unhealthy && !running.wasNeverHealthy {
+            status.hasBeenHealthy = true
+        }
         let tracker = HealthTracker(check, start: now.instant, health: known ?? .starting)
         let number = newTimer()
         checks = Checks(pid: running.pid, tracker: tracker, number: number, output: previous?.output ?? "")
@@ -60,13 +64,19 @@ extension SlotMachine {
         let before = checks.tracker.health
         var reason = ""
         switch finding {
-        case .healthy: checks.tracker.checked(isHealthy: true, now: now.instant)
+        case .healthy:
+            checks.tracker.checked(isHealthy: true, now: now.instant)
+            status.hasBeenHealthy = true
         case .unhealthy(let words):
             checks.tracker.checked(isHealthy: false, now: now.instant)
             reason = words
         case .wrongAddress(let words):
             checks.tracker.foundWrongAddress(now: now.instant)
             reason = words
+        case .missingProgram(let words, let isListening):
+            checks.tracker.foundMissingProgram(isListening: isListening, now: now.instant)
+            reason =
+                "the image lacks a program that the check calls (\(words)). Install it, or change or disable the check"
         case .unknown: break
         }
         checks.number = newTimer()
@@ -101,6 +111,9 @@ extension SlotMachine {
         case .leave(let why):
             checks?.note = "it will not be restarted: \(why)"
             status.healthReason = checks?.reason ?? ""
+            return []
+        case .restart where !status.hasBeenHealthy:
+            // The check is wrong, or the process is still starting or waits for its peers. A restart helps with none of these.
             return []
         case .restart(let moment):
             let timer = newTimer()

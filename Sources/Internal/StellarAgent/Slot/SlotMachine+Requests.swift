@@ -97,9 +97,11 @@ extension SlotMachine {
             status.endedPID = container.task?.pid ?? 0
             if let past, tracker == nil {
                 (status.restarts, status.restartsInARow) = (past.restarts, past.restartsInARow)
-                // A replica that had stopped permanently stays stopped. The exception is restart policy `always` after a host
-                // reboot (the container then has no task): that replica is started again.
-                if past.isOver, container.task != nil || desired.slot.service.restart.condition != .always {
+                // A replica that had stopped permanently stays stopped. After a host reboot (the container then has no task), it
+                // starts again if its policy is `always`, or if it is a server that may have exited because of the shutdown.
+                let service = desired.slot.service
+                let returns = service.restart.condition == .always || service.isRestartedServer && !past.hasFailed
+                if past.isOver, container.task != nil || !returns {
                     show(past.hasFailed ? .failed : .stopped, past.reason, isOver: true)
                     status.output = past.output
                     state = .idle(.ended)

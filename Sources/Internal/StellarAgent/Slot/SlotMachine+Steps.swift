@@ -182,6 +182,9 @@ extension SlotMachine {
         if plan == .restart || plan == .bringUp, run.occasion == .noticed, run.rest.staysDown {
             return end(run.rest, run, activity, nil)
         }
+        if plan == .bringUp, run.occasion == .noticed, observation.hasCompleted {
+            return finish(run, SlotRunner.Running(pid: 0, isDone: true), isAdopted: false, nil, activity, now)
+        }
         // Recreate a networked container that has no allocated IP address. That happens if its old address is outside the
         // node's current subnet, or now belongs to another container.
         if plan == .adopt || plan == .restart, service.network, observation.address == nil { plan = .replace }
@@ -196,7 +199,8 @@ extension SlotMachine {
                 restarts: observation.restarts,
                 restartsInARow: observation.restartsInARow,
                 check: observation.check,
-                health: observation.health
+                health: observation.health,
+                wasNeverHealthy: observation.wasNeverHealthy
             )
             return finish(run, running, isAdopted: true, nil, activity, now)
         case .bringUp, .replace: return perform(.checkImage(service), .up(run, .checkingImage(plan)), activity)
@@ -205,6 +209,7 @@ extension SlotMachine {
     }
 
     private mutating func hasImage(_ plan: SlotPlan, _ run: Run, _ activity: Activity) -> [SlotEffect] {
+        status.hasBeenHealthy = false
         guard plan == .replace else { return begin(run, isNew: true, activity) }
         show(.creating)
         endChecks()

@@ -54,6 +54,8 @@ package struct SlotRunner: Sendable {
         package var check: HealthCheck?
         /// The health last reported in the store, or the result of a first readiness probe.
         package var health: Health?
+        /// Whether the replica was reported as unhealthy without ever having passed its check.
+        var wasNeverHealthy = false
     }
 
     package typealias Report = @Sendable (SlotState, PullStep?) -> Void

@@ -22,9 +22,9 @@ struct Deploy: Verb {
             service has no replica on a reachable node, sctl exits with \(SctlExit.waitingForNode.rawValue), and the \
             deploy continues when the node is back.
 
-            New replicas must keep working for five seconds. sctl asks first if the app was deployed from other files \
-            or profiles, or if it would lose a host name. 'sctl apps create' never asks, and skips the five seconds \
-            on a first deploy.
+            New replicas must keep working for five seconds. sctl asks first if the app was deployed from other files, \
+            if a new profile adds services, or if it would lose a host name. 'sctl apps create' never asks, and skips \
+            the five seconds on a first deploy.
 
             EXAMPLES:
               sctl deploy               # Deploy compose.yaml from this directory
@@ -54,8 +54,13 @@ struct Deploy: Verb {
         help: ArgumentHelp(
             "What to do if a mounted file has changed both here and in the cluster: keep the cluster's version, "
                 + "overwrite it, or skip all local changes to that mount. (default: ask)",
-            valueName: "choice"
-        )
+            valueName: "keep|overwrite|skip"
+        ),
+        completion: .list(ConflictResolution.allCases.map(\.rawValue)),
+        transform: {
+            guard let choice = ConflictResolution(rawValue: $0) else { throw ValidationError("use keep, overwrite or skip") }
+            return choice
+        }
     )
     var onConflict: ConflictResolution?
 
@@ -77,7 +82,7 @@ struct Deploy: Verb {
         // Validate all files before deploying any of them.
         let projects = try input.projects(console: console)
         let requests = try projects.map { try $0.request(buildsImages: !noBuild, recordsOptions: !likeOriginal) }
-        for (request, _) in requests where !likeOriginal { try await confirm(App(request: request)) }
+        for (request, _) in requests where !likeOriginal { try await confirm(AppSpec(request: request)) }
         for (project, (var request, builds)) in zip(projects, requests) {
             request.allowEmptyVolumes = volumes.allowEmptyVolumes
             request.watchStartup = !likeOriginal
@@ -142,13 +147,14 @@ struct Deploy: Verb {
     }
 
     /// Says what is deployed where, and asks before a change that is often a mistake.
-    private func confirm(_ app: App) async throws {
+    private func confirm(_ spec: AppSpec) async throws {
+        let app = spec.app
         let options = app.labels[DeployWarnings.optionsLabel] ?? ""
         if !dry.dryRun { console.note("Deploying \(app.name) to \(try globals.endpoint()) with \(options)".singleLine) }
         guard !yes else { return }
         let warnings =
             try await withClient { try await $0.deployedApp(app.name) }.map {
-                DeployWarnings.all(replacing: $0, with: app)
+                DeployWarnings.all(replacing: $0, with: spec)
             } ?? []
         guard !warnings.isEmpty else { return }
         guard console.isInteractive || dry.dryRun else {
@@ -181,5 +187,3 @@ struct Deploy: Verb {
         if !printsResult { try await reportApp(request.name) }
     }
 }
-
-extension ConflictResolution: ExpressibleByArgument {}

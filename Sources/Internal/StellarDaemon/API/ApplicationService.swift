@@ -177,6 +177,7 @@ struct ApplicationService: Sendable {
             try await note("\(app.name).\(named.name) uses the pushed image \(pushed.image)")
         }
         spec.app = app
+        spec.app = try await apps.addingInactiveServices(to: spec)
         let command = AppCommand(deploying: spec, keepImages: request.keepImages)
         try await apps.commands.run(
             command,

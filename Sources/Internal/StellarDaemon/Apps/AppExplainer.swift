@@ -296,8 +296,8 @@ struct AppExplainer {
         switch status.health {
         case nil, .known(.healthy): return []
         case .known(.starting):
-            return ["\(id) has not passed its health check yet, so it receives no requests\(reason)."]
-        case .known(.unhealthy): return ["\(id) is unhealthy, so it receives no requests\(reason)."]
+            return ["\(id) has not passed its health check yet, so the proxy sends it no requests\(reason)."]
+        case .known(.unhealthy): return ["\(id) is unhealthy, so the proxy sends it no requests\(reason)."]
         case .unknown(let health): return ["\(id) is \(health)\(reason)."]
         }
     }

@@ -9,7 +9,7 @@ extension Orchestrator {
     func plan(_ request: ApplicationPlanRequest) async throws -> ApplicationPlanResponse {
         let nodes = await context.nodes()
         let preview = try await commands.dryRun(
-            AppCommand(request, store: context.store),
+            AppCommand(request, apps: self),
             files: request.create.uploadedFiles(),
             secrets: request.create.secrets.keys.sorted(),
             allowsEmptyVolumes: request.create.allowEmptyVolumes
@@ -125,10 +125,11 @@ extension AppCommand {
         self = keepImages ? .update(spec.app, keepingScaleOf: services) : .deploy(spec.app, keepingScaleOf: services)
     }
 
-    fileprivate init(_ request: ApplicationPlanRequest, store: any StorePort) throws {
+    fileprivate init(_ request: ApplicationPlanRequest, apps: Orchestrator) async throws {
         if request.hasCreate {
             var spec = try AppSpec(request: request.create)
-            if !request.create.keepImages { spec.app = store.preferringPushedImages(in: spec.app) }
+            if !request.create.keepImages { spec.app = apps.context.store.preferringPushedImages(in: spec.app) }
+            spec.app = try await apps.addingInactiveServices(to: spec)
             self.init(deploying: spec, keepImages: request.create.keepImages)
         } else if request.hasScale {
             self = .scale(request.scale.name, replicas: Int(clamping: request.scale.replicas))

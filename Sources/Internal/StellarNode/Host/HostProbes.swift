@@ -51,12 +51,20 @@ package struct HostProbes: ProbePort {
             finding = await ask(service, address, port, check.timeout)
         case (.none, _), (_, nil): finding = .unknown
         }
-        guard case .unhealthy(let words) = finding else { return finding }
+        switch finding {
+        case .unhealthy(let words): return .unhealthy(summary(of: words, for: id))
+        case .missingProgram(let words, _): return .missingProgram(summary(of: words, for: id))
+        case .healthy, .wrongAddress, .unknown: return finding
+        }
+    }
+
+    /// A check's output as one short line, without secrets.
+    private func summary(of words: String, for id: ContainerID) -> String {
         let lines = words.split(whereSeparator: \.isNewline).map(String.init)
         let line = (store?.maskingSecrets(of: id.app, in: lines) ?? lines).joined(separator: " / ")
-        guard line.utf8.count > Self.shownBytes else { return .unhealthy(line) }
+        guard line.utf8.count > Self.shownBytes else { return line }
         // The start names the command and its exit status. The end usually has the error.
-        return .unhealthy("\(line.prefix(Self.shownBytes / 4)) … \(line.suffix(Self.shownBytes * 3 / 4))")
+        return "\(line.prefix(Self.shownBytes / 4)) … \(line.suffix(Self.shownBytes * 3 / 4))"
     }
 
     private func exec(_ command: [String], _ id: ContainerID, _ timeout: Duration) async -> ProbeResult {
@@ -71,8 +79,18 @@ package struct HostProbes: ProbePort {
         switch result.status {
         case 0: return .healthy
         case nil: return .unhealthy("\(command[0]) timed out after \(GoDuration.format(timeout))\(output)")
+        case let status? where Self.lacksProgram(status: status, output: result.output):
+            return .missingProgram(result.output.isEmpty ? "\(command[0]) exited with status \(status)" : result.output)
         case let status?: return .unhealthy("\(command[0]) exited with status \(status)\(output)")
         }
+    }
+
+    /// Whether a command failed with "command not found". The usual `curl … || exit 1` hides that status, but not the
+    /// shell's message.
+    static func lacksProgram(status: UInt32, output: String) -> Bool {
+        let parts = output.split(whereSeparator: \.isNewline).last?.split(separator: ":") ?? []
+        return status == 127
+            || parts.first?.hasSuffix("sh") == true && [" not found", " command not found"].contains(parts.last)
     }
 
     private func connect(_ address: IPv4Address, _ port: UInt16, _ timeout: Duration) async -> ProbeResult {

@@ -98,11 +98,17 @@ package actor ServiceAddresses {
         of services: [(name: String, isStopped: Bool)],
         hostContainers: [IPv4Address]
     ) async throws {
-        let serving = directory.serving()
+        let reachable = directory.reachable()
         var entries: [String: ServiceAddressPlan.Entry] = [:]
         for (name, isStopped) in services {
             guard let address = addresses[name] else { continue }
-            entries[name] = .init(address: address, targets: serving[name]?.map(\.address) ?? [], isStopped: isStopped)
+            let replicas = reachable[name] ?? []
+            entries[name] = .init(
+                address: address,
+                targets: replicas.map(\.address),
+                isStopped: isStopped,
+                isStarting: replicas.allSatisfy(\.isStarting)
+            )
         }
         let (planned, next) = plan.update(entries, now: clock.now)
         let forwards = planned + hostContainers.map(ServiceForward.hostContainer(at:))

@@ -316,6 +316,12 @@ package struct CommandRunner: Sendable {
                 }
             }
             if let previous, desired.rollout != nil {
+                let services = previous.longRunningServices(
+                    in: desired.app,
+                    store: context.store,
+                    now: context.clock.unixSeconds
+                )
+                if desired.canRollBack { desired.rollout?.longRunning = services }
                 desired.failingRoutes = await EndpointCheck(context: context).failingRoutes(
                     of: previous,
                     before: desired

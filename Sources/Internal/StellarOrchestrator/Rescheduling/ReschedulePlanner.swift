@@ -62,6 +62,8 @@ package struct ReschedulePlanner {
     var budget: Int
     /// The name of the node that runs this planner. It is recorded in moves, for `sctl why`.
     var leader: String
+    /// The replicas that have exited with status 0 for good.
+    var completed: Set<ContainerID> = []
 
     /// Returns the app's state after advancing the replica moves in progress and starting new ones. The result equals
     /// `desired` if there is nothing to do.
@@ -233,7 +235,9 @@ package struct ReschedulePlanner {
         let inProgress = app.moves.count { $0.key.service == service.name && $0.value.reason != .lost }
         let batch = leaving.map(\.slot).prefix(max(min(service.update.maxParallel - inProgress, budget), 0))
         for (id, node) in app.nodes(for: batch, of: service, input).sorted(by: { $0.key < $1.key }) {
-            app.startMove(of: id, to: node, .drained, now: now, stopsFirst: !service.startsFirst)
+            // A completed replica stays until the new node has seen its status, so that it does not run again.
+            let isDone = completed.contains(id) && service.job == nil && !service.runsOnce
+            app.startMove(of: id, to: node, .drained, now: now, stopsFirst: !service.startsFirst && !isDone)
             budget -= 1
         }
     }

@@ -163,6 +163,9 @@ actor Rescheduler {
             budget: budget,
             leader: context.node.id
         )
+        for (id, node) in desired.assignment.entries where conditions[node]?.schedule == .draining {
+            if context.store.status(of: id, on: node)?.hasCompleted == true { planner.completed.insert(id) }
+        }
         let next = planner.plan(desired)
         guard next != desired else {
             due[name] = nil
@@ -241,7 +244,7 @@ extension ReplicaStatus {
     ///
     /// - Parameter age: how long the replica's current process has been running.
     fileprivate func isReady(after age: Duration, _ service: Service) -> Bool {
-        guard state == .known(.running) else { return state == .known(.stopped) && isOver == true }
+        guard state == .known(.running) else { return hasCompleted }
         return isServing && age >= minimumAge(for: service)
     }
 }

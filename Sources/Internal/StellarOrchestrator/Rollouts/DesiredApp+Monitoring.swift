@@ -11,6 +11,24 @@ extension DesiredApp {
         return old.map(SpecificationHash.init) != pinned.service(named: service).map(SpecificationHash.init)
     }
 
+    /// The value of ``Rollout/longRunning`` for a deploy of `next` over this state.
+    ///
+    /// - Parameter now: in seconds since 1970.
+    func longRunningServices(in next: App, store: any StorePort, now: Int64) -> Set<String>? {
+        // The replicas of an unfinished update may be the broken ones.
+        if canRollBack { return rollout?.longRunning }
+        let steady = assignment.entries.filter { id, node in
+            guard next.service(named: id.service)?.restart.condition == .onFailure,
+                app.service(named: id.service)?.job == nil,
+                let status = store.status(of: id, on: node), status.state == .known(.running)
+            else { return false }
+            return status.restartsInARow == nil
+                || Duration.seconds(now) - .seconds(status.startedAt)
+                    >= RestartTracker<ContinuousClock.Instant>.stableRun
+        }
+        return Set(steady.map(\.slot.service)).nonEmpty
+    }
+
     /// The replicas that already have the new revision, in the services that the rollout changes. The rollout waits for
     /// these replicas to become ready.
     var updatedReplicas: [RolloutGate.Replica] {
@@ -40,7 +58,9 @@ extension DesiredApp {
                     service: service,
                     specification: specification,
                     isWatched: isWatched,
-                    isHurried: isHurried
+                    isHurried: isHurried,
+                    mustKeepRunning: canRollBack && service.restart.condition == .onFailure
+                        && rollout?.longRunning?.contains(service.name) == true
                 )
             }
         }

@@ -10,6 +10,7 @@ extension DesiredApp {
     func staged(after previous: DesiredApp?, runsSteps: Bool) -> DesiredApp {
         let (before, started) = (previous?.pinned, Set(previous?.placed.assignment.entries.map(\.slot.service) ?? []))
         var changed: [String: Rollout.Stage] = [:]
+        var awaitedJobs: Set<String> = []
         for service in pinned.services where service.replicas > 0 {
             let old = before?.service(named: service.name)
             let unfinished = previous?.rollout?.stages[service.name]
@@ -23,8 +24,13 @@ extension DesiredApp {
                 stage.run = unfinished.run
             } else if runsSteps, !isSame || isNew && previous?.stopped[service.name] == nil {
                 stage.steps = Array(service.deployRuns.indices)
+                awaitedJobs.formUnion(app.jobs(awaitedBy: service))
             }
             changed[service.name] = stage
+        }
+        // A job prepares each new version of the services that wait for it, even if the job itself is unchanged.
+        for name in awaitedJobs where changed[name]?.steps.isEmpty ?? true {
+            changed[name, default: Rollout.Stage(isNew: false, steps: [])].steps = [0]
         }
         let hasSteps = changed.values.contains { !$0.steps.isEmpty }
         let stages = changed.filter { name, stage in
@@ -99,7 +105,7 @@ extension DesiredApp {
         let specification = SpecificationHash(of: service)
         let statuses = replicas.compactMap(status).map { $0.describes(specification) ? $0 : nil }
         func hasStarted(_ status: ReplicaStatus?) -> Bool {
-            status?.state == .known(.running) || status?.state == .known(.stopped) && status?.isOver == true
+            status?.state == .known(.running) || status?.hasCompleted == true
         }
         // An unchanged service whose node is away does not hold up the others.
         if statuses.isEmpty, rollout?.former.first?.app.service(named: name)?.replicas ?? 0 > 0,
@@ -127,6 +133,16 @@ extension DesiredApp {
             retired.setReplicas(of: service.name, to: 0)
         }
         return retired
+    }
+}
+
+extension App {
+    /// The jobs that must complete before `dependent` starts, directly or through other jobs. Stopped jobs are left out.
+    fileprivate func jobs(awaitedBy dependent: Service) -> Set<String> {
+        let jobs = services.filter { $0.job?.runsOnDeploy == true && $0.replicas > 0 }
+        return App(name: name, services: [dependent] + jobs).dependencies(of: dependent.name).intersection(
+            jobs.map(\.name)
+        )
     }
 }
 

@@ -20,6 +20,8 @@ struct RolloutGate: Sendable {
         var isWatched = false
         /// Whether the services that depend on it may go ahead early, so that their watch periods overlap with its own.
         var isHurried = false
+        /// Whether it replaces a long-running version, so that an exit with status 0 is a failure too.
+        var mustKeepRunning = false
     }
 
     /// The process of a replica.
@@ -133,8 +135,12 @@ struct RolloutGate: Sendable {
         case .running: break
         case .stopped where status.isOver != true: return .pending
         case .stopped:
-            guard let port = replica.service.readinessPort else { return .ready }
-            return .failed("it exited, but should serve port \(port)")
+            if let port = replica.service.readinessPort { return .failed("it exited, but should serve port \(port)") }
+            guard replica.mustKeepRunning else { return .ready }
+            return .failed(
+                "it exited with status 0, but the previous version kept running "
+                    + "(if that is intended, set restart to \"no\", or to false in an app file)"
+            )
         case .restarting, .failed: return .failed(status.reason)
         case .waiting, .pulling, .creating, .starting, .deleting, .removed: return .pending
         }

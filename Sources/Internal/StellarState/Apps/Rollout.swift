@@ -66,6 +66,9 @@ package struct Rollout: Sendable, Hashable, Codable {
     package var absentServices: Set<String> = []
     /// Whether the services, networks and aliases that only ``former`` has are gone. The rollout can still roll back.
     package var isRetired = false
+    /// The services with the restart policy `on-failure` that ran steadily before the deploy; nil if there are none. A new
+    /// version of one fails if it exits, even with status 0.
+    package var longRunning: Set<String>?
 
     package init(former: [OldRevision]) { self.former = former }
 

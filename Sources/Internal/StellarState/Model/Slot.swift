@@ -42,6 +42,8 @@ package struct SlotStatus: Sendable, Hashable {
     package var health: Health?
     /// The output of the failing health check.
     package var healthReason = ""
+    /// Whether the container has ever passed its current health check, in this or an earlier run of its process.
+    package var hasBeenHealthy = false
 
     package init(
         state: SlotState = .waiting,

@@ -126,7 +126,7 @@ package actor NetworkMembers {
     private func remoteContainers(in claims: [SubnetClaim], topology: NetworkTopology) -> [IPv4Address: NetworkAccess] {
         var containers: [IPv4Address: NetworkAccess] = [:]
         // A replica's status can arrive before its record, and service addresses lead to it from then on.
-        for (name, replicas) in directory.serving() {
+        for (name, replicas) in directory.reachable() {
             let parts = name.split(separator: ".").map(String.init)
             for replica in replicas { containers[replica.address] = topology.apps[parts[0]]?[parts[1]]?.access }
         }

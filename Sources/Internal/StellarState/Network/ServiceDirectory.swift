@@ -11,9 +11,10 @@ package struct Replica: Sendable, Hashable {
     package var startedAt: Int64 = 0
     /// The process id on the replica's node.
     package var pid: UInt32 = 0
-    /// Whether the replica accepts new requests. If false, the replica keeps its own DNS name but is left out of the
-    /// service's DNS records.
+    /// Whether the replica passes its health check, or has none. If not, it is used only while no other replica does.
     package var isServing = true
+    /// Whether the replica's health check has neither passed nor given up yet.
+    package var isStarting = false
     /// Whether the replica's service has published ports.
     package var isPublished = false
     /// How long requests in flight may take to finish when the replica stops. Accurate only for replicas on this node.
@@ -62,6 +63,8 @@ package final class ServiceDirectory: Sendable {
 
         /// The replicas that take requests, by `app.service`.
         var serving: [String: [Place: Replica]] = [:]
+        /// The replicas that run but do not pass their health check, by `app.service`.
+        var unready: [String: [Place: Replica]] = [:]
         /// For each reader, the services whose replicas changed since its last call of ``takeChanges(for:)``.
         var changed: [Reader: Set<String>] = [:]
 
@@ -217,13 +220,25 @@ package final class ServiceDirectory: Sendable {
 
     private func serve(_ id: ContainerID, on node: String, _ replica: Replica?, _ state: inout State) {
         let service = "\(id.app).\(id.service)"
-        var serving = replica?.isServing == true ? replica : nil
-        serving?.number = id.replica
-        state.serving[service, default: [:]][Place(number: id.replica, node: node)] = serving
+        let place = Place(number: id.replica, node: node)
+        let wasServed = state.serving[service] != nil
+        var replica = replica
+        replica?.number = id.replica
+        state.serving[service, default: [:]][place] = replica?.isServing == true ? replica : nil
+        state.unready[service, default: [:]][place] = replica?.isServing == false ? replica : nil
         if state.serving[service]?.isEmpty == true { state.serving[service] = nil }
+        if state.unready[service]?.isEmpty == true { state.unready[service] = nil }
         for reader in [Reader.routes, .ports] { state.changed[reader]?.insert(service) }
-        let records = replica.map { SlotRecords.all(of: id, $0, on: node) } ?? []
-        zone.apply(.records(records, of: .replica(id, node: node)))
+        let isServed = state.serving[service] != nil
+        func publish(_ replica: Replica?, at place: Place) {
+            let id = ContainerID(app: id.app, service: id.service, replica: place.number)
+            let records = replica.map { SlotRecords.all(of: id, $0, on: place.node, isServiceHealthy: isServed) }
+            zone.apply(.records(records ?? [], of: .replica(id, node: place.node)))
+        }
+        publish(replica, at: place)
+        if isServed != wasServed {
+            for (place, other) in state.unready[service] ?? [:] { publish(other, at: place) }
+        }
         for listener in listeners.withLock({ $0 }) { listener.yield() }
     }
 
@@ -244,6 +259,17 @@ package final class ServiceDirectory: Sendable {
         state.withLock { state in
             (services ?? Array(state.serving.keys)).reduce(into: [:]) { serving, service in
                 serving[service] = state.serving[service]?.compactMap { node == nil || $0.node == node ? $1 : nil }
+            }
+        }
+    }
+
+    /// Like ``serving(_:on:)``, but a service without a serving replica has its running ones. Health only chooses between
+    /// replicas: the members of a cluster often become healthy only after they have reached each other.
+    package func reachable(_ services: [String]? = nil, on node: String? = nil) -> [String: [Replica]] {
+        state.withLock { state in
+            (services ?? Array(state.serving.keys) + state.unready.keys).reduce(into: [:]) { found, service in
+                let places = state.serving[service] ?? state.unready[service]
+                found[service] = places?.compactMap { node == nil || $0.node == node ? $1 : nil }
             }
         }
     }
@@ -352,7 +378,8 @@ package final class ServiceDirectory: Sendable {
             replicas.filter { state.counts($0.key, on: node) }.map { (id: $0.key, node: node, replica: $0.value) }
         }
         for (id, node, replica) in all.sorted(by: { ($0.id, $0.node) < ($1.id, $1.node) }) {
-            for record in SlotRecords.all(of: id, replica, on: node) {
+            let isServed = state.serving["\(id.app).\(id.service)"] != nil
+            for record in SlotRecords.all(of: id, replica, on: node, isServiceHealthy: isServed) {
                 byName[record.name.lowercased(), default: []].append(record)
             }
         }

@@ -35,6 +35,8 @@ package struct ReplicaStatus: StoredValue {
     package var health: Reported<Health>?
     /// The output of the failing health check.
     package var healthReason: String?
+    /// True if the replica is unhealthy and has never passed its check; otherwise nil.
+    package var wasNeverHealthy: Bool?
     package var endpoints: [Port] = []
     /// The hash of the spec that the replica is running or about to run.
     package var specification: SpecificationHash?
@@ -50,12 +52,16 @@ package struct ReplicaStatus: StoredValue {
         if status.nextTry > 0 { nextTry = status.nextTry }
         health = status.health.map { .known($0) }
         if !status.healthReason.isEmpty { healthReason = status.healthReason }
+        if status.health == .unhealthy, !status.hasBeenHealthy { wasNeverHealthy = true }
         self.endpoints = endpoints.map(Port.init)
         self.specification = specification
     }
 
     /// Whether the replica receives requests while it runs: it passes its health check, or has none.
     package var isServing: Bool { health.map { $0 == .known(.healthy) } ?? true }
+
+    /// Whether the process has exited with status 0, and will not be restarted.
+    package var hasCompleted: Bool { state == .known(.stopped) && isOver == true }
 
     /// Whether this status is about a container with the given spec. A status without a spec matches any.
     package func describes(_ wanted: SpecificationHash) -> Bool { specification ?? wanted == wanted }
@@ -68,6 +74,7 @@ package struct ReplicaStatus: StoredValue {
         guard state == .known(.running), let address = address.flatMap({ IPv4Address($0) }) else { return nil }
         var replica = Replica(address: address, endpoints: endpoints, startedAt: startedAt, pid: pid)
         replica.isServing = isServing
+        replica.isStarting = health == .known(.starting)
         return replica
     }
 }

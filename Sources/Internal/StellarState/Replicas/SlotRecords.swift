@@ -3,9 +3,11 @@ import StellarCore
 /// Builds a replica's DNS records: A, TXT and one SRV per endpoint under its own name, and the same without TXT under
 /// its service's name.
 enum SlotRecords {
-    static func all(of id: ContainerID, _ replica: Replica, on node: String) -> [Record] {
+    /// - Parameter isServiceHealthy: Whether any replica is serving. If none is, the service's name lists all that run.
+    static func all(of id: ContainerID, _ replica: Replica, on node: String, isServiceHealthy: Bool = true) -> [Record]
+    {
         let own = records(of: id, replica, on: node)
-        guard replica.isServing else { return own }
+        guard replica.isServing || !isServiceHealthy else { return own }
         // Publish the A and SRV records under the service's name too. The SRV targets remain the replica's own name.
         let shared = own.filter { $0.type != .txt }.map { record in
             var record = record
