@@ -11,7 +11,7 @@ package struct AppDocument: Sendable {
     /// The options that select these files and profiles from ``directory``.
     package var options: [String]
     /// The environment variables that secrets can read their values from.
-    var environment: [String: String]
+    package var environment: [String: String]
     package var diagnostics: [Diagnostic] = []
     /// The project's name as Docker Compose spells it; nil for an app file.
     package var composeName: String?

@@ -40,6 +40,11 @@ package struct Dockerfile: Sendable {
         return names
     }
 
+    /// Whether a `RUN --mount` may use the context `name`.
+    package func mounts(_ name: String) -> Bool {
+        instructions.contains { Self.keyword(of: $0) == "RUN" && Self.unquoted($0).contains("from=\(name)") }
+    }
+
     package var hasArguments: Bool { instructions.contains { Self.keyword(of: $0) == "ARG" } }
 
     /// The file with a `LABEL` after each `ARG` of a stage, which changes with the values; nil if it cannot be rewritten.

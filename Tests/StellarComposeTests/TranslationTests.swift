@@ -36,6 +36,17 @@ struct TranslationTests {
             "command: sh -c 'a b', user: 33, working_dir: /w",
             #""process": {"command": ["sh", "-c", "a b"], "user": "33", "workdir": "/w"}"#
         ),
+        ("user: ':', working_dir: /a/../b", #""process": {"user": "0", "workdir": "/b"}"#),
+        ("environment: ['A = 1'], labels: ['b = 2']", #""process": {"env": ["A = 1"]}, "labels": ["b = 2"]"#),
+        ("privileged: true, cap_add: [NET_ADMIN]", #""privileged": true"#),
+        ("cap_add: [CHOWN], cap_drop: [cap_chown, KILL]", #""capabilities": {"add": ["CHOWN"], "drop": ["KILL"]}"#),
+        ("cpu_quota: 10000, cpu_period: 30000, cpu_count: 2", #""resources": {"cpu": 0.333}"#),
+        (
+            "hostname: a_b, extra_hosts: ['c_d:10.0.0.1']",
+            #""hostname": "a_b", "aliases": ["a_b"], "extra_hosts": ["c_d=10.0.0.1"]"#
+        ),
+        ("ports: ['8000-8010:80'], devices: ['/dev/a:rw']", #""ports": ["8000:80"], "devices": ["/dev/a:/dev/a:rw"]"#),
+        ("volumes_from: [], dns: '', platform: amd64, pull_policy: build", #""init": false"#),
         ("entrypoint: '', command: [a]", #""process": {"args": ["a"]}"#),
         ("environment: {A: 1, B: ''}", #""process": {"env": ["A=1", "B="]}"#),
         (
@@ -116,6 +127,35 @@ struct TranslationTests {
         #expect(try result.app().services[0].build?.args.sorted() == ["OWN=2", "SET=1"])
     }
 
+    @Test func buildKeepsItsInputsAndUploadsNoSecret() throws {
+        let app = try translate(
+            """
+            services:
+              a:
+                build:
+                  dockerfile_inline: FROM base
+                  additional_contexts: [base=service:My_Base, docs=docs]
+                  secrets: [token, {source: key, target: npm}]
+                  ssh: [default, git=id]
+                  extra_hosts: {db: 10.0.0.1}
+                  network: none
+                  pull: "true"
+                  no_cache: true
+            secrets: {token: {environment: TOKEN}, key: {file: key}}
+            """
+        ).app()
+        var expected = ImageBuild(context: "./")
+        expected.inlineDockerfile = "FROM base"
+        expected.additionalContexts = ["base": "service:my-base", "docs": "./docs"]
+        expected.secrets = ["token": .environment("TOKEN"), "npm": .file("./key")]
+        expected.ssh = ["default": "", "git": "./id"]
+        expected.extraHosts = [HostEntry(name: "db", address: "10.0.0.1")]
+        expected.network = "none"
+        expected.pullsBaseImages = true
+        expected.ignoresCache = true
+        #expect(app.services[0].build == expected && app.secrets.isEmpty)
+    }
+
     @Test func networksHaveTheirDockerNames() throws {
         let app = try translate(
             """
@@ -132,6 +172,15 @@ struct TranslationTests {
         #expect(names == [["shop_default"], ["shop_back"], ["shop_back", "edge", "other"], ["bridge"]])
         #expect(app.services[2].networks.map(\.isInternal) == [true, false, false])
         #expect(app.services.map(\.ports.count) == [0, 0, 1, 0])
+    }
+
+    @Test func longNamesAreShortenedAndStillResolve() throws {
+        let long = String(repeating: "n", count: 60)
+        let app = try translate(
+            "name: \(long)\nservices: {\(long)1: {image: x}, \(long)2: {image: x, depends_on: [\(long)1]}}"
+        ).app()
+        #expect(app.services.map(\.aliases) == [[long + "1"], [long + "2"]])
+        #expect(app.services[1].dependsOn == [app.services[0].name: .started])
     }
 
     @Test func namesAndOrderSurvive() throws {
@@ -207,7 +256,7 @@ struct TranslationTests {
             version: "3"
             services:
               web:
-                build: {ssh: [default]}
+                build: {privileged: true}
                 enviroment: [A=1]
                 expose: [80]
                 volumes:
@@ -225,7 +274,7 @@ struct TranslationTests {
             """
         )
         let errors = [
-            "compose.yaml:4:13: services.web.build.ssh: is not a supported key",
+            "compose.yaml:4:13: services.web.build.privileged: is not a supported key",
             "compose.yaml:5:5: services.web.enviroment: is not a supported key; did you mean \"environment\"?",
             "compose.yaml:8:9: services.web.volumes: nodes have no Docker socket",
             "compose.yaml:9:9: services.web.volumes: ./missing.conf does not exist",
@@ -246,6 +295,8 @@ struct TranslationTests {
 
     @Test(arguments: [
         ("services: {a_b: {image: x}, a-b: {image: x}}", "same name"),
+        ("services: {a: {build: {ssh: {'a=/key,b': c}}}}", "invalid name"),
+        ("services: {a: {build: {network: 'ns:/proc/1/ns/net'}}}", "a build network"),
         ("services: {a: {image: x, volumes: ['a_b:/1', 'a-b:/2']}}", "the same volume"),
         ("services: {a: {image: x, secrets: [key]}}", "is not declared"),
         ("services: {a: {image: x, networks: [back]}}", "is not defined"),
@@ -256,7 +307,6 @@ struct TranslationTests {
         ),
         ("services: {a: {image: x, pid: host}}", "own namespaces"),
         ("services: {a: {image: x, volumes: ['./Caddyfile:/Caddyfile']}}", "./Caddyfile does not exist"),
-        ("name: \(String(repeating: "n", count: 60))\nservices: {web: {image: x}}", "shorter project name with -p"),
     ])
     func rejectsFileThatWouldChangeMeaning(text: String, message: String) {
         #expect(

@@ -48,7 +48,9 @@ package final class ProjectReader: ProjectFiles {
     }
 
     /// Returns the real path of a file or directory, if the project may use it.
-    package func resolve(_ path: String) throws(Problem) -> String {
+    ///
+    /// - Parameter name: what the question calls the path, if the user would not recognize it.
+    package func resolve(_ path: String, named name: String? = nil) throws(Problem) -> String {
         guard let real = path.realPath else {
             // A pipe, such as the shell's <(…), has no real path.
             let reason = Errno(rawValue: errno).description
@@ -60,7 +62,7 @@ package final class ProjectReader: ProjectFiles {
             throw Problem(description: "this would expose \(own), where sctl keeps your logins")
         }
         guard !allowed.withLock({ $0.contains { real.isPath(atOrBelow: $0) } }) else { return real }
-        let question = "The project uses \(real), which is not part of it. Allow it?"
+        let question = "The project uses \(name ?? real), which is not part of it. Allow it?"
         guard !declined.withLock({ $0.contains(real) }), confirm(question) else {
             declined.withLock { _ = $0.insert(real) }
             throw Problem(description: "it is outside the project; to use it, add --allow-path \(real.shellQuoted)")

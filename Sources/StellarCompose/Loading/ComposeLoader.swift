@@ -68,9 +68,10 @@ package struct ComposeLoader {
             profiles: Set(profiles.isEmpty ? listed : profiles)
         )
         project.options = options(files: paths, profiles: resolver.profiles, in: project.directory)
-        let model = reader.model(of: parsed)
-        project.inactiveServices = resolver.inactiveServices(of: model)
-        let root = resolver.resolve(model)
+        let merged = reader.model(of: parsed)
+        project.declaredServices = merged["services"] ?? project.declaredServices
+        project.inactiveServices = resolver.inactiveServices(of: merged)
+        let root = resolver.resolve(merged)
         if context.isUsable { project.root = root }
         return project
     }

@@ -13,6 +13,8 @@ package struct ComposeModel: Sendable {
     /// Unlike in that output, unknown keys and extensions are kept, `$` is not escaped, no default network is added, and
     /// relative paths stay relative to ``directory`` and start with `./` or `../`. Booleans and numbers may be strings.
     package var root: JSONNode
+    /// The `services` mapping before profiles are applied and environments are resolved.
+    var declaredServices = JSONNode(.null)
     /// The variables for interpolation: those of the process, over those of `.env` or the `--env-file` options.
     package var environment: [String: String] = [:]
     /// The command-line options that select the same files and profiles, with paths relative to ``directory``.

@@ -166,6 +166,7 @@ struct Normalizer {
         guard (1...3).contains(parts.count) else {
             return context.reject(place, expected: "SOURCE[:TARGET[:PERMISSIONS]]")
         }
+        if parts.count == 2, parts[1].allSatisfy("rwm".contains) { parts.insert(parts[0], at: 1) }
         if parts.count == 1 { parts.append(entry["target"].flatMap(context.text) ?? source) }
         if parts.count == 2 { parts.append(entry["permissions"].flatMap(context.text) ?? "rwm") }
         return place.node.with(.string(parts.joined(separator: ":")))
@@ -200,9 +201,22 @@ struct Normalizer {
             case "context":
                 value.node.scalarText.map { $0.isEmpty || LexicalPath.isRemote($0) } == true ? value.node : path(value)
             case "args": dictionary(value, missing: .null)
+            case "additional_contexts", "ssh": buildInputs(value)
+            case "secrets": value.mapItems { longForm($0, key: "source")?.node }
+            case "extra_hosts": extraHosts(value)
             case "labels": dictionary(value, missing: .string(""))
             default: value.node
             }
+        }
+    }
+
+    /// A mapping whose values are paths, unless they are empty or name a URL, an image or a service.
+    private func buildInputs(_ place: Located) -> JSONNode? {
+        guard let inputs = dictionary(place, missing: .string("")) else { return nil }
+        return Located(inputs, path: place.path).mapMembers { _, input in
+            let text = input.node.scalarText ?? ""
+            let isReference = text.contains("://") || text.hasPrefix("service:") || LexicalPath.isRemote(text)
+            return text.isEmpty || isReference ? input.node : path(input)
         }
     }
 

@@ -44,14 +44,18 @@ package struct ComposeKey: Sendable {
         ComposeKey(
             "build",
             as: .translated { $0.build($1) },
-            "`context`, `dockerfile`, `target` and `args`; see [Images](../Guides/Images.md)"
+            "see [Images](../Guides/Images.md)"
         ),
         ComposeKey("command", "entrypoint", as: elsewhere),
         ComposeKey("environment", as: field("process.env", \.asAssignments), "values may contain `secret://NAME`"),
         ComposeKey("env_file", "extends", "profiles", as: elsewhere),
         ComposeKey("user", as: field("process.user", \.asString)),
         ComposeKey("working_dir", as: field("process.workdir", \.asString)),
-        ComposeKey("labels", as: .translated { $0.labels($1) }, "Traefik labels have no effect; use `x-ports`"),
+        ComposeKey(
+            "labels",
+            as: field("labels", \.asAssignments),
+            "[Traefik labels](../Guides/Traefik.md) become endpoints"
+        ),
         ComposeKey("init", "privileged", "read_only", "stdin_open", "tty", as: sameFlag),
         ComposeKey("devices", "dns", "dns_search", "extra_hosts", "group_add", as: sameList),
         ComposeKey("cap_add", as: field("capabilities.add", \.asStrings), "`NET_RAW` is not granted by default"),
@@ -70,6 +74,8 @@ package struct ComposeKey: Sendable {
             "also reserves the memory on the node"
         ),
         ComposeKey("cpus", as: .translated { $0.limit("resources.cpu", $1) }),
+        ComposeKey("cpu_quota", as: .translated { $0.cpuQuota($1) }, "becomes `cpus`"),
+        ComposeKey("cpu_period", as: elsewhere, "only scales `cpu_quota`"),
         ComposeKey("pids_limit", as: .translated { $0.limit("resources.pids", $1) }, "the default is 4096"),
         ComposeKey("oom_score_adj", as: field("resources.oom_score_adj", \.asNumber)),
         ComposeKey(
@@ -121,6 +127,7 @@ package struct ComposeKey: Sendable {
         ),
         ComposeKey("x-stellar", as: elsewhere, "any field of the [app file](AppFile.md)"),
 
+        ComposeKey("cpu_count", "cpu_percent", as: .ignored, "Docker applies them only on Windows"),
         ComposeKey("expose", as: .ignored, "services on the same network can already reach all ports"),
         ComposeKey(
             "annotations",
@@ -148,10 +155,6 @@ package struct ComposeKey: Sendable {
         ComposeKey("external_links", as: .refused(), "put both services on an external network"),
         ComposeKey("post_start", "pre_stop", as: .refused(), "use `pre_start`, or run the command from the entrypoint"),
         ComposeKey(
-            "cpu_count",
-            "cpu_percent",
-            "cpu_period",
-            "cpu_quota",
             "cpu_rt_period",
             "cpu_rt_runtime",
             "cpuset",

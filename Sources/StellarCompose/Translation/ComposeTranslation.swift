@@ -12,7 +12,7 @@ package struct ComposeTranslation: Sendable {
     /// Translates a project.
     package init(_ project: ComposeModel, files: any ProjectFiles) {
         var translator = ProjectTranslator(project, files: files)
-        name = Name.suggestion(for: project.name)
+        name = translator.names.app
         guard !project.root.isNull else {
             document = project.root
             diagnostics = project.diagnostics
@@ -48,11 +48,15 @@ struct ProjectTranslator {
     private(set) var mountedPaths: [MountedPath] = []
     /// The services and the jobs.
     let services: [ComposeValue]
+    /// The services of all profiles.
+    let declaredServices: [ComposeValue]
     var diagnostics = Diagnostics()
     /// The compose name or path behind each volume name that has been given out.
     var volumeSources: [String: String] = [:]
     /// The service that each DNS name belongs to, by the name in lower case.
     var nameOwners: [String: String] = [:]
+
+    var names: ComposeNames { ComposeNames(project: name) }
 
     init(_ project: ComposeModel, files: any ProjectFiles) {
         let root = ComposeValue(node: project.root, offset: project.root.offset)
@@ -63,6 +67,7 @@ struct ProjectTranslator {
         self.files = files
         home = project.environment["HOME"].flatMap { $0.pathParts.isEmpty ? nil : $0 }
         services = ["services", "jobs", "x-jobs"].flatMap { root[$0]?.entries ?? [] }
+        declaredServices = ComposeValue(node: project.declaredServices, path: "services", offset: 0).entries
         mountedPaths = findMountedPaths()
     }
 
@@ -73,14 +78,28 @@ struct ProjectTranslator {
             ignores: ["version"]
         )
         for service in services {
-            for name in Set([service.key.lowercased(), Name.suggestion(for: service.key)]) {
+            for name in Set([service.key.lowercased(), names.service(service.key)]) {
                 guard let other = nameOwners.updateValue(service.key, forKey: name) else { continue }
                 diagnostics.refuse(service, "has the same name in Stellar as \(quoted(other)); rename one of them")
             }
         }
+        if appName != Name.suggestion(for: name) {
+            diagnostics.note(
+                "The project's name is too long, so the app is named \(appName). To choose a name, use -p."
+            )
+        }
         var app = root.with(["name": root.with(appName), "services": root.with(.array([]))])
-        for service in services {
+        let traefik = TraefikTranslator(self, declared: declaredServices)
+        let endpoints = traefik.endpoints(diagnostics: &diagnostics)
+        let unusable = traefik.unusableServers
+        for var service in services {
+            if unusable.contains(service.key) {
+                diagnostics.refuse(service, TraefikTranslator.adviceToLeaveOut)
+                // Advice about its other keys, such as the Docker socket, would mislead.
+                service.node = service.with(["image": service["image"]?.node])
+            }
             var translator = ServiceTranslator(service, in: self)
+            for endpoint in endpoints[service.key] ?? [] { translator.output.append(endpoint, to: "endpoints") }
             app.append(translator.translate(), to: "services")
             self = translator.project
         }
@@ -106,7 +125,11 @@ struct ProjectTranslator {
                 || service.node.text(indented: false).contains("secret://\(secret.key)")
         }
         guard isUsed else {
-            diagnostics.ignore(secret, as: "unused secrets")
+            // A secret that only builds use stays on this machine.
+            let grants = services.flatMap { $0["build"]?["secrets"]?.items ?? [] }
+            if !grants.contains(where: { $0["source"]?.text == secret.key }) {
+                diagnostics.ignore(secret, as: "unused secrets")
+            }
             return nil
         }
         if secret["x-generate"]?.flag == true { return secret.with(["generate": secret.with(.bool(true))]) }
@@ -156,11 +179,6 @@ struct ProjectTranslator {
             guard let service else { return Diagnostic(.error, error.path, at: offset, error.message) }
             let key = service.entries.last { entry in offset.map(entry.contains(offset:)) ?? false }
             let field = error.path.drop { $0 != "." }
-            if error.message.hasPrefix("the container id") {
-                let message =
-                    "with the project's name, this name is too long; choose a shorter project name with -p NAME"
-                return Diagnostic(.error, service.path, at: offset, message)
-            }
             if let key, key.key == "x-stellar" {
                 return Diagnostic(.error, key.path + field, at: offset, error.message)
             }

@@ -289,8 +289,9 @@ extension ProjectTranslator {
         return parents.first { files.isSameDirectory($0, directory) }.map { LexicalPath.relative(path, to: $0) }
     }
 
+    /// This includes inactive profiles, so that a directory remains a volume while the service that fills it is left out.
     func findMountedPaths() -> [MountedPath] {
-        services.flatMap { service in
+        (services + declaredServices).flatMap { service in
             (service["volumes"]?.items ?? []).compactMap { mount in
                 guard let source = mount["source"]?.text, mount["content"] == nil else { return nil }
                 let path = mount["type"]?.text == "bind" ? source : root["volumes"]?[source]?.boundDevice

@@ -12,7 +12,7 @@ extension ServiceTranslator {
         let key = name.lowercased()
         let isListed = ComposeValue(node: output, offset: 0)["aliases"]?.items.contains { $0.text.lowercased() == key }
         // A job has no address.
-        guard !isJob, !name.isEmpty, key != Name.suggestion(for: service.key), isListed != true,
+        guard !isJob, !name.isEmpty, key != project.names.service(service.key), isListed != true,
             networkMode != "none"
         else { return }
         if let owner = project.nameOwners[key], owner != service.key {
@@ -82,7 +82,7 @@ extension ServiceTranslator {
             return diagnostics.refuse(network, "is Docker's network \(quoted(name)); use network_mode: \(name)")
         }
         // Other projects know the network by Docker's name for it, even if the app had to be named differently.
-        let isOwn = name == ServiceNetwork(name: network.key).clusterName(in: Name.suggestion(for: project.name))
+        let isOwn = name == ServiceNetwork(name: network.key).clusterName(in: project.names.app)
         let long = network.with([
             "name": network.with(isOwn ? network.key : name),
             "external": isOwn ? nil : network.with(.bool(true)),
@@ -144,7 +144,9 @@ extension ServiceTranslator {
                 let advice = "Other services do not need that; remove it, or write 127.0.0.1:\(published):\(target)"
                 diagnostics.warn(port, "port \(published) opens a database on all addresses of every node. \(advice)")
             }
-            let text = "\(address)\(published):\(target)"
+            // For a single container port, Docker picks one host port from a range.
+            let chosen = target.contains("-") ? published[...] : published.prefix { $0 != "-" }
+            let text = "\(address)\(chosen):\(target)"
             guard seen.insert(text).inserted else { continue }
             publish(text, isOnHost: port["mode"]?.text == "host", at: port)
         }
@@ -170,22 +172,11 @@ extension ServiceTranslator {
             to: "ports"
         )
     }
-
-    /// Suggests `x-ports` for a service that expects Traefik to route requests to it.
-    mutating func checkTraefikLabels(_ labels: ComposeValue) {
-        let text = labels.node.text(indented: false)
-        guard service["x-ports"] == nil, let host = text.firstMatch(of: /Host\(`([^`]+)`/)?.1 else { return }
-        let port = text.firstMatch(of: /server\.port\W+(\d+)/)?.1 ?? "PORT"
-        diagnostics.warn(
-            labels,
-            "Traefik labels have no effect. To serve this host, add x-ports: [\(host):\(port)/https]"
-        )
-    }
 }
 
 extension ComposeValue {
     /// Whether an item of `x-ports` is for the proxy.
-    fileprivate var isWebEndpoint: Bool {
+    var isWebEndpoint: Bool {
         isMapping || text.hasSuffix("/http") || text.hasSuffix("/https")
             || !text.hasPrefix("[") && text.prefix { $0 != ":" && $0 != "/" }.contains(where: \.isLetter)
     }

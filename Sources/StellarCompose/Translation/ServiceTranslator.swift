@@ -33,7 +33,7 @@ struct ServiceTranslator {
     }
 
     mutating func translate() -> JSONNode {
-        output.set("name", to: JSONNode(.string(Name.suggestion(for: service.key)), offset: service.offset))
+        output.set("name", to: JSONNode(.string(project.names.service(service.key)), offset: service.offset))
         diagnostics.check(service, reads: ComposeKey.names)
         addAlias(service.key, at: service)
         // An empty value usually comes from an unset variable, and means the default.
@@ -44,7 +44,8 @@ struct ServiceTranslator {
             case .translated(let translate): translate(&self, entry)
             case .ignored: diagnostics.ignore(entry)
             case .warned: diagnostics.warn(entry, "has no effect; \(remark)")
-            case .refused(let harmless) where harmless.contains(entry.text): diagnostics.ignore(entry)
+            case .refused(let harmless) where harmless.contains(entry.text) || entry.items.isEmpty:
+                diagnostics.ignore(entry)
             case .refused: diagnostics.refuse(entry, "is not supported; \(remark)")
             }
         }
@@ -55,6 +56,7 @@ struct ServiceTranslator {
         if service["stop_grace_period"] == nil {
             output.set("stop_grace_period", to: service.with(Self.stopGracePeriod))
         }
+        simplify()
         if let native = service["x-stellar"] { output.merge(native.node) }
         if !isJob { lifeCycleDefaults() }
         return output
@@ -75,37 +77,17 @@ struct ServiceTranslator {
         output.set("process.args", to: command)
     }
 
-    mutating func build(_ value: ComposeValue) {
-        let cacheKeys = ["no_cache", "pull"]
-        diagnostics.check(
-            value,
-            reads: ["context", "dockerfile", "target", "args"] + cacheKeys,
-            ignores: ["cache_from", "cache_to", "labels", "platforms", "tags"]
-        )
-        for key in cacheKeys.compactMap({ value[$0] }) where key.flag == true {
-            diagnostics.warn(key, "has no effect; the builder uses its cache and the base images that it has")
-        }
-        // An argument whose variable is not set has no value, so that the Dockerfile's default applies.
-        let args = value["args"].map {
-            $0.with(.array($0.entries.filter { !$0.isNull }.map { $0.with("\($0.key)=\($0.text)") }))
-        }
-        let build = value.with([
-            "context": value["context"]?.node, "dockerfile": value["dockerfile"]?.asString,
-            "target": value["target"]?.asString, "args": args,
-        ])
-        output.set("build", to: build)
-    }
-
     mutating func pullPolicy(_ value: ComposeValue) {
         if ["daily", "weekly", "refresh"].contains(value.text) || value.text.hasPrefix("every_") {
             return diagnostics.ignore(value)
         }
-        guard value.text != "build" || service["build"] == nil else { return }
+        guard value.text != "build" else { return }
         output.set("pull_policy", to: value.text == "if_not_present" ? value.with("missing") : value.node)
     }
 
     mutating func platform(_ value: ComposeValue) {
-        guard !value.text.hasPrefix("linux") else { return diagnostics.ignore(value) }
+        let prefixes = ["linux", "amd64", "x86_64", "arm", "aarch64"]
+        guard !prefixes.contains(where: value.text.lowercased().hasPrefix) else { return diagnostics.ignore(value) }
         diagnostics.refuse(value, "is not supported; Stellar runs only Linux images")
     }
 
@@ -113,11 +95,6 @@ struct ServiceTranslator {
         if value.text == "runc" { return diagnostics.ignore(value) }
         if value.text.hasPrefix("io.containerd.") { return output.set("runtime", to: value.node) }
         diagnostics.refuse(value, "must be the name of a containerd runtime, such as io.containerd.runsc.v1")
-    }
-
-    mutating func labels(_ value: ComposeValue) {
-        output.set("labels", to: value.asAssignments)
-        checkTraefikLabels(value)
     }
 
     mutating func securityOptions(_ value: ComposeValue) {
@@ -198,7 +175,7 @@ struct ServiceTranslator {
             let exists = project.services.contains { $0.key == dependency.key }
             guard exists || dependency["required"]?.flag != false else { continue }
             let condition = dependency["condition"]?.node ?? dependency.with(DependencyCondition.started.rawValue)
-            output.merge(value.with(["depends_on": value.with([Name.suggestion(for: dependency.key): condition])]))
+            output.merge(value.with(["depends_on": value.with([project.names.service(dependency.key): condition])]))
         }
     }
 
@@ -300,9 +277,8 @@ struct ServiceTranslator {
         if let replicas = value["replicas"] { output.set("replicas", to: replicas.asNumber) }
         if let resources = value["resources"] { self.resources(resources) }
         if let placement = value["placement"] { self.placement(placement) }
-        if let labels = value["labels"] {
-            diagnostics.ignore(labels, as: "deploy.labels")
-            checkTraefikLabels(labels)
+        for label in value["labels"]?.entries ?? [] where !label.key.hasPrefix("traefik.") {
+            diagnostics.ignore(label, as: "deploy.labels")
         }
         if let policy = value["restart_policy"] {
             diagnostics.check(policy, reads: ["condition", "max_attempts"], ignores: ["delay", "window"])

@@ -41,10 +41,10 @@ extension AppDecoder {
 
     mutating func hostname(_ fields: DocumentReader.Fields) -> String? {
         guard let text = reader.string(fields, "hostname"), !text.isEmpty else { return nil }
-        if Name.isHostName(text), text.utf8.count <= ContainerID.maximumLength { return text }
+        if Name.isAlias(text), text.utf8.count <= ContainerID.maximumLength { return text }
         let message =
-            "invalid host name \(quoted(text)): use up to \(ContainerID.maximumLength) letters, digits, hyphens and "
-            + "dots"
+            "invalid host name \(quoted(text)): use up to \(ContainerID.maximumLength) letters, digits, hyphens, "
+            + "underscores and dots"
         reader.report(fields.path("hostname"), at: fields.offset("hostname"), message)
         return nil
     }
@@ -69,7 +69,7 @@ extension AppDecoder {
         for (text, place) in limitedStrings(fields, "extra_hosts", of: "strings such as \"db=10.0.0.5\"") {
             let name = text.prefix { $0 != "=" && $0 != ":" }
             let address = String(text.dropFirst(name.utf8.count + 1))
-            if Name.isHostName(String(name)), address == HostEntry.hostGateway || Self.isAddress(address) {
+            if Name.isAlias(String(name)), address == HostEntry.hostGateway || Self.isAddress(address) {
                 entries.append(HostEntry(name: String(name), address: address))
             } else {
                 let message = "invalid host entry \(quoted(text)): use NAME=ADDRESS, such as \"db=10.0.0.5\""

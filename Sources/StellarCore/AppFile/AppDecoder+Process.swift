@@ -68,7 +68,7 @@ extension AppDecoder {
         var seen: Set<String> = []
         for (text, place) in limitedStrings(fields, "env", of: "strings such as \"KEY=value\"") {
             let key = String(text.prefix { $0 != "=" })
-            if key.isEmpty || !text.contains("=") || key.contains(where: \.isWhitespace) {
+            if key.isEmpty || !text.contains("=") || key.contains(where: { $0.isWhitespace && $0 != " " }) {
                 reader.report(
                     place.path,
                     at: place.node.offset,

@@ -130,7 +130,9 @@ struct AppDecoder {
     /// - Parameter reserved: Whether to reject the keys that the daemon reserves for container labels.
     mutating func check(labelKey key: String, value: String, _ place: DocumentReader.Place, reserved: Bool) -> Bool {
         var problem: String?
-        if key.unicodeScalars.contains(where: { $0.properties.isWhitespace || $0.value < 0x20 }) {
+        // As in Docker, the key of a container label may contain spaces.
+        let scalars = key.unicodeScalars.filter { !reserved || $0 != " " }
+        if scalars.contains(where: { $0.properties.isWhitespace || $0.value < 0x20 }) {
             problem = "the label key \(quoted(key)) contains white space or a control character; remove it"
         } else if key.utf8.count + value.utf8.count > Labels.maximumBytes {
             let bytes = key.utf8.count + value.utf8.count

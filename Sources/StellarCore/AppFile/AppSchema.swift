@@ -89,6 +89,20 @@ enum AppSchema {
         ("dockerfile", .string.described("The Dockerfile, relative to the context. Default: `Dockerfile`.")),
         ("target", .string.described("The stage to build. Default: the last stage.")),
         ("args", .strings.described("Build arguments, as `KEY=value`.")),
+        ("dockerfile_inline", .string.described("The text of the Dockerfile. Use this instead of `dockerfile`.")),
+        (
+            "additional_contexts",
+            .stringMap.described("Contexts by name: a directory, a URL, `docker-image://IMAGE` or `service:NAME`.")
+        ),
+        (
+            "secrets",
+            JSONSchema.map(of: secretSource).described("Build secrets by ID, each with `file` or `environment`.")
+        ),
+        ("ssh", .stringMap.described("The paths of SSH keys by ID. An empty path is your SSH agent.")),
+        ("network", JSONSchema.words(AppDecoder.buildNetworks).described("The network of `RUN` instructions.")),
+        ("extra_hosts", .strings.described("Entries for `/etc/hosts` during the build, as `NAME=ADDRESS`.")),
+        ("pull", .boolean.described("If true, base images are pulled even if the builder has them.")),
+        ("no_cache", .boolean.described("If true, the build cache is not used.")),
     ])
     .described(
         """

@@ -10,6 +10,22 @@ public struct ImageBuild: Sendable, Hashable {
     public var target: String?
     /// Build arguments, as `KEY=value`.
     public var args: [String] = []
+    /// The text of the Dockerfile, instead of ``dockerfile``.
+    public var inlineDockerfile: String?
+    /// Further contexts by name: a directory, a URL, `docker-image://IMAGE` or `service:NAME`.
+    public var additionalContexts: [String: String] = [:]
+    /// The files and environment variables for `RUN --mount=type=secret`, by ID.
+    public var secrets: [String: SecretSource] = [:]
+    /// The paths of the keys or agent sockets for `RUN --mount=type=ssh`, by ID. An empty path is the user's SSH agent.
+    public var ssh: [String: String] = [:]
+    /// The network of `RUN` instructions: `default`, `host` or `none`.
+    public var network: String?
+    /// Entries for /etc/hosts during the build.
+    public var extraHosts: [HostEntry] = []
+    /// Whether base images are pulled even if the builder has them.
+    public var pullsBaseImages = false
+    /// Whether every instruction runs again.
+    public var ignoresCache = false
 
     /// Creates a build with the builder's defaults.
     public init(context: String) {

@@ -29,6 +29,29 @@ struct BuiltCodeTests {
         printf '[storage]\ndriver = "vfs"\ngraphroot = "%s/graph"\nrunroot = "%s/run"\n' ~ ~ > ~/storage.conf
         """#
 
+    /// A version of the project whose build fails unless it gets all of its inputs.
+    private static let inputs = #"""
+        mkdir -p extra; [ -f key ] || ssh-keygen -qt ed25519 -N '' -f key
+        mv compose.yaml old.yaml
+        cat > compose.yaml << 'END'
+        services:
+          base:
+            extends: {file: old.yaml, service: base}
+          app:
+            extends: {file: old.yaml, service: app}
+            build:
+              additional_contexts: {parent: "service:base", extra: extra}
+              secrets: [token]
+              ssh: [default=key]
+              network: host
+              dockerfile_inline: |
+                FROM parent
+                RUN --mount=type=secret,id=token --mount=type=ssh --mount=type=bind,from=extra,target=/e \
+                  ["/busybox", "sh", "-c", "test -S \"$$SSH_AUTH_SOCK\" && /busybox cat /run/secrets/token /e/n > /version"]
+        secrets: {token: {environment: NAME}}
+        END
+        """#
+
     @Test func baseImageAndArgumentsAreCurrent() async throws {
         let programs = try #require(NewestPrograms.directory) + "/usr"
         try await StellarCluster.with(2, containerd: .shared) { cluster in
@@ -51,6 +74,13 @@ struct BuiltCodeTests {
                         "cd shop; echo \(version) > base/version; \(deploy); curl -sm 20 --noproxy '*' \(node.address):8080"
                     )
                     #expect(result.output == "\(version) \(isFromShell ? "shell" : "file")\n", "\(builder): \(result)")
+                }
+                for (round, builder) in [buildah, buildah, docker].enumerated() {
+                    let deploy = "echo \(round) > extra/n; \(builder) sctl deploy; mv old.yaml compose.yaml"
+                    let result = try await laptop.asUser(
+                        "cd shop; \(Self.inputs)\n\(deploy); curl -sm 20 --noproxy '*' \(node.address):8080"
+                    )
+                    #expect(result.output == "file\(round)\n", "\(builder): \(result)")
                 }
             }
 

@@ -29,6 +29,10 @@ struct ProjectReaderTests {
         "service 'secrets: [s]' 'secrets: {s: {file: ../private/env}}'",
         #"service 'volumes: ["../private/env:/env:ro"]'"#,
         "service 'build: ../private'",
+        "service 'build: {additional_contexts: [a=../private]}'",
+        "service 'build: {secrets: [s]}' 'secrets: {s: {file: ../private/env}}'",
+        "service 'build: {ssh: [a=../private/env]}'",
+        "export SSH_AUTH_SOCK=~/private/env; service 'build: {ssh: [default]}'",
         "service 'build: {context: ., dockerfile: ../private/Dockerfile}'",
         "service 'build: .'; ln -s ../private/Dockerfile .",
         #"mkdir http:; ln -s ~/private http:/x; service 'build: "http://x"'"#,
@@ -60,6 +64,13 @@ struct ProjectReaderTests {
     func loginsAreNeverRead(script: String) async throws {
         let errors = try await deploy(after: script, "--allow-path /")
         #expect(errors.contains("where sctl keeps your logins"), "\(errors)")
+    }
+
+    @Test func sshKeyCannotNameSecondPath() async throws {
+        let errors = try await deploy(
+            after: "mkdir -p k,/etc; touch k,/etc/key; ln -s k,/etc/key id; service 'build: {ssh: [a=id]}'"
+        )
+        #expect(errors.contains("must not contain"), "\(errors)")
     }
 
     @Test(arguments: ["a.in", "link"])

@@ -133,7 +133,7 @@ import Testing
             (#""replicas":1e999999999"#, "replicas", ["1e999999999", "0-10000"]),
             (#""pull_policy":"sometimes""#, "pull_policy", [#""sometimes""#, #""always""#]),
             (#""stop_signal":"SIGNOT""#, "stop_signal", [#""SIGNOT""#, #""SIGQUIT""#]),
-            (#""hostname":"a_b""#, "hostname", [#""a_b""#, "64"]),
+            (#""hostname":"a b""#, "hostname", [#""a b""#, "64"]),
             (#""extra_hosts":["db"]"#, "extra_hosts[0]", [#""db""#, #""db=10.0.0.5""#]),
             (#""extra_hosts":["db=host"]"#, "extra_hosts[0]", [#""db=host""#]),
             (#""ports":[{"port":"80"}]"#, "ports[0].port", [#""80:80""#]),
@@ -316,7 +316,7 @@ import Testing
             (#""stop_grace_period":"-1s""#, "stop_grace_period", [#""-1s""#, "0s", "1h0m0s"]),
             (#""process":{"gid":0,"user":"www"}"#, "process.user", [#""user""#, #""gid""#]),
             (#""process":{"user":"a/b"}"#, "process.user", [#""a/b""#, "NAME:GROUP"]),
-            (#""process":{"env":["A B=1"]}"#, "process.env[0]", [#""A B=1""#, "KEY=value"]),
+            (#""process":{"env":["A\nB=1"]}"#, "process.env[0]", [#""A\u{a}B=1""#, "KEY=value"]),
             (#""process":{"workdir":"/\#(long(4095))"}"#, "process.workdir", ["4096", "4095"]),
             (#""labels":["containerd.io/x=y"]"#, "labels[0]", [#""containerd.io/x""#, "containerd.io/"]),
             (

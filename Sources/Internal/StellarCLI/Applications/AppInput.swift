@@ -94,6 +94,7 @@ extension ComposeProject {
             resolving: &project.app,
             in: directory,
             reader: document.reader,
+            variables: document.environment,
             isEnabled: buildsImages
         )
         // An exported app keeps the options of the version that it came from.

@@ -13,10 +13,12 @@ struct ServiceBuilds {
         var settings: ImageBuild
         /// The name that Docker Compose gives the image, by which other Dockerfiles can use it.
         var localName: String
-        /// nil for a remote context.
-        var dockerfile: (path: String, contents: Dockerfile)?
+        /// nil for a remote context. An inline Dockerfile has no path.
+        var dockerfile: (path: String?, contents: Dockerfile)?
         /// The images that the Dockerfile uses, in the form of ``localName``.
         var bases: Set<String>
+        /// The values of the build secrets, by ID.
+        var secrets: [String: [UInt8]]
 
         /// The names by which the Dockerfile uses another build's image. Stellar's names have hyphens for Compose's underscores.
         func names(for other: Build) -> Set<String> {
@@ -34,8 +36,21 @@ struct ServiceBuilds {
     ///
     /// - Parameters:
     ///   - directory: the absolute path of the project directory.
+    ///   - variables: the environment that build secrets can read.
     ///   - isEnabled: if false, there are no builds, and a service that names an image uses it like any other service.
-    init(resolving app: inout App, in directory: String, reader: ProjectReader, isEnabled: Bool) throws {
+    init(
+        resolving app: inout App,
+        in directory: String,
+        reader: ProjectReader,
+        variables: [String: String],
+        isEnabled: Bool
+    ) throws {
+        var localNames: [String: String] = [:]
+        for service in app.services where service.build != nil {
+            let isUnnamed = ImageReference(service.image)?.isPushed == true
+            localNames[service.name] =
+                isUnnamed ? "\(app.name)-\(service.name):latest" : Self.shortName(of: service.image)
+        }
         for (index, service) in app.services.enumerated() {
             guard var settings = service.build else { continue }
             let name = "\(app.name).\(service.name)"
@@ -46,6 +61,11 @@ struct ServiceBuilds {
             if isEnabled || ImageReference(service.image)?.isPushed == true { app.services[index].image = image }
             guard isEnabled else { continue }
             try Self.resolve(&settings, of: name, in: directory, reader: reader)
+            let inputs = BuildInputs(service: name, directory: directory, reader: reader)
+            settings.ssh = try settings.ssh.mapValues(inputs.sshPath)
+            settings.additionalContexts = try settings.additionalContexts.mapValues {
+                try inputs.context($0, images: localNames)
+            }
             if let other = builds.first(where: { $0.image == image }) {
                 guard other.settings == settings else {
                     let advice = "give the images different names"
@@ -55,18 +75,17 @@ struct ServiceBuilds {
                     )
                 }
             } else {
-                let isUnnamed = ImageReference(service.image)?.isPushed == true
-                let local =
-                    isUnnamed ? "\(app.name)-\(service.name):latest" : Self.shortName(of: service.image) ?? image
+                let images = settings.additionalContexts.values.compactMap(BuildInputs.image)
                 let dockerfile = Self.dockerfile(of: settings, reader: reader)
                 builds.append(
                     Build(
                         service: name,
                         image: image,
                         settings: settings,
-                        localName: local,
+                        localName: localNames[service.name] ?? image,
                         dockerfile: dockerfile,
-                        bases: Set(dockerfile?.contents.sources.compactMap(Self.shortName) ?? [])
+                        bases: Set((images + (dockerfile?.contents.sources ?? [])).compactMap(Self.shortName)),
+                        secrets: try settings.secrets.mapValues { try inputs.secret($0, variables: variables) }
                     )
                 )
             }
@@ -91,7 +110,8 @@ struct ServiceBuilds {
     private static func dockerfile(
         of settings: ImageBuild,
         reader: ProjectReader
-    ) -> (path: String, contents: Dockerfile)? {
+    ) -> (path: String?, contents: Dockerfile)? {
+        if let text = settings.inlineDockerfile { return (nil, Dockerfile(text, arguments: settings.args)) }
         let paths = settings.dockerfile.map { [$0] } ?? defaultFiles.map { "\(settings.context)/\($0)" }
         for path in paths where path.isAbsolutePath {
             guard let bytes = try? reader.read(path, limit: AppFile.maximumSize) else { continue }
@@ -147,8 +167,13 @@ extension Verb {
         // A tag of its own identifies each result, even if another build moves the image's name meanwhile.
         let tags = builds.map { _ in "stellar-build:\(UInt64.random(in: 0 ... .max))" }
         defer { tool.untag(tags) }
-        for (build, tag) in zip(builds, tags) {
+        for (var build, tag) in zip(builds, tags) {
             console.note("Building \(build.image) for \(platform)".singleLine)
+            // Pulling would replace the project's own base image with a registry's image of the same name.
+            if build.settings.pullsBaseImages, builds.contains(where: { !build.names(for: $0).isEmpty }) {
+                console.note("Not pulling its base images, because this project builds one of them")
+                build.settings.pullsBaseImages = false
+            }
             // For Buildah and Podman, a short name and its full form are different names.
             let names = Set(builds.flatMap { $0.names(for: build) }).flatMap {
                 [$0, ImageReference($0)?.description ?? $0]

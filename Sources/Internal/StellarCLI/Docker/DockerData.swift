@@ -1,3 +1,4 @@
+import StellarCompose
 import StellarCore
 
 /// A directory or file on the Docker host, and the volume that it becomes.
@@ -19,12 +20,7 @@ struct DockerData: Equatable {
     ) throws -> [VolumeID: String] {
         var paths: [VolumeID: String] = [:]
         for (key, containers) in Dictionary(grouping: containers, by: { $0[compose: "service"] }) {
-            guard let service = app.service(named: Name.suggestion(for: key)) else {
-                guard containers.contains(where: \.isRunning) else { continue }
-                throw refusal(
-                    "Docker runs the service \(key), but this deploy does not include it; enable its profile, or stop it"
-                )
-            }
+            guard let service = containers[0].service(in: app) else { continue }
             let numbered = containers.sorted {
                 Int($0[compose: "container-number"]) ?? 0 < Int($1[compose: "container-number"]) ?? 0
             }
@@ -81,4 +77,10 @@ struct DockerData: Equatable {
     private static let sameFiles = "deploy the compose files that Docker runs"
 
     private static func refusal(_ message: String) -> Failure { Failure(message.singleLine, status: .conflict) }
+}
+
+extension DockerHost.Container {
+    func service(in app: App) -> Service? {
+        app.service(named: ComposeNames(project: self[compose: "project"]).service(self[compose: "service"]))
+    }
 }

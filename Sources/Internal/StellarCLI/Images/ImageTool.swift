@@ -7,6 +7,7 @@ import StellarPlatform
 struct ImageTool {
     private let program: Program
     private var isBuildah: Bool { program.name.hasSuffix("buildah") }
+    private var isDocker: Bool { program.name.hasSuffix("docker") }
 
     /// The installed tools, in order of preference. `STELLAR_BUILDER` selects one.
     private static func installed() throws -> [Self] {
@@ -46,7 +47,7 @@ struct ImageTool {
         let build = service.settings
         var arguments = ["build", "--platform=\(platform)"] + tags.map { "--tag=\($0)" }
         // The OCI format, which is the default of Podman and Buildah, drops HEALTHCHECK.
-        if !program.name.hasSuffix("docker") {
+        if !isDocker {
             arguments += ["--layers", "--format=docker"]
         } else if environmentVariable("DOCKER_BUILDKIT") != "0",
             try program.run(["build", "--load", "--help"], isQuiet: true)
@@ -56,14 +57,24 @@ struct ImageTool {
         }
         if let target = build.target { arguments.append("--target=\(target)") }
         arguments += build.args.map { "--build-arg=\($0)" }
+        arguments += build.additionalContexts.map { "--build-context=\($0)=\($1)" }
+        arguments += build.ssh.map { "--ssh=\($0)=\($1)" }
+        arguments += build.extraHosts.map { "--add-host=\($0.name):\($0.address)" }
+        if let network = build.network, network != "default" { arguments.append("--network=\(network)") }
+        if build.pullsBaseImages { arguments.append(isDocker ? "--pull" : "--pull=always") }
+        // The cache of Buildah 1.28 misses changes in a mounted context.
+        let mountsContext = build.additionalContexts.keys.contains { service.dockerfile?.contents.mounts($0) ?? true }
+        if build.ignoresCache || mountsContext && !isDocker { arguments.append("--no-cache") }
         // Docker's attestations differ in every build, so an unchanged image would get a new digest.
         setenv("BUILDX_NO_DEFAULT_ATTESTATIONS", "1", 1)
         let isBuilt = try withTemporaryDirectory { directory in
-            try program.run(
-                arguments + fileOptions(for: service, in: directory) + policyOptions(in: directory) + [
-                    "--", build.context,
-                ]
-            )
+            // Only this user can enter the directory.
+            for (id, value) in service.secrets {
+                try Data(value).write(to: URL(filePath: "\(directory)/secret-\(id)"))
+                arguments.append("--secret=id=\(id),src=\(directory)/secret-\(id)")
+            }
+            arguments += try fileOptions(for: service, in: directory) + policyOptions(in: directory)
+            return try program.run(arguments + ["--", build.context])
         }
         guard isBuilt else {
             throw Failure("\(program.name) could not build \(build.context); nothing was deployed")
@@ -72,17 +83,20 @@ struct ImageTool {
 
     /// Selects the Dockerfile, and keeps the cache of Podman and Buildah from using old values of build arguments.
     private func fileOptions(for build: ServiceBuilds.Build, in directory: String) throws -> [String] {
-        let plain = build.settings.dockerfile.map { ["--file=\($0)"] } ?? []
-        guard !program.name.hasSuffix("docker"), build.dockerfile?.contents.hasArguments ?? !build.settings.args.isEmpty
+        func option(forText text: String) throws -> [String] {
+            try text.write(toFile: "\(directory)/Dockerfile", atomically: false, encoding: .utf8)
+            return ["--file=\(directory)/Dockerfile"]
+        }
+        let named = build.settings.dockerfile.map { ["--file=\($0)"] } ?? []
+        let plain = try build.settings.inlineDockerfile.map(option) ?? named
+        guard !isDocker, build.dockerfile?.contents.hasArguments ?? !build.settings.args.isEmpty
         else { return plain }
         guard let (path, contents) = build.dockerfile, let text = contents.withArgumentLabels else {
             return plain + ["--no-cache"]
         }
-        try text.write(toFile: "\(directory)/Dockerfile", atomically: false, encoding: .utf8)
-        let ignored = ["\(path).containerignore", "\(path).dockerignore"].filter { (path: String) in
-            access(path, F_OK) == 0
-        }.prefix(1)
-        return ["--file=\(directory)/Dockerfile"] + ignored.map { "--ignorefile=\($0)" }
+        let candidates = path.map { ["\($0).containerignore", "\($0).dockerignore"] } ?? []
+        let ignored = candidates.filter { (path: String) in access(path, F_OK) == 0 }.prefix(1)
+        return try option(forText: text) + ignored.map { "--ignorefile=\($0)" }
     }
 
     /// Podman and Buildah accept any file as a base image, as in `FROM tarball:/backup.tar`. This returns the options for a copy

@@ -1,0 +1,42 @@
+import StellarCore
+
+extension ServiceTranslator {
+    mutating func build(_ value: ComposeValue) {
+        let unchanged = ["context", "dockerfile", "dockerfile_inline", "target", "network", "ssh", "extra_hosts"]
+        let flags = ["pull", "no_cache"]
+        diagnostics.check(
+            value,
+            reads: unchanged + flags + ["args", "secrets", "additional_contexts"],
+            ignores: ["cache_from", "cache_to", "labels", "platforms", "tags", "isolation", "provenance", "sbom"]
+        )
+        output.set("build", to: value.with([:]))
+        for entry in (unchanged + flags).compactMap({ value[$0] }) where entry.node.value != .string("") {
+            output.set("build.\(entry.key)", to: flags.contains(entry.key) ? entry.asBool : entry.asString)
+        }
+        // An argument whose variable is not set has no value, so that the Dockerfile's default applies.
+        for argument in value["args"]?.entries ?? [] where !argument.isNull {
+            output.append(argument.with("\(argument.key)=\(argument.text)"), to: "build.args")
+        }
+        for context in value["additional_contexts"]?.entries ?? [] {
+            let other = project.names.service(String(context.text.trimmingPrefix("service:")))
+            let source = context.text.hasPrefix("service:") ? context.with("service:\(other)") : context.node
+            output.set("build.additional_contexts", to: context.with([context.key: source]))
+        }
+        for grant in value["secrets"]?.items ?? [] {
+            diagnostics.check(grant, reads: ["source", "target"], ignores: ["uid", "gid", "mode"])
+            let name = grant["source"]?.text ?? ""
+            let secret = project.root["secrets"]?[name]
+            guard let source = secret?["file"] ?? secret?["environment"] else {
+                diagnostics.refuse(
+                    grant,
+                    "declare \(quoted(name)) in the top-level \"secrets\", with \"file\" or \"environment\""
+                )
+                continue
+            }
+            output.set(
+                "build.secrets",
+                to: grant.with([grant["target"]?.text ?? name: grant.with([source.key: source.node])])
+            )
+        }
+    }
+}
