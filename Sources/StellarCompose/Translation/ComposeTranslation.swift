@@ -103,7 +103,7 @@ struct ProjectTranslator {
             app.append(translator.translate(), to: "services")
             self = translator.project
         }
-        for name in inactiveServices { app.append(root.with(Name.suggestion(for: name)), to: "inactive_services") }
+        for name in inactiveServices { app.append(root.with(names.service(name)), to: "inactive_services") }
         checkNetworks()
         for secret in root["secrets"]?.entries ?? [] {
             guard let source = source(ofSecret: secret) else { continue }
