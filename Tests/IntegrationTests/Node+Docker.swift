@@ -12,7 +12,8 @@ extension StellarCluster.Node {
         let settings = """
             {"hosts": ["\(dockerHost)"], "data-root": "\(work)", "exec-root": "\(work)-run", "pidfile": "\(work).pid",
              "insecure-registries": ["0.0.0.0/0"], "containerd-namespace": "\(containerdNamespace)", "ip6tables": false,
-             "userland-proxy-path": "\(programs)/sbin/docker-proxy", "shutdown-timeout": 1}
+             "userland-proxy-path": "\(programs)/sbin/docker-proxy", "shutdown-timeout": 1,
+             "init-path": "/usr/bin/tini-static"}
             """
         // With its own /run and process namespace, Docker starts its own containerd and leaves nothing behind.
         let script = "mount -t tmpfs tmpfs /run && exec tini -- \(programs)/sbin/dockerd --config-file $0"

@@ -90,7 +90,11 @@ struct TranslationTests {
             "volumes: ['/srv/a:/a', '/srv/b:/b:ro']",
             #""mounts": [{"source": "/srv/a", "destination": "/a", "create": true}, {"source": "/srv/b", "destination": "/b", "options": ["ro"]}]"#
         ),
-        ("tmpfs: '/t:size=1m'", #""mounts": [{"type": "tmpfs", "destination": "/t", "options": ["size=1m"]}]"#),
+        (
+            "tmpfs: '/t:size=1m'",
+            #""mounts": [{"type": "tmpfs", "destination": "/t", "options": ["nosuid", "nodev", "noexec", "size=1m"]}]"#
+        ),
+        ("pid: host, ipc: host", #""pid": "host", "ipc": "host""#),
         (
             "healthcheck: {test: a b, interval: 5s}",
             #""health_check": {"command": ["/bin/sh", "-c", "a b"], "interval": "5s", "timeout": "30s", "start_period": "2m"}"#
@@ -181,6 +185,20 @@ struct TranslationTests {
         ).app()
         #expect(app.services.map(\.aliases) == [[long + "1"], [long + "2"]])
         #expect(app.services[1].dependsOn == [app.services[0].name: .started])
+    }
+
+    @Test func networkReferencesLeadToTheOwner() throws {
+        let app = try translate(
+            """
+            services:
+              a_vpn: {image: x, container_name: tunnel}
+              b: {image: x, network_mode: "container:tunnel", container_name: other}
+              c: {image: x, network_mode: "service:b"}
+              d: {image: x, network_mode: host}
+              e: {image: x, network_mode: "service:d"}
+            """
+        ).app()
+        #expect(app.services.map(\.networkMode) == [.cluster, .service("a-vpn"), .service("a-vpn"), .host, .host])
     }
 
     @Test func namesAndOrderSurvive() throws {
@@ -305,7 +323,9 @@ struct TranslationTests {
             "services: {a: {image: x}}\nnetworks: {default: {driver_opts: {com.docker.network.bridge.enable_icc: 'false'}}}",
             "its own network"
         ),
-        ("services: {a: {image: x, pid: host}}", "own namespaces"),
+        ("services: {a: {image: x, uts: host}}", "own namespaces"),
+        ("services: {a: {image: x, pid: 'container:b'}}", "use host"),
+        ("services: {a: {image: x, network_mode: 'container:b'}}", "service:NAME"),
         ("services: {a: {image: x, volumes: ['./Caddyfile:/Caddyfile']}}", "./Caddyfile does not exist"),
     ])
     func rejectsFileThatWouldChangeMeaning(text: String, message: String) {

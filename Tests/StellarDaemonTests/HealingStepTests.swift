@@ -49,6 +49,21 @@ struct HealingStepTests {
         ReschedulePlanner.NodeCondition(absence: .seconds(seconds))
     }
 
+    @Test(arguments: [false, true])
+    func sidecarAndOwnerMoveTogether(isSidecarPinned: Bool) {
+        var sidecar = Service.sample("proxy")
+        sidecar.networkMode = .service("web")
+        sidecar.node = isSidecarPinned ? "a" : nil
+        var before = app { $0.replicas = 1 }
+        before.app.services.append(sidecar)
+        for id in Self.ids.dropFirst() { before.assignment[id] = nil }
+        before.assignment[ContainerID(app: "demo", service: "proxy", replica: 0)] = "a"
+        let after = step(before, ["a": away(3600)])
+        let nodes = Set(after.assignment.entries.map(\.node))
+        #expect(nodes.count == 1 && nodes.contains("a") == isSidecarPinned)
+        #expect(step(after, ["a": away(3601)]) == after)
+    }
+
     @Test func replicaIsRescheduledOnlyAfterLostAfter() {
         #expect(step(app(), [:]) == app())
         #expect(step(app(), ["c": away(29)]) == app())

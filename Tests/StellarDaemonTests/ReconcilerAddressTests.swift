@@ -32,6 +32,26 @@ struct ReconcilerAddressTests {
         }
     }
 
+    @Test func sidecarIsReplacedOnlyWithItsOwner() async throws {
+        var sidecar = Service.sample("proxy")
+        sidecar.networkMode = .service("web")
+        let app = App.sample("demo", [sidecar, .sample("web")])
+        try await FakeNode.with { node in
+            try await node.run { daemon in
+                try await daemon.apps.create(app) { _ in }
+                #expect(await daemon.addresses.ids(node: FakeNode.id) == ["demo.web.0"])
+            }
+            let pid = try #require(node.host.pid("demo.proxy.0"))
+            try await node.run { daemon in _ = try await daemon.apps.create(app) { _ in } }
+            #expect(node.host.pid("demo.proxy.0") == pid)
+            node.host.state.withLock { $0.containers["demo.web.0"] = nil }
+            try await node.run { daemon in _ = try await daemon.apps.create(app) { _ in } }
+            let containers = node.host.containers
+            #expect(node.host.running == ["demo.proxy.0", "demo.web.0"])
+            #expect(containers["demo.proxy.0"]?.networkOwner == containers["demo.web.0"]?.instance)
+        }
+    }
+
     /// An older disk can have an address from an earlier spec, while the container already runs the newer spec.
     @Test func anAdoptedContainerWithoutTheNetworkHasNoAddress() async throws {
         try await FakeNode.with { node in

@@ -24,6 +24,8 @@ final class SimulatedHost: RuntimePort, NetworkPort, FilesPort, ProcessPort, Pro
         var mounts: [VolumeID: Int] = [:]
         /// The replica whose volumes a temporary container mounts.
         var volumeOwner: ContainerID?
+        var instance = ""
+        var networkOwner: String?
     }
 
     /// A process that was started.
@@ -36,6 +38,7 @@ final class SimulatedHost: RuntimePort, NetworkPort, FilesPort, ProcessPort, Pro
 
     struct State {
         var containers: [String: Container] = [:]
+        var createdContainers = 0
         var namespaces: Set<String> = []
         /// The IP address of each attached namespace, or nil if it has only a loopback interface.
         var attached: [String: IPv4Address?] = [:]
@@ -109,7 +112,9 @@ final class SimulatedHost: RuntimePort, NetworkPort, FilesPort, ProcessPort, Pro
                 },
                 specification: SpecificationHash(of: container.service),
                 grace: container.service.stopGracePeriod,
-                labels: container.service.labels
+                labels: container.service.labels,
+                instance: container.instance,
+                networkOwner: container.networkOwner
             )
         }
     }
@@ -316,7 +321,13 @@ final class SimulatedHost: RuntimePort, NetworkPort, FilesPort, ProcessPort, Pro
             let id = slot.id.description
             guard state.containers[id] == nil else { return }
             guard state.hasImage(slot.service.image) else { throw HostFault(description: "create: no image") }
-            state.containers[id] = Container(service: slot.service, volumeOwner: slot.volumeOwner)
+            state.createdContainers += 1
+            state.containers[id] = Container(
+                service: slot.service,
+                volumeOwner: slot.volumeOwner,
+                instance: "\(state.createdContainers)",
+                networkOwner: slot.sharedNetwork?.instance
+            )
         }
     }
 

@@ -57,6 +57,7 @@ extension Reconciler {
                 replica.isServing = machines[id]?.status.isServing ?? true
                 replica.isStarting = machines[id]?.status.health == .starting
                 directory.set(id, on: node.id, replica)
+                wakeSidecars(of: id)
             case .serve(let isServing):
                 guard var replica = directory.replica(id, on: node.id) else { break }
                 replica.isServing = isServing
@@ -171,6 +172,7 @@ extension Reconciler {
     }
 
     private func observe(_ slot: Slot, isBegun: Bool) async throws -> SlotObservation {
+        let shared = try await sharedNetwork(for: slot)
         let container = try await runner.runtime.container(slot.id)
         if container?.task?.isAlive != true, machines[slot.id]?.status.isOver != true {
             try checkNotShuttingDown(slot.id)
@@ -181,6 +183,7 @@ extension Reconciler {
         let isSettled = container?.task?.isAlive == true || machines[slot.id]?.status.isOver == true
         if !isSettled || container?.specification != SpecificationHash(of: slot.service) {
             try await withVolumes(of: slot) {}
+            _ = try slot.joining(shared)
         }
         if let old = container?.labels, old.dictionary != slot.service.labels.dictionary,
             container?.specification == SpecificationHash(of: slot.service)
@@ -194,6 +197,7 @@ extension Reconciler {
         }
         var observation = SlotObservation(container: container)
         observation.hasCompleted = container == nil && hasCompletedBeforeMove(slot)
+        if let container, let shared { observation.hasStaleNetwork = container.networkOwner != shared.instance }
         let report = store.report(of: slot.id, on: node.id)
         if let (status, time) = report, let task = container?.task,
             status.pid == task.pid && status.startedAt > 0
@@ -258,6 +262,7 @@ extension Reconciler {
     }
 
     private func start(_ slot: Slot, isNew: Bool, _ tokens: [SlotMachine.Token]) async throws -> SlotStepResult {
+        let slot = try await slot.joining(sharedNetwork(for: slot))
         let (id, watchers) = (slot.id, watchers)
         let report: SlotRunner.Report = { state, pull in
             watchers.report(tokens, SlotProgress(id: id, state: state, pull: pull))

@@ -19,6 +19,7 @@ extension Reconciler {
     /// Creates the container and its task. Call ``prepare(temporary:_:)`` first.
     package func make(temporary slot: Slot) async throws {
         try checkNotShuttingDown(slot.id)
+        let slot = try await slot.joining(sharedNetwork(for: slot))
         let id = slot.id.description
         do {
             let address =

@@ -89,7 +89,12 @@ package struct ComposeKey: Sendable {
         ComposeKey("configs", as: .translated { $0.configs($1) }, "from `file`, `content` or `environment`"),
         ComposeKey("secrets", as: .translated { $0.secrets($1) }, "see [Secrets](../Guides/Secrets.md)"),
         ComposeKey("ports", as: .translated { $0.ports($1) }, "a port without a host port is not published"),
-        ComposeKey("network_mode", as: .translated { $0.networkMode($1) }, "`host`, `none` and `bridge`"),
+        ComposeKey(
+            "network_mode",
+            as: .translated { $0.networkMode($1) },
+            "`host`, `none`, `bridge` and `service:NAME`"
+        ),
+        ComposeKey("ipc", "pid", as: .translated { $0.namespace($1) }, "`host`, which needs the `admin` role"),
         ComposeKey("networks", as: elsewhere, "without fixed addresses"),
         ComposeKey(
             "container_name",
@@ -164,10 +169,8 @@ package struct ComposeKey: Sendable {
         ComposeKey("gpus", "device_cgroup_rules", as: .refused(), "list the device files in `devices`"),
         ComposeKey(
             "cgroup",
-            "ipc",
-            "pid",
             "uts",
-            as: .refused(unless: ["private", "shareable"]),
+            as: .refused(unless: ["private"]),
             "each container has its own namespaces, so remove the key if the service can work without it"
         ),
         ComposeKey("userns_mode", as: .refused(unless: ["host"]), "use `userns` in `x-stellar`"),
@@ -186,6 +189,11 @@ package struct ComposeKey: Sendable {
     ]
 
     static let names = all.flatMap(\.names)
+
+    /// The keys that have an effect.
+    package static var supportedNames: [String] {
+        all.filter { if case .translated = $0.support { true } else { false } }.flatMap(\.names)
+    }
 
     /// The support table, in Markdown.
     package static var table: String {

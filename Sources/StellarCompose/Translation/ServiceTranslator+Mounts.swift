@@ -37,7 +37,9 @@ extension ServiceTranslator {
     }
 
     private mutating func tmpfs(at path: String, options: [String], from value: ComposeValue) {
-        let list = options.isEmpty ? nil : value.with(.array(options.map(value.with)))
+        // Docker's defaults.
+        let flags = ["suid", "dev", "exec"].filter { !options.contains($0) && !options.contains("no\($0)") }
+        let list = value.with(.array((flags.map { "no\($0)" } + options).map(value.with)))
         output.append(
             value.with(["type": value.with("tmpfs"), "destination": value.with(path), "options": list]),
             to: "mounts"

@@ -4,6 +4,8 @@ import StellarCore
 extension ServiceTranslator {
     /// The ports of PostgreSQL, MySQL, Redis, MongoDB, Memcached and Elasticsearch.
     private static let databasePorts = ["5432", "3306", "6379", "27017", "11211", "9200"]
+    /// The longest chain of `network_mode` references to follow. Real files have one or two, and a cycle must end.
+    private static let maximumNetworkReferences = 4
 
     /// Makes `name` resolve to this service on all of its networks.
     ///
@@ -13,7 +15,7 @@ extension ServiceTranslator {
         let isListed = ComposeValue(node: output, offset: 0)["aliases"]?.items.contains { $0.text.lowercased() == key }
         // A job has no address.
         guard !isJob, !name.isEmpty, key != project.names.service(service.key), isListed != true,
-            networkMode != "none"
+            networkMode != "none", !networkMode.hasPrefix("service:")
         else { return }
         if let owner = project.nameOwners[key], owner != service.key {
             if !isOptional {
@@ -46,7 +48,19 @@ extension ServiceTranslator {
         return [ComposeValue(node: service.with(.null), key: "default", path: service.path, offset: service.offset)]
     }
 
-    private var networkMode: String { service["network_mode"]?.text ?? "" }
+    /// The value of `network_mode`. A reference to another container is followed to the owner of the network.
+    private var networkMode: String {
+        var mode = service["network_mode"]?.text ?? ""
+        func isNamed(_ other: ComposeValue) -> Bool {
+            mode == "service:\(other.key)" || mode == other["container_name"].map { "container:\($0.text)" }
+        }
+        for _ in 0..<Self.maximumNetworkReferences where mode.contains(":") {
+            guard let owner = project.services.first(where: isNamed) else { break }
+            mode = owner["network_mode"]?.text ?? ""
+            if mode != "host", !mode.contains(":") { return "service:\(project.names.service(owner.key))" }
+        }
+        return mode
+    }
 
     mutating func networks() {
         if !networkMode.isEmpty, let network = memberships.first {
@@ -93,8 +107,8 @@ extension ServiceTranslator {
     }
 
     mutating func networkMode(_ value: ComposeValue) {
-        switch value.text {
-        case "host": output.set("network", to: value.node)
+        switch networkMode {
+        case let mode where mode == "host" || mode.hasPrefix("service:"): output.set("network", to: value.with(mode))
         case "none": output.set("network", to: value.with(.bool(false)))
         case "bridge", "default":
             output.append(
@@ -104,7 +118,7 @@ extension ServiceTranslator {
         default:
             diagnostics.refuse(
                 value,
-                "\(quoted(value.text)) is not supported; remove it, and use service names instead of localhost"
+                "\(quoted(value.text)) is not supported; use host, none, bridge, or service:NAME for a service in this project"
             )
         }
     }

@@ -97,6 +97,15 @@ struct ServiceTranslator {
         diagnostics.refuse(value, "must be the name of a containerd runtime, such as io.containerd.runsc.v1")
     }
 
+    /// Translates `pid` or `ipc`.
+    mutating func namespace(_ value: ComposeValue) {
+        switch value.text {
+        case "host": output.set(value.key, to: value.node)
+        case "private", "shareable": diagnostics.ignore(value)
+        default: diagnostics.refuse(value, "\(quoted(value.text)) is not supported; use host, or remove the key")
+        }
+    }
+
     mutating func securityOptions(_ value: ComposeValue) {
         for option in value.items {
             let words = option.text.split(maxSplits: 1) { $0 == ":" || $0 == "=" }

@@ -94,8 +94,12 @@ extension AppDecoder {
         switch node.value {
         case .bool(let isEnabled): return isEnabled ? .cluster : .disabled
         case .string("host"): return .host
+        case .string(let text) where text.hasPrefix("service:"):
+            let name = String(text.trimmingPrefix("service:"))
+            if Name.problem(with: name) == nil { return .service(name) }
+            fallthrough
         default:
-            reader.expected("true, false or \"host\"", node, fields.path("network"))
+            reader.expected("true, false, \"host\" or \"service:NAME\"", node, fields.path("network"))
             return nil
         }
     }

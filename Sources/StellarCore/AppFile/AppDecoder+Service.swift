@@ -65,15 +65,15 @@ extension AppDecoder {
 
     /// Checks the rules that involve several fields.
     private mutating func checkTogether(_ service: Service, _ fields: DocumentReader.Fields, app: String?) {
-        if !service.network, !service.endpoints.isEmpty {
+        if service.networkMode == .disabled, !service.endpoints.isEmpty {
             let message = "a service with \"network\": false cannot have endpoints; remove one of the two"
             reader.report(fields.path("endpoints"), at: fields.offset("endpoints"), message)
         }
-        if !service.network, !service.ports.isEmpty {
+        if service.networkMode == .disabled, !service.ports.isEmpty {
             let message = "a service with \"network\": false cannot publish ports; remove one of the two"
             reader.report(fields.path("ports"), at: fields.offset("ports"), message)
         }
-        if !service.network, service.healthCheck?.probe.needsNetwork == true {
+        if service.networkMode == .disabled, service.healthCheck?.probe.needsNetwork == true {
             let message =
                 "a service with \"network\": false has no IP address to check; use a \"command\" check instead"
             reader.report(fields.path("health_check"), at: fields.offset("health_check"), message)
@@ -90,6 +90,7 @@ extension AppDecoder {
         checkJob(service, fields)
         checkSecretReferences(of: service, fields)
         checkHostNetwork(service, fields)
+        checkNamespaces(service, fields)
         if service.volumes.contains(where: { !$0.isOfImage }), service.update.order == .startFirst {
             let message =
                 "\"start_first\" does not work with volumes: the old replica stops before the new one starts; remove \"order\""

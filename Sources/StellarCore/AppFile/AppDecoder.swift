@@ -32,13 +32,11 @@ struct AppDecoder {
     }
 
     private mutating func services(_ places: [DocumentReader.Place], app: String?) -> [Service] {
-        var services: [Service] = []
         var firstPath: [String: String] = [:]
         var placed: [(service: Service, place: DocumentReader.Place)] = []
         var total = 0
         for place in places {
             guard let service = service(place.node, place.path, app: app) else { continue }
-            services.append(service)
             placed.append((service, place))
             if !service.name.isEmpty, let first = firstPath.updateValue(place.path, forKey: service.name) {
                 let message = "\(quoted(service.name)) is already the name of \(first); service names must be unique"
@@ -53,8 +51,9 @@ struct AppDecoder {
         checkPorts(placed.filter { !$0.service.ports.isEmpty })
         checkAliases(placed)
         checkSharedVolumes(placed)
+        linkSidecars(&placed)
         checkDependencies(placed)
-        return services
+        return placed.map(\.service)
     }
 
     // MARK: Shared field types

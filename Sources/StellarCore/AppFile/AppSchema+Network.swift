@@ -1,8 +1,12 @@
 /// Networking, endpoints and published ports.
 extension AppSchema {
-    static let network = JSONSchema.anyOf(.boolean, .words(["host"])).described(
+    static let network = JSONSchema.anyOf(.boolean, .words(["host"]), .string(matching: "^service:")).described(
         """
         With `false`, the containers have only a loopback interface, and cannot have endpoints or ports.
+
+        With `service:NAME`, they use the interfaces, address, host name and DNS settings of that service, and run \
+        on its node. That service can have only one replica, and an update stops it first. Put ports and endpoints \
+        on that service. When its container is replaced, these containers are replaced too.
 
         With `host`, they use their node's interfaces and ports. This needs the `admin` role, and has these effects:
 

@@ -9,6 +9,16 @@ extension FieldFormat<[ServiceNetwork]> {
     }
 }
 
+extension NetworkMode {
+    var node: JSONNode {
+        switch self {
+        case .cluster, .disabled: JSONNode(.bool(self == .cluster))
+        case .host: JSONNode(.string("host"))
+        case .service(let name): JSONNode(.string("service:\(name)"))
+        }
+    }
+}
+
 extension ServiceNetwork {
     fileprivate var node: JSONNode {
         guard self != ServiceNetwork(name: name) else { return JSONNode(.string(name)) }
@@ -28,7 +38,7 @@ extension AppDecoder {
         if places.count > ServiceNetwork.maximumCount {
             problem = "a service can join at most \(ServiceNetwork.maximumCount) networks"
         } else if !places.isEmpty, service.networkMode != .cluster {
-            let mode = service.networkMode == .host ? "\"host\"" : "false"
+            let mode = service.networkMode.node.text(indented: false)
             problem = "conflicts with \"network\": \(mode); remove one of the two"
         } else {
             return places.compactMap { place in network(place).flatMap { isValid($0, at: place) ? $0 : nil } }

@@ -95,7 +95,7 @@ extension ServiceField {
             format: FieldFormat(
                 schema: AppSchema.network,
                 decode: { $0.networkMode($1.fields) },
-                encode: { $0 == .host ? .string("host") : .bool($0 == .cluster) }
+                encode: { $0.node.value }
             ),
             change: .recreatesContainer,
             role: .adminIf { mode, _ in mode == .host ? ["the host network"] : [] },
@@ -251,6 +251,24 @@ extension ServiceField {
             format: .choice("a user namespace mode"),
             change: .recreatesContainer,
             role: .deploy,
+            visibility: .visible
+        ),
+        ServiceField(
+            "pid",
+            \.pidNamespace,
+            summary: "With `host`, the containers can see and signal the node's processes.",
+            format: .choice("a namespace mode"),
+            change: .recreatesContainer,
+            role: .adminIf { mode, _ in mode == .host ? ["the host's PID namespace"] : [] },
+            visibility: .visible
+        ),
+        ServiceField(
+            "ipc",
+            \.ipcNamespace,
+            summary: "With `host`, the containers use the node's System V IPC objects and `/dev/shm`.",
+            format: .choice("a namespace mode"),
+            change: .recreatesContainer,
+            role: .adminIf { mode, _ in mode == .host ? ["the host's IPC namespace"] : [] },
             visibility: .visible
         ),
         ServiceField(

@@ -16,6 +16,16 @@ public enum NetworkMode: Sendable, Hashable {
     case host
     /// The containers have only a loopback interface.
     case disabled
+    /// The containers use the interfaces, address and host name of the named service in the same app.
+    case service(String)
+}
+
+/// Whether a container has its own namespace of some kind. See namespaces(7).
+public enum NamespaceMode: String, Sendable, Hashable, CaseIterable {
+    /// Each container has its own namespace.
+    case `private`
+    /// The containers use their node's namespace, which requires the admin role.
+    case host
 }
 
 /// An additional entry in a container's `/etc/hosts`. See hosts(5).

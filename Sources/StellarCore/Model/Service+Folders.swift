@@ -15,6 +15,30 @@ extension Service {
                 other.writableFolders.contains { own == $0 || own.isPath(below: $0) || $0.isPath(below: own) }
             }
     }
+
+    /// The bind mounts that decide where the service runs.
+    package var dataMounts: [Mount] { isGlobal ? [] : mounts.filter(\.holdsData) }
+
+    /// Whether the app file asks for replicas on several nodes, each of which has its own host paths.
+    private var isSpread: Bool {
+        replicas > maxReplicasPerNode ?? .max || placementPreference?.spread.isEmpty == false
+    }
+
+    /// Whether one of two services writes to a host path that the other mounts, and the app file does not keep them apart.
+    func sharesHostPath(with other: Service) -> Bool {
+        guard !mounts.isEmpty, !other.mounts.isEmpty, !isSpread, !other.isSpread else { return false }
+        // A path that Stellar does not create is one that the operator provides on each node, such as a network share.
+        if name == other.name { return dataMounts.contains { $0.createsSource && !$0.isReadOnly } }
+        if choosesNodes, other.choosesNodes, node != other.node || placementPreference != other.placementPreference {
+            return false
+        }
+        let others = other.dataMounts
+        return dataMounts.contains { own in
+            others.contains { !(own.isReadOnly && $0.isReadOnly) && own.overlaps($0.source) }
+        }
+    }
+
+    private var choosesNodes: Bool { node != nil || placementPreference?.allowsEveryNode == false }
 }
 
 extension Mount {
@@ -33,5 +57,13 @@ extension Mount {
             && !(isReadOnly && Self.systemPaths.contains { parts.starts(with: $0) })
     }
 
-    fileprivate var isReadOnly: Bool { options.contains { ["ro", "rro", "readonly"].contains($0) } }
+    fileprivate var holdsData: Bool {
+        let parts = source.pathParts
+        return pinsReplica && !parts.isEmpty && !Self.systemPaths.contains { parts.starts(with: $0) }
+    }
+
+    /// Whether the source is `path`, contains it or is inside it.
+    func overlaps(_ path: String) -> Bool { zip(source.pathParts, path.pathParts).allSatisfy { $0 == $1 } }
+
+    var isReadOnly: Bool { options.contains { ["ro", "rro", "readonly"].contains($0) } }
 }

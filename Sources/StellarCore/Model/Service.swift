@@ -85,6 +85,10 @@ public struct Service: Sendable, Hashable {
     public var networks: [ServiceNetwork] = []
     /// The user namespace of the containers.
     public var userNamespace = UserNamespace.host
+    /// The process ID namespace of the containers.
+    public var pidNamespace = NamespaceMode.private
+    /// The IPC namespace of the containers, and with it `/dev/shm`.
+    public var ipcNamespace = NamespaceMode.private
     /// The signal that asks the process to exit, as a name such as `SIGQUIT` or a number. See signal(7).
     ///
     /// If `nil`, the image's stop signal is used, or `SIGTERM` if it has none.
@@ -133,9 +137,9 @@ public struct Service: Sendable, Hashable {
     /// Additional, case-insensitive DNS names of the service, on all of its ``networks``.
     public var aliases: [String] = []
 
-    /// Whether the containers have a network other than loopback. Setting it to true selects the cluster's network.
+    /// Whether the containers have their own IP addresses. Setting it to true selects the cluster's network.
     public var network: Bool {
-        get { networkMode != .disabled }
+        get { networkMode == .cluster || networkMode == .host }
         set { networkMode = newValue ? .cluster : .disabled }
     }
     /// The secrets that are mounted into the containers as files.

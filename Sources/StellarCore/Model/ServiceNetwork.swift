@@ -31,6 +31,9 @@ public struct ServiceNetwork: Sendable, Hashable {
 }
 
 extension Service {
+    /// The service whose network namespace this one joins. A service that has one is called a sidecar.
+    package var networkOwner: String? { if case .service(let name) = networkMode { name } else { nil } }
+
     /// The networks that the service is a member of, including the default.
     package var joinedNetworks: [ServiceNetwork] {
         guard networkMode == .cluster else { return [] }

@@ -48,7 +48,7 @@ public struct UpdatePolicy: Sendable, Hashable {
 extension Service {
     /// Whether a new replica starts before an old one stops.
     package var startsFirst: Bool {
-        !isGlobal && !runsOnce && volumes.isEmpty && networkMode != .host
+        !isGlobal && !runsOnce && volumes.isEmpty && networkMode != .host && networkOwner == nil
             && (update.order ?? (hasDataOnNodes ? .stopFirst : .startFirst)) == .startFirst
     }
 }

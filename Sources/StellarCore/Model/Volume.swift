@@ -204,23 +204,10 @@ extension App {
         }
     }
 
-    /// The services that must run on the same node as `service`, because shared volumes connect them. This includes `service`
-    /// itself, unless it has no shared volume.
-    package func servicesSharingVolumes(with service: Service) -> [Service] {
-        var names = service.sharedVolumeNames
-        while !names.isEmpty {
-            let group = services.filter { !$0.sharedVolumeNames.isDisjoint(with: names) }
-            let more = group.reduce(into: names) { $0.formUnion($1.sharedVolumeNames) }
-            if more == names { return group }
-            names = more
-        }
-        return []
-    }
-
     /// Whether a volume must be on the same node as a replica: the replica mounts it, or shares a node with one that does.
     package func isVolume(_ volume: VolumeID, tiedTo replica: ContainerID) -> Bool {
         guard let service = service(named: replica.service) else { return false }
-        let group = servicesSharingVolumes(with: service).map(\.name)
+        let group = servicesSharingNode(with: service).map(\.name)
         guard !group.isEmpty else { return service.volumes.contains { $0.id(for: replica) == volume } }
         return services(using: volume).contains { group.contains($0.name) }
     }

@@ -89,19 +89,22 @@ public enum Placement {
     }
 
     /// Places an app, using the given replica numbers for the services that are listed in `replicas`.
+    ///
+    /// - Parameter whole: The complete app, if `app` has only some of its services.
     package static func assign(
         _ app: App,
         to input: PlacementInput,
         keeping previous: Assignment,
-        replicas: [String: [Int]]
+        replicas: [String: [Int]],
+        partOf whole: App? = nil
     ) throws(PlacementErrors) -> Assignment {
         var assignment = Assignment()
         var load = input.load ?? [:]
         let present = previous.numbers(in: app.name)
         var errors: [PlacementError] = []
         for service in app.services {
-            var placing = ServicePlacement(service, of: app, input: input, load: load)
-            placing.joinServicesSharingVolumes(placed: assignment, previous: previous)
+            var placing = ServicePlacement(service, of: whole ?? app, input: input, load: load)
+            placing.joinGroup(placed: assignment, previous: previous)
             let known = present[service.name] ?? []
             let returning = placing.replicasWithVolumes.filter { !known.contains($0) }
             let numbers = replicas[service.name] ?? numbers(service.replicas, keeping: known + returning)

@@ -3,7 +3,7 @@ struct ServicePlacement {
     private let service: Service
     private let spec: App
     private var app: String { spec.name }
-    /// The services that share volumes with this one, including itself; empty if it shares none.
+    /// The services that must share a node with this one; see ``App/servicesSharingNode(with:)``.
     private let group: [Service]
     /// The node of all replicas of ``group``, once it is known.
     private var groupNode: String?
@@ -24,7 +24,7 @@ struct ServicePlacement {
     init(_ service: Service, of app: App, input: PlacementInput, load: [String: NodeLoad]) {
         self.service = service
         spec = app
-        group = app.servicesSharingVolumes(with: service)
+        group = app.servicesSharingNode(with: service)
         let services = [service] + group
         func permitted(_ nodes: [Node]) -> [Node] {
             services.reduce(nodes) { Placement.candidates(for: $1, among: $0) }
@@ -41,9 +41,8 @@ struct ServicePlacement {
         domains = (service.placementPreference?.spread ?? []).map { _ in [:] }
     }
 
-    /// Chooses the node for a service with shared volumes: the volumes' node, or else that of the services it shares
-    /// them with.
-    mutating func joinServicesSharingVolumes(placed: Assignment, previous: Assignment) {
+    /// Chooses the node for a service in a ``group``: the node of the group's volumes, or else that of its replicas.
+    mutating func joinGroup(placed: Assignment, previous: Assignment) {
         guard !group.isEmpty else { return }
         let names = group.map(\.name)
         let replica = ContainerID(app: app, service: service.name, replica: 0)

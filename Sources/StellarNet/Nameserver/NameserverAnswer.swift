@@ -140,7 +140,9 @@ enum NameserverExplanation {
         if let full = zone.names.ownAliases(name, for: client).first { return "an alias in \(app) for \(full)" }
         guard zone.entries(name, for: client) == nil else { return nil }
         if zone.entries(name) != nil { return "a service that shares no network with \(app)" }
-        guard let full = zone.services(named: name, for: client).first else { return nil }
+        guard let full = zone.services(named: name, for: client).first else {
+            return zone.names.isShortHostname(name, of: client) ? "the short host name of \(app)'s replicas" : nil
+        }
         let owner = full == name.ofService(in: app) ? "a service of \(app)" : "a service on a shared network"
         return "\(owner)\(zone.entries(full) == nil ? " without a running replica" : ""): \(full)"
     }

@@ -167,6 +167,10 @@ private struct Answering {
         }
         if zone.hasAddress(reverse: name) { return denial(.noSuchName, of: name) }
         if let client, let decision = respond(as: zone.services(named: name, for: client), in: zone) { return decision }
+        // Erlang programs such as RabbitMQ do not start unless the output of `hostname -s` resolves.
+        if let client, zone.names.isShortHostname(name, of: client) {
+            return question.type == .a ? answer([DNSRecordData(.a, [127, 0, 0, 1])]) : denial(.noError, of: name)
+        }
         let wantsRecursion = query.header.flags & DNSHeader.recursionDesired != 0
         if name.parent == .root, name != .root, question.type == .a || question.type == .aaaa {
             return wantsRecursion ? .search(query) : refusal(.noSuchName)

@@ -23,12 +23,22 @@ struct ServiceNames: Sendable {
     private var apps: [String: [String: NetworkTopology.Member]] = [:]
     /// The services that have each name or alias.
     private var owners: [DNSName: Set<Owner>] = [:]
+    /// The services by `APP-SERVICE`, which is how Docker Compose's container names begin.
+    private var containerPrefixes: [String: Set<Owner>] = [:]
 
     /// Replaces the services of an app.
     mutating func set(_ services: [String: NetworkTopology.Member], of app: String) {
         for (name, owner) in names(in: app) {
             owners[name]?.remove(owner)
             if owners[name]?.isEmpty == true { owners[name] = nil }
+        }
+        for service in apps[app, default: [:]].keys {
+            let prefix = "\(app)-\(service)"
+            containerPrefixes[prefix]?.remove(Owner(app: app, service: service))
+            if containerPrefixes[prefix]?.isEmpty == true { containerPrefixes[prefix] = nil }
+        }
+        for service in services.keys {
+            containerPrefixes["\(app)-\(service)", default: []].insert(Owner(app: app, service: service))
         }
         apps[app] = services.isEmpty ? nil : services
         for (name, owner) in names(in: app) { owners[name, default: []].insert(owner) }
@@ -73,14 +83,37 @@ struct ServiceNames: Sendable {
     ///
     /// The cluster's default network has no short names, like Docker's default bridge, because its apps are unrelated.
     func sharedNames(_ name: DNSName, for client: ZoneClient) -> [DNSName] {
-        func isShared(_ owner: Owner) -> Bool {
-            let networks = owner.alias?.network.map { [$0] } ?? apps[owner.app]?[owner.service]?.access.networks ?? []
-            return networks.contains { $0 != ServiceNetwork.clusterDefault.name && client.access.networks.contains($0) }
-        }
-        let aliased = owners[name, default: []].filter { $0.alias != nil && isShared($0) }
-        let named = name.shortServiceName.flatMap { owners[$0] }?.filter { $0.alias == nil && isShared($0) } ?? []
+        let aliased = owners[name, default: []].filter { $0.alias != nil && isShared($0, with: client) }
+        let named =
+            name.shortServiceName.flatMap { owners[$0] }?.filter { $0.alias == nil && isShared($0, with: client) } ?? []
         return aliased.compactMap { DNSName($0.service)?.ofService(in: $0.app) }
             + named.compactMap { name.ofService(in: $0.app) }
+    }
+
+    private func isShared(_ owner: Owner, with client: ZoneClient) -> Bool {
+        let networks = owner.alias?.network.map { [$0] } ?? apps[owner.app]?[owner.service]?.access.networks ?? []
+        return networks.contains { $0 != ServiceNetwork.clusterDefault.name && client.access.networks.contains($0) }
+    }
+
+    /// The replicas that a container name such as `shop-web-1` stands for, each with its service's replica count.
+    func containers(named name: DNSName, for client: ZoneClient) -> [(id: ContainerID, replicas: Int)] {
+        guard name.parent == .root, let label = name.labels.first else { return [] }
+        let words = String(decoding: label, as: UTF8.self).split { $0 == "-" || $0 == "_" }
+        guard let number = words.last.flatMap({ Int($0) }), number > 0 else { return [] }
+        let found = containerPrefixes[words.dropLast().joined(separator: "-"), default: []].filter {
+            isShared($0, with: client)
+        }
+        let own = found.filter { $0.app == client.app }
+        return (own.isEmpty ? found : own).compactMap { owner in
+            guard let replicas = apps[owner.app]?[owner.service]?.replicas, number <= replicas else { return nil }
+            return (ContainerID(app: owner.app, service: owner.service, replica: number - 1), replicas)
+        }
+    }
+
+    /// Whether `name` is the first label of the client's default host name, `APP.SERVICE.N`, and not a name of a service
+    /// in its app.
+    func isShortHostname(_ name: DNSName, of client: ZoneClient) -> Bool {
+        name == DNSName(client.app) && !owners[name, default: []].contains { $0.app == client.app }
     }
 }
 
@@ -101,9 +134,38 @@ extension Zone {
         exists(name) && (name == Self.domain || client.map { names.isVisible(name, to: $0) } ?? true)
     }
 
-    /// The full names that a short name stands for. A service of the client's own app hides those of other apps.
+    /// The full names that a short name stands for. As in Docker, the name of a network may follow it.
     func services(named name: DNSName, for client: ZoneClient) -> [DNSName] {
+        let found = services(withShortName: name, for: client)
+        guard found.isEmpty else { return found }
+        return client.access.networks.flatMap { network -> [DNSName] in
+            guard network != ServiceNetwork.clusterDefault.name, let suffix = DNSName(network)?.lowercased,
+                name != suffix, name.isWithin(suffix)
+            else { return [] }
+            let short = DNSName(wire: Array(name.wire.dropLast(suffix.wire.count)) + [0])
+            var member = client
+            member.access.networks = [network]
+            return names.ownAliases(short, for: member).nonEmpty ?? services(withShortName: short, for: member)
+        }
+    }
+
+    /// A service of the client's own app hides those of other apps.
+    private func services(withShortName name: DNSName, for client: ZoneClient) -> [DNSName] {
         if let own = name.ofService(in: client.app), exists(own, for: client) { return [own] }
-        return names.sharedNames(name, for: client).filter { exists($0) }
+        return names.sharedNames(name, for: client).filter { exists($0) }.nonEmpty
+            ?? names.containers(named: name, for: client).compactMap { fullName(of: $0.id, replicas: $0.replicas) }
+    }
+
+    /// The name of a replica, or of the replica with a higher number that has taken its place in a rolling update.
+    private func fullName(of id: ContainerID, replicas: Int) -> DNSName? {
+        guard replicas > 1 else { return DNSName(id.serviceDNSName) }
+        if let name = DNSName(id.dnsName), exists(name) { return name }
+        var present: Set<Int> = []
+        for entry in DNSName("tasks.\(id.serviceDNSName)").flatMap({ entries($0) }) ?? [] {
+            if case .replica(let other, _) = entry.source { present.insert(other.replica) }
+        }
+        let earlierGaps = id.replica - present.count { $0 < id.replica }
+        let number = present.filter { $0 >= replicas }.sorted().dropFirst(max(earlierGaps, 0)).first ?? id.replica
+        return DNSName(ContainerID(app: id.app, service: id.service, replica: number).dnsName)
     }
 }

@@ -22,6 +22,8 @@ package struct NetworkTopology: Sendable {
     package struct Member: Sendable, Hashable, Codable {
         package var access = NetworkAccess()
         var aliases: Set<Alias> = []
+        /// The configured number of replicas; nil in a zone that an earlier release wrote.
+        var replicas: Int?
     }
 
     struct Alias: Sendable, Hashable, Codable {
@@ -59,7 +61,8 @@ package struct NetworkTopology: Sendable {
         }
         apps = apps.mapValues { services in
             services.mapValues {
-                $0.access.isOnHost ? $0 : Member(access: access(to: $0.access.networks), aliases: $0.aliases)
+                $0.access.isOnHost
+                    ? $0 : Member(access: access(to: $0.access.networks), aliases: $0.aliases, replicas: $0.replicas)
             }
         }
     }
@@ -72,6 +75,7 @@ package struct NetworkTopology: Sendable {
         for (name, member) in members { members[name]?.aliases = member.aliases.filter { !taken.contains($0.name) } }
         for service in app.services where service.network {
             var member = members[service.name] ?? Member()
+            member.replicas = service.replicas
             member.access.isOnHost = service.networkMode == .host
             member.aliases.formUnion(service.aliases.map { Alias(name: $0.lowercased()) })
             for network in service.joinedNetworks {

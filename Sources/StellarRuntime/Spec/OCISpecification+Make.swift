@@ -17,7 +17,8 @@ extension OCISpecification {
     package static func make(_ input: SpecInput) throws(SpecError) -> OCISpecification {
         let service = input.service
         let capabilities = try SpecDefaults.capabilities(service, of: input.host)
-        let networkSettings = service.networkMode == .host ? [:] : SpecDefaults.networkSettings
+        let joinsNetwork = service.networkMode == .host || service.networkOwner != nil
+        let networkSettings = joinsNetwork ? [:] : SpecDefaults.networkSettings
         // The profile forbids mounts, which are the usual reason to ask for CAP_SYS_ADMIN.
         let isConfined = input.host.hasAppArmor && !service.privileged && !capabilities.contains("CAP_SYS_ADMIN")
         let linux = Linux(
@@ -114,7 +115,8 @@ extension OCISpecification {
     }
 
     private static func namespaces(_ input: SpecInput) -> [Namespace] {
-        var types = ["pid", "ipc", "uts", "mount"].map { Namespace(type: $0) }
+        let modes = ["pid": input.service.pidNamespace, "ipc": input.service.ipcNamespace]
+        var types = ["pid", "ipc", "uts", "mount"].filter { modes[$0] != .host }.map { Namespace(type: $0) }
         types.append(Namespace(type: "network", path: input.networkNamespace))
         // On v1 a cgroup namespace would hide the container's own limits, which runc binds by their host paths.
         if input.host.unifiedCgroups { types.append(Namespace(type: "cgroup")) }

@@ -20,7 +20,6 @@ enum SpecMounts {
     private static func kernel(_ input: SpecInput) -> [OCISpecification.Mount] {
         // A privileged container may change the node's kernel through these.
         let access = input.service.privileged ? "rw" : "ro"
-        let sharedMemory = input.service.sharedMemory.map { "\($0)" } ?? "65536k"
         let mounts: [OCISpecification.Mount] = [
             .init("/proc", type: "proc", source: "proc", options: ["nosuid", "noexec", "nodev"]),
             .init(
@@ -35,12 +34,7 @@ enum SpecMounts {
                 source: "devpts",
                 options: ["nosuid", "noexec", "newinstance", "ptmxmode=0666", "mode=0620", "gid=5"]
             ),
-            .init(
-                "/dev/shm",
-                type: "tmpfs",
-                source: "shm",
-                options: ["nosuid", "noexec", "nodev", "mode=1777", "size=\(sharedMemory)"]
-            ),
+            sharedMemory(of: input.service),
             .init("/dev/mqueue", type: "mqueue", source: "mqueue", options: ["nosuid", "noexec", "nodev"]),
             .init("/sys", type: "sysfs", source: "sysfs", options: ["nosuid", "noexec", "nodev", access]),
             // Runtimes that size themselves, such as the JVM and Go, read their limits here.
@@ -57,6 +51,20 @@ enum SpecMounts {
         return mounts + [.init("/run", type: "tmpfs", source: "tmpfs", options: options)]
     }
 
+    private static func sharedMemory(of service: Service) -> OCISpecification.Mount {
+        let path = "/dev/shm"
+        if service.ipcNamespace == .host {
+            return .init(path, type: "bind", source: path, options: ["rbind", "rprivate"])
+        }
+        let size = service.sharedMemory.map { "\($0)" } ?? "65536k"
+        return .init(
+            path,
+            type: "tmpfs",
+            source: "shm",
+            options: ["nosuid", "noexec", "nodev", "mode=1777", "size=\(size)"]
+        )
+    }
+
     /// The files of which each container gets a private copy.
     static let ownFiles = ["/etc/hosts", "/etc/hostname", "/etc/resolv.conf"]
 
@@ -66,6 +74,10 @@ enum SpecMounts {
         let sources = [input.hostsFile, input.hostnameFile, input.resolvConf]
         var files: [OCISpecification.Mount] = zip(ownFiles, sources).compactMap { destination, source in
             source.map { .init(destination, type: "bind", source: $0, options: ["rbind", "rprivate", access]) }
+        }
+        // Many programs detect a container by this file. Its content does not matter.
+        if let source = input.hostnameFile {
+            files.append(.init("/.dockerenv", type: "bind", source: source, options: ["bind", "rprivate", "ro"]))
         }
         if input.service.hasInit {
             let (path, source) = (SpecDefaults.initProgram, SpecDefaults.initSource)

@@ -26,6 +26,27 @@ import Testing
         }
     }
 
+    @Test(arguments: ["pid", "ipc"])
+    func hostNamespacesNeedAdmin(field: String) throws {
+        let app = try parse(#""\#(field)": "host""#, #""\#(field)": "private""#)
+        #expect(app.services.map { $0.privileges(allowedMounts: []).count } == [1, 0])
+        #expect(throws: AppFileErrors.self) { try parse(#""\#(field)": "host", "userns": "auto""#) }
+    }
+
+    @Test func sidecarRunsBesideItsOwner() throws {
+        let app = try parse(#""network": "service:db""#, #""replicas": 1"#)
+        #expect(try app.validated() == app)
+        #expect(app.services[0].dependsOn == ["db": .started])
+        #expect(app.services.map(\.startsFirst) == [false, false])
+        #expect(app.servicesSharingNode(with: app.services[1]) == app.services)
+    }
+
+    @Test(arguments: [#""network": "host""#, #""network": "service:web""#, #""replicas": 2"#, #""job": {}"#])
+    func sidecarNeedsOneReplicaWithItsOwnNetwork(owner: String) {
+        let error = #expect(throws: AppFileErrors.self) { try parse(#""network": "service:db""#, owner) }
+        #expect(error?.description.contains("cannot use the network of db") == true)
+    }
+
     @Test func theHostNetworkNeedsAdminAndAllowsOneReplicaPerNode() throws {
         let app = try parse(#""network": "host", "replicas": 2"#)
         #expect(app.services[0].privileges(allowedMounts: []) == ["the host network"])

@@ -41,6 +41,10 @@ struct NetworkNameTests {
         ("two.worker", "bank.db.stellar", "NXDOMAIN"), ("two.worker", "bank.db.0.stellar", "NXDOMAIN"),
         ("two.worker", "tasks.bank.db.stellar", "NXDOMAIN"), ("two.worker", "db.stellar", "NXDOMAIN"),
         ("two.worker", "2.0.16.172.in-addr.arpa", "NXDOMAIN"),
+        ("bank.api", "db.bank_back", "2"), ("bank.api", "web.edge", "4"), ("bank.db", "private.bank_back", "3"),
+        ("bank.api", "db.edge", "upstream"), ("blog.web", "db.bank_back", "upstream"),
+        ("bank.api", "bank-db-1", "2"), ("bank.api", "blog_web_1.edge", "4"), ("bank.api", "bank-db-2", "upstream"),
+        ("blog.web", "bank-db-1", "upstream"), ("bank.db", "bank", "127.0.0.1"), ("blog.web", "bank", "upstream"),
         ("bank.db", "example.com", "SERVFAIL"), ("bank.db", "web", "NXDOMAIN"), ("bank.api", "example.com", "upstream"),
     ])
     func lookup(from service: String, name: String, gives expected: String) throws {
@@ -56,6 +60,23 @@ struct NetworkNameTests {
         let answer = NameserverAnswer(try DNSMessage(bytes), explanation: "")
         let hosts = answer.records.map { String($0.value.trimmingPrefix("172.16.0.")) }.sorted()
         #expect((hosts.isEmpty ? answer.code : hosts.joined(separator: " ")) == expected)
+    }
+
+    /// After a rolling update, two replicas have the numbers 1 and 2.
+    @Test func containerNamesSurviveRenumbering() throws {
+        var app = try Self.app("shop", ["web": #""a""#])
+        app.services[0].replicas = 2
+        var zone = Zone()
+        zone.names.set(NetworkTopology(revisions: [[app]]).apps["shop"] ?? [:], of: "shop")
+        for number in 1...2 {
+            let id = ContainerID(app: "shop", service: "web", replica: number)
+            let records = [id.dnsName, id.serviceDNSName].map { Record(type: .a, name: $0, value: "10.0.0.\(number)") }
+            zone.set(records, of: .replica(id, node: "n"))
+        }
+        for (name, full) in ["shop-web-1": "shop.web.2.stellar", "shop-web-2": "shop.web.1.stellar"] {
+            let asked = try #require(DNSName(name))
+            #expect(zone.services(named: asked, for: zone.names.client(in: "shop")).first == DNSName(full))
+        }
     }
 
     @Test func guestCannotMakeNetworkInternal() throws {

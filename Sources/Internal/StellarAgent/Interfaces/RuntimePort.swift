@@ -53,19 +53,27 @@ package struct ObservedContainer: Sendable, Hashable {
     package var grace: Duration?
     /// The service's labels; nil if the container does not record them.
     package var labels: Labels?
+    /// Distinguishes this container from earlier and later ones with the same id.
+    package var instance: String
+    /// For a sidecar: the ``instance`` of the container whose network it has joined.
+    package var networkOwner: String?
 
     package init(
         id: String,
         task: ObservedTask? = nil,
         specification: SpecificationHash? = nil,
         grace: Duration? = nil,
-        labels: Labels? = nil
+        labels: Labels? = nil,
+        instance: String = "",
+        networkOwner: String? = nil
     ) {
         self.id = id
         self.task = task
         self.specification = specification
         self.grace = grace
         self.labels = labels
+        self.instance = instance
+        self.networkOwner = networkOwner
     }
 }
 

@@ -67,6 +67,8 @@ struct SlotObservation: Sendable, Hashable {
     var container: ObservedContainer?
     /// Whether the network namespace exists and is connected. Only checked after an interrupted create.
     var isAttached = false
+    /// Whether the container is a sidecar of a container that has been replaced.
+    var hasStaleNetwork = false
     /// The address allocated to the replica, if it has a network.
     var address: IPv4Address?
     /// The start time that this node last reported for the process, in seconds since 1970.

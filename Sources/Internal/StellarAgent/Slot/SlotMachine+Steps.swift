@@ -188,6 +188,7 @@ extension SlotMachine {
         // Recreate a networked container that has no allocated IP address. That happens if its old address is outside the
         // node's current subnet, or now belongs to another container.
         if plan == .adopt || plan == .restart, service.network, observation.address == nil { plan = .replace }
+        if observation.hasStaleNetwork { plan = .replace }
         switch plan {
         case .nothing, .remove: return end(run.rest, run, activity, nil)
         case .adopt:

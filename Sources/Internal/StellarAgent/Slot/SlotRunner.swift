@@ -165,8 +165,15 @@ package struct SlotRunner: Sendable {
     }
 
     private func makeContainer(_ slot: Slot, _ address: IPv4Address?) async throws -> SlotFiles {
-        let paths = try await files.prepare(slot, address: address)
-        try await runtime.create(slot, files: paths, namespace: network.namespacePath(slot.id))
+        var paths = try await files.prepare(slot, address: address)
+        let owner = slot.sharedNetwork?.owner
+        // As in Docker, a sidecar mounts its owner's files, because VPN clients set their DNS server there.
+        if let shared = owner.map(files.files) {
+            paths.hosts = shared.hosts
+            paths.hostname = shared.hostname
+            paths.resolvConf = shared.resolvConf
+        }
+        try await runtime.create(slot, files: paths, namespace: network.namespacePath(owner ?? slot.id))
         return paths
     }
 

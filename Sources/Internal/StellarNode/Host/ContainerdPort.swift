@@ -117,6 +117,7 @@ package struct ContainerdPort: RuntimePort {
             )
         }
         var service = slot.service
+        service.hostname = slot.hostname
         // App files for the original Stellar name containerd's v1 runtime, which cannot write timestamped logs.
         if name == Self.firstRuntime { service.runtime = Service.defaultRuntime }
         if let folder = AppSocket(slot)?.folder(in: stateDirectory) {
@@ -126,6 +127,7 @@ package struct ContainerdPort: RuntimePort {
         var labels = ContainerLabels.labels(of: slot.service, app: slot.id.app)
         let role: AccessRole = policy.needsAdmin(containerOf: slot.service) ? .admin : .deploy
         labels[ContainerLabels.role] = role.rawValue
+        labels[ContainerLabels.networkOwner] = slot.sharedNetwork?.instance
         var specification = ContainerSpecification(
             id: slot.id.description,
             image: slot.service.image,
@@ -231,7 +233,9 @@ package struct ContainerdPort: RuntimePort {
             task: task,
             specification: hash.map { SpecificationHash($0) },
             grace: service?.stopGracePeriod,
-            labels: service?.labels
+            labels: service?.labels,
+            instance: "\(container.id) \(container.created.timeIntervalSince1970)",
+            networkOwner: container.labels[ContainerLabels.networkOwner]
         )
     }
 }

@@ -51,7 +51,7 @@ package struct HostFiles: FilesPort {
             let gateway = resolvConf.split(separator: "\n").first { $0.hasPrefix("nameserver ") }
                 .flatMap { IPv4Address(String($0.trimmingPrefix("nameserver "))) }
             try Disk.replace(files.hosts, with: Self.hosts(slot, address: address, gateway: gateway))
-            try Disk.replace(files.hostname, with: "\(slot.service.hostname ?? slot.id.description)\n")
+            try Disk.replace(files.hostname, with: "\(slot.hostname ?? slot.id.description)\n")
             try Disk.replace(files.resolvConf, with: Self.resolvConf(resolvConf, for: slot.service, at: address))
         }
         return files
@@ -128,7 +128,7 @@ package struct HostFiles: FilesPort {
     ///
     /// For a replica, these include its service's names, so that a health check that uses them tests this replica.
     package static func hosts(_ slot: Slot, address: IPv4Address?, gateway: IPv4Address?) -> String {
-        let names = [slot.service.hostname, slot.id.description].compactMap(\.self).joined(separator: " ")
+        let names = [slot.hostname, slot.id.description].compactMap(\.self).joined(separator: " ")
         let loopback = IPv4Address(127, 0, 0, 1)
         let extra = slot.service.extraHosts.map { entry in
             "\(entry.address == HostEntry.hostGateway ? "\(gateway ?? loopback)" : entry.address) \(entry.name)\n"
@@ -142,7 +142,7 @@ package struct HostFiles: FilesPort {
             !slot.id.isTemporary && !overridden.contains($0.lowercased())
         }
         return """
-            127.0.0.1 localhost.localdomain localhost
+            127.0.0.1 localhost localhost.localdomain
             \(own) \(names)\(aliases)
             ::1 localhost ip6-localhost ip6-loopback
             fe00::0 ip6-localnet
@@ -176,5 +176,12 @@ package struct HostFiles: FilesPort {
     static func resolvConf(gateway: IPv4Address, domains: [String]) -> String {
         let search = domains.isEmpty ? "." : domains.joined(separator: " ")
         return "nameserver \(gateway)\nsearch \(search)\noptions ndots:0\n"
+    }
+}
+
+extension Slot {
+    /// The container's host name; nil if it is the replica's id. As in Docker, the name comes with a shared network.
+    var hostname: String? {
+        service.hostname ?? (service.networkMode == .host ? AddressDetection.hostName() : sharedNetwork?.hostname)
     }
 }

@@ -48,9 +48,12 @@ package struct NodeMaintenance: Sendable {
             let ids = Set(desired.ids(on: node) + desired.assignment.slots(on: node)).union(leaving).sorted()
             guard !ids.isEmpty else { continue }
             let (placed, input) = (desired.placed, context.scheduler.input(for: app, nodes: nodes))
+            let leaders = desired.networkLeaders
             for id in ids {
                 guard let service = placed.service(of: id) else { continue }
-                var replica = Replica(id: id, reasonToStay: service.reasonToStay, isGlobal: service.isGlobal)
+                let leader = leaders[id].flatMap(placed.service(of:))
+                let tie = leader.flatMap { $0.reasonToStay == nil ? nil : "it shares a network with \($0.name)" }
+                var replica = Replica(id: id, reasonToStay: service.reasonToStay ?? tie, isGlobal: service.isGlobal)
                 if let target = desired.assignment[id], target != node {
                     replica.target = target
                     replica.status = context.store.status(of: id, on: target)?.summary ?? "waiting"
@@ -104,7 +107,9 @@ extension DesiredApp {
     /// Starts moves to less loaded nodes until no move improves the balance.
     func rebalanced(_ input: PlacementInput, now: Int64) -> DesiredApp {
         var next = self
-        for service in app.services where service.reasonToStay == nil {
+        // The balance is computed for single replicas, so those that move together stay.
+        let grouped = Set(networkLeaders.flatMap { [$0.key.service, $0.value.service] })
+        for service in app.services where service.reasonToStay == nil && !grouped.contains(service.name) {
             // If the service must stop a replica before starting its replacement, move at most `max_parallel` replicas, so
             // that the other replicas keep serving.
             var budget = service.startsFirst ? Int.max : service.update.maxParallel

@@ -70,7 +70,9 @@ package struct ReschedulePlanner {
     mutating func plan(_ desired: DesiredApp) -> DesiredApp {
         var next = desired
         for (id, move) in desired.moves.sorted(by: { $0.key < $1.key }) { advance(move, of: id, in: &next) }
-        for (name, replicas) in Dictionary(grouping: next.assignment.entries, by: \.slot.service).sorted(by: {
+        let leaders = next.networkLeaders
+        let independent = next.assignment.entries.filter { leaders[$0.slot] == nil }
+        for (name, replicas) in Dictionary(grouping: independent, by: \.slot.service).sorted(by: {
             $0.key < $1.key
         }) {
             guard let service = next.app.service(named: name) ?? next.placed.service(of: replicas[0].slot) else {
@@ -85,6 +87,7 @@ package struct ReschedulePlanner {
             }
         }
         if next.rollout == nil { placeGlobalServices(&next) }
+        next.followNetworkLeaders()
         return next
     }
 

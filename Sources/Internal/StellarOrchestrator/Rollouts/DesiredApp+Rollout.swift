@@ -250,7 +250,7 @@ extension DesiredApp {
         for (slot, node) in assignment.entries where numbers[slot.service] == nil {
             if let service = app.service(named: slot.service) { input.load?[node, default: NodeLoad()].add(service) }
         }
-        let placed = try Placement.assign(changing, to: input, keeping: assignment, replicas: numbers)
+        let placed = try Placement.assign(changing, to: input, keeping: assignment, replicas: numbers, partOf: app)
         let former = rollout?.slots ?? []
         var result = placed
         for (slot, node) in assignment.entries where numbers[slot.service] == nil || former.contains(slot) {

@@ -77,7 +77,8 @@ package struct VolumeCommands: Sendable {
             )
         }
         let services = volumes.flatMap { desired?.app.services(using: $0) ?? [] }
-        if requested == nil, let service = services.first(where: { !$0.pinningPaths.isEmpty }) {
+        let moving = services.flatMap { [$0] + (desired?.app.servicesSharingNode(with: $0) ?? []) }
+        if requested == nil, let service = moving.first(where: { !$0.pinningPaths.isEmpty }) {
             throw AppError(
                 .failedPrecondition,
                 "\(app).\(service.name) also has bind mounts, which do not move. Copy them yourself, and then specify "

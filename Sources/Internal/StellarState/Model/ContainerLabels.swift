@@ -7,6 +7,8 @@ package enum ContainerLabels {
     /// The label for the role that a client needs to run commands in the container: `deploy` or `admin`. Its value is fixed
     /// when the container is created.
     package static let role = "stellar.io/role"
+    /// For a sidecar: the ``SharedNetwork/instance`` that the container was created for.
+    package static let networkOwner = "stellar.io/network-owner"
     package static let restart = "stellar.io/restart"
     /// The label that enables containerd's restart monitor, which would conflict with the agent's own restarts and
     /// backoff. It is never set in containerd, and only shown to clients for compatibility with the original Stellar.

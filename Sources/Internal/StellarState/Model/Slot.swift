@@ -6,6 +6,8 @@ package struct Slot: Sendable, Hashable {
     package var service: Service
     /// For a `sctl run` container: the replica whose volumes it mounts.
     package var volumeOwner: ContainerID?
+    /// For a sidecar that is being created: the container whose network it joins.
+    package var sharedNetwork: SharedNetwork?
 
     package init(id: ContainerID, service: Service) {
         self.id = id

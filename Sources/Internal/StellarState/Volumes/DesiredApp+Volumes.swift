@@ -43,6 +43,7 @@ extension DesiredApp {
                 assignment[replica] = home
             }
         }
+        followNetworkLeaders()
     }
 
     /// Claims the volumes that do not exist yet for the nodes of their replicas. A node creates a volume only if such a claim
@@ -73,7 +74,7 @@ extension DesiredApp {
 
     private func tiedHome(of replica: ContainerID) -> String? {
         guard let service = app.service(named: replica.service) else { return nil }
-        let isShared = service.volumes.contains { $0.scope != .replica }
+        let isShared = !app.servicesSharingNode(with: service).isEmpty
         let tied =
             isShared ? volumes.volumes.filter { app.isVolume($0, tiedTo: replica) } : service.volumeIDs(of: replica)
         return tied.lazy.compactMap { volumes.primary(of: $0)?.node }.first
