@@ -24,6 +24,7 @@ struct FakePeers: OrchestratorEnvironment, ClusterPort, LeasePort {
     func isCutOff() -> Bool { false }
     func checkProxySettings(of app: App) {}
     func firstConflict(with ports: [PublishedPort], on nodes: Set<String>?) -> PortConflict? { nil }
+    func findHostPaths(_ paths: [String]) -> [String: HostPathContents] { [:] }
     func httpStatus(of endpoint: Endpoint, at address: IPv4Address, within timeout: Duration) -> Int? { 200 }
     func confirmRoutes(of desired: DesiredApp, includingStoppedDaemons: Bool) -> [String: StellarError] { [:] }
     func canConnect(to port: UInt16, at address: IPv4Address, within timeout: Duration) -> Bool { true }

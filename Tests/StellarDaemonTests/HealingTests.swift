@@ -97,6 +97,17 @@ struct HealingTests {
         }
     }
 
+    @Test func aHostPathKeepsItsNodeAfterTheAppIsRemoved() async throws {
+        try await FakeNodes.withGossip { nodes in
+            let app = app(1) { $0.mounts = [Mount(source: "/srv", destination: "/data")] }
+            try await nodes["n2"].apps.create(app) { _ in }
+            try await nodes["n2"].apps.delete("demo") { _ in }
+            try await nodes.exchangeAll()
+            try await nodes["n1"].apps.create(app) { _ in }
+            #expect(nodes.running == ["n2": ["demo.web.0"]])
+        }
+    }
+
     @Test func commandOverridesConcurrentRescheduling() async throws {
         try await FakeNodes.withGossip { nodes in
             try await nodes["n1"].apps.create(app()) { _ in }

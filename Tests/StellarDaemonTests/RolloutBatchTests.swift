@@ -68,6 +68,19 @@ import Testing
         #expect(before.app.services[0].reasonToStay == "it mounts /srv from its node")
     }
 
+    @Test func aServiceThatSharesAHostPathFollowsItsPartnersVolume() throws {
+        var spec = app(1, "v1") { $0.mounts = [Mount(source: "/srv", destination: "/srv")] }
+        var partner = spec.services[0]
+        partner.name = "db"
+        partner.volumes = [Volume(name: "data", destination: "/data", scope: .app)]
+        spec.services.append(partner)
+        var state = try desired(spec)
+        let volume = try #require(state.volumeUsers.first?.volumes.first)
+        state.volumes.add([VolumeClaim(volume: volume, id: "moved", epoch: 0, generation: 0, node: "other")])
+        state.followVolumes()
+        #expect(state.assignment.entries.map(\.node) == ["other", "other"])
+    }
+
     @Test func serviceWithWritableBindMountStopsFirst() throws {
         let keeps = { (service: inout Service) in
             service.mounts = [Mount(type: "bind", source: "/srv", destination: "/data")]

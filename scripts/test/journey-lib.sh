@@ -1,4 +1,4 @@
-# Functions shared by test-servers.sh and test-vm.sh, which use two servers from a laptop. Source this file after setting:
+# Functions shared by test-servers.sh, test-apps.sh and test-vm.sh, which use servers from a laptop. Source this file after setting:
 #   machines   the script that runs the machines: servers.sh or vm.sh
 #   host       the servers' host name, without its number
 #   work       a directory that the laptop can read

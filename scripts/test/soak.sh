@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # soak.sh [MINUTES [FILTER]]: runs the long versions of the fault tests and the hostile client tests, one at a time,
 # with release binaries. Each randomized test runs for MINUTES (10) and prints its seed. FILTER is a regular expression
-# for `swift test --filter`. Without one, the long journeys of test-servers.sh run too.
+# for `swift test --filter`. Without one, the long journeys of test-servers.sh and test-apps.sh run too.
 set -euo pipefail
 source "$(dirname "$0")/../lib.sh"
 help_if_requested "$@"
@@ -12,11 +12,12 @@ scripts/build/packages.sh build run test
 scripts/build/release.sh
 export STELLAR_WORDPRESS=$PWD/.build/wordpress/unpacked
 rm -rf "$STELLAR_WORDPRESS"
-scripts/test/wordpress-packages.sh "$STELLAR_WORDPRESS"
+scripts/test/app-packages.sh "$STELLAR_WORDPRESS"
 export STELLAR_PROGRAMS=$PWD/bin
 export STELLAR_SOAK=${1:-10} STELLAR_REQUIRE=${STELLAR_REQUIRE-all}
 status=0
 [ $# -gt 1 ] || for journey in installer lifecycle; do scripts/test/test-servers.sh $journey || status=1; done
+[ $# -gt 1 ] || scripts/test/test-apps.sh || status=1
 scripts/build/debug.sh --build-tests
 .build/debug/stellarPackageTests.xctest --testing-library swift-testing --no-parallel --filter "${2:-^SimulationTests\.((Lease|Rollout|Healing)Fault|DeployRule)Tests|^StellarSystemTests\.LogFileTests|^IntegrationTests\.DeployedFilesTests|^IntegrationTests\.((Store|Stranger|Join|Overlay|DatabaseMove|App[A-Za-z]*)FaultTests|StreamInterruptionTests|RolloutTests|DeployOutcomeTests|ShopTests|WordPressTests|HealthTests|HealingOnNodesTests|ProxyProtocolTests|OutageTests|ManyCommandsTests|CrashTests|HostileRequestTests|RawClientTests|ClusterTests/partitionHeals)}"
 exit $status

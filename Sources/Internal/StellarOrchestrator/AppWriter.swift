@@ -35,6 +35,10 @@ struct AppWriter {
             history = AppHistory.removal(of: name, in: context.store)
         }
         var changes = [Tables.apps.put(desired, at: name)] + claims + history
+        let remembered = context.store.get(name, from: Tables.hostPaths) ?? []
+        if let uses = previous?.hostPathUses(after: remembered), uses != remembered {
+            changes.append(Tables.hostPaths.put(uses, at: name))
+        }
         if desired?.rollout == nil { changes.append(Tables.confirmed.put(desired, at: name)) }
         guard let written = try await write(changes, of: name, after: basis) else { return nil }
         let command = desired?.commandText ?? "delete"

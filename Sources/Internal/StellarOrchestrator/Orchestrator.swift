@@ -65,6 +65,8 @@ package protocol OrchestratorEnvironment: NodeDirectory {
     ///
     /// - Parameter nodes: the nodes to check; nil checks all.
     func firstConflict(with ports: [PublishedPort], on nodes: Set<String>?) async -> PortConflict?
+    /// Looks up host paths on all nodes. The result has an entry for each node that responded.
+    func findHostPaths(_ paths: [String]) async -> [String: HostPathContents]
     /// Sends a replica the GET request that the proxy would, and returns the status code; nil if there is no response.
     func httpStatus(of endpoint: Endpoint, at address: IPv4Address, within timeout: Duration) async -> Int?
     /// Whether a replica accepts a TCP connection.

@@ -34,7 +34,9 @@ extension AppSchema {
     .described(
         """
         A bind mount pins each replica to the node where it first starts. The replica stays there during updates, and \
-        does not move if the node fails or is drained. Set `node` to choose the node that has the files.
+        does not move if the node fails or is drained. Stellar chooses a node that has the path, and remembers it \
+        after the app is removed. Services run together if one writes to a path that another mounts, and so do the \
+        replicas of a service with a writable `create` mount. Set `node` to choose the node yourself.
 
         Paths that every node has do not pin a replica. These are `/etc/localtime` and `/etc/timezone`, and read-only \
         mounts in `/proc`, `/sys`, `/dev`, `/run`, `/var/run`, `/lib/modules`, `/usr/lib/modules`, \

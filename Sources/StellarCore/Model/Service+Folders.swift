@@ -65,5 +65,7 @@ extension Mount {
     /// Whether the source is `path`, contains it or is inside it.
     func overlaps(_ path: String) -> Bool { zip(source.pathParts, path.pathParts).allSatisfy { $0 == $1 } }
 
-    var isReadOnly: Bool { options.contains { ["ro", "rro", "readonly"].contains($0) } }
+    package var normalSource: String { PathRule.normal(source) }
+
+    package var isReadOnly: Bool { options.contains { ["ro", "rro", "readonly"].contains($0) } }
 }

@@ -61,7 +61,7 @@ public enum Placement {
     /// fits, the replica moves. If it has volumes or mounts node-specific host paths, placement fails instead.
     ///
     /// A replica with volumes runs on the node that has them (``PlacementInput/homes``). Replicas that share a new
-    /// volume are placed together.
+    /// volume are placed together, and so are services that mount a host path to which one of them writes.
     ///
     /// New replicas get the lowest free numbers. Each needs an available, eligible node that supports the image's
     /// platform, has enough unreserved memory and no port conflict, and is below
@@ -168,6 +168,7 @@ public struct PlacementInput: Sendable, Hashable {
     public var homes: [VolumeID: String] = [:]
     /// The names of the app's volumes that hold only the files of their ``Volume/source``, and therefore no data.
     package var unchangedVolumes: Set<String> = []
+    package var hostPaths = HostPaths()
     /// The paths that each image declares as volumes, for the images that have been pulled.
     package var imageVolumes: [String: [String]] = [:]
     /// The IDs of the ``unavailable`` nodes that an operator has cordoned. Their replicas keep running.

@@ -15,6 +15,8 @@ public struct PlacementError: Error, Sendable, Hashable, CustomStringConvertible
         case noRoom(ContainerID)
         /// The replica's volumes are on a node that is no longer eligible.
         case volumesElsewhere(ContainerID)
+        /// No available, eligible node has all the host paths that the service needs.
+        case hostPathsElsewhere
     }
 
     /// The app's name.
@@ -76,6 +78,18 @@ public struct PlacementError: Error, Sendable, Hashable, CustomStringConvertible
         description =
             "cannot place replica \(slot): its volumes are on \(home), but the app file does not allow that node. Move them "
             + "first, then try again: sctl volumes move \(volume) --to \(allowed.min() ?? "NODE")"
+    }
+
+    /// Creates an error for a service that cannot run on the nodes that have its host paths.
+    init(app: String, service: Service, limits: [HostPathLimit], causes: [String]) {
+        self.app = app
+        self.service = service.name
+        reason = .hostPathsElsewhere
+        let locations = Set(limits).map { "\($0.path) is on \($0.nodes.sorted().joined(separator: " and "))" }
+        description =
+            "cannot place service \(app).\(service.name): " + (locations.sorted() + causes).joined(separator: "; ")
+            + ". To use another node, copy the data there and set \"node\" (x-stellar.node in a Compose file) on each "
+            + "service that mounts it"
     }
 
     /// Creates an error for the first replica that does not fit on any node.

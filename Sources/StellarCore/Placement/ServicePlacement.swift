@@ -8,7 +8,8 @@ struct ServicePlacement {
     /// The node of all replicas of ``group``, once it is known.
     private var groupNode: String?
     private let input: PlacementInput
-    /// The nodes that satisfy the service's `node` and placement preference.
+    private let limits: [HostPathLimit]
+    /// The nodes that satisfy the service's `node`, its placement preference and ``limits``.
     private let allowed: [Node]
     /// The allowed nodes whose platform the image supports.
     private let candidates: [Node]
@@ -24,10 +25,18 @@ struct ServicePlacement {
     init(_ service: Service, of app: App, input: PlacementInput, load: [String: NodeLoad]) {
         self.service = service
         spec = app
-        group = app.servicesSharingNode(with: service)
+        // A rollout may have narrowed the placement preference of `service`.
+        let declared = app.service(named: service.name) ?? service
+        let group = app.servicesSharingNode(with: declared)
+        let limits = (group.isEmpty ? [declared] : group).flatMap {
+            input.hostPathLimits(of: $0, isOnOneNode: !group.isEmpty)
+        }
+        self.group = group
+        self.limits = limits
         let services = [service] + group
         func permitted(_ nodes: [Node]) -> [Node] {
             services.reduce(nodes) { Placement.candidates(for: $1, among: $0) }
+                .filter { node in limits.allSatisfy { $0.nodes.contains(node.id) } }
         }
         self.input = input
         self.load = load
@@ -61,6 +70,11 @@ struct ServicePlacement {
         var chosen: [ContainerID: String] = [:]
         for slot in slots {
             let home = groupNode ?? service.volumeIDs(of: slot).lazy.compactMap { [input] in input.homes[$0] }.first
+            if let home, limits.contains(where: { !$0.nodes.contains(home) }) {
+                return .failure(
+                    PlacementError(app: app, service: service, limits: limits, causes: ["its volumes are on \(home)"])
+                )
+            }
             if let home, isNewlyExcluded(home) {
                 return .failure(PlacementError(slot: slot, service: service, home: home, allowed: keeping))
             }
@@ -207,6 +221,8 @@ struct ServicePlacement {
         var rank = [assigned.lacksCPU(for: service, on: node.capacity) ? 1 : 0]
         for (index, value) in values(of: node.id).enumerated() { rank.append(domains[index][value, default: 0]) }
         rank.append(replicas[node.id, default: 0])
+        let paths = input.hostPaths.contents[node.id]
+        rank.append(([service] + group).flatMap(\.dataMounts).count { paths?[$0.normalSource] == nil })
         rank.append(input.load == nil ? 0 : assigned.slots)
         rank.append(place)
         return rank
@@ -217,6 +233,17 @@ struct ServicePlacement {
         guard let slot else {
             if !allowed.isEmpty, let platforms = input.platforms[service.image] {
                 return PlacementError(app: app, service: service, platforms: platforms, nodes: allowed)
+            }
+            let reasonsOfPaths = keeping.sorted().compactMap { input.reasons[$0] }
+            let partners = group.map(\.name).filter { $0 != service.name }.joined(separator: ", ")
+            if !limits.isEmpty, service.node == nil || keeping.isEmpty {
+                let ties = partners.isEmpty ? [] : ["it must share a node with \(partners)"]
+                return PlacementError(
+                    app: app,
+                    service: service,
+                    limits: limits,
+                    causes: keeping.isEmpty ? ties : reasonsOfPaths
+                )
             }
             let missing = Placement.candidates(for: service, among: input.unavailable)
             let reasons = missing.compactMap { input.reasons[$0.id] }

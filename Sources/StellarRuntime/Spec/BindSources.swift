@@ -1,5 +1,7 @@
 import Glibc
+import NIOPosix
 package import StellarCore
+import StellarSystem
 import SystemPackage
 
 /// The sources of bind mounts on the node.
@@ -27,6 +29,21 @@ package enum BindSources {
             }
             try makeFolders(of: mount, owner)
         }
+    }
+
+    /// Looks up paths on the host, so that the scheduler can choose the node that has a service's data.
+    package static func find(_ paths: [String]) async throws -> HostPathContents {
+        try await NIOThreadPool.singleton.runIfActive {
+            try HostMounts.run { paths.prefix(HostPaths.maximumCount).reduce(into: [:]) { $0[$1] = hasContent($1) } }
+        }
+    }
+
+    /// Returns false for an empty directory, and nil if the path does not exist.
+    private static func hasContent(_ path: String) -> Bool? {
+        guard let directory = opendir(path) else { return access(path, F_OK) == 0 ? true : nil }
+        defer { closedir(directory) }
+        // Two of the entries are "." and "..".
+        return (0..<3).allSatisfy { _ in readdir(directory) != nil }
     }
 
     /// Creates the source directory, opening each component relative to its parent. Another container could swap a new

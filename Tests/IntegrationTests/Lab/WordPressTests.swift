@@ -11,7 +11,7 @@ struct WordPressTests {
     @Test func composeFileDeploysUnchanged() async throws {
         try #require(
             WordPressImages.packages != nil,
-            "run scripts/test/wordpress-packages.sh, and set STELLAR_WORDPRESS"
+            "run scripts/test/app-packages.sh, and set STELLAR_WORDPRESS"
         )
         try await StellarCluster.with(3, containerd: .each) { cluster in
             let nodes = cluster.nodes

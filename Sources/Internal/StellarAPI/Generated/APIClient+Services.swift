@@ -800,6 +800,11 @@ extension APIClient {
             try await client.call(StellarMethods.PeerNode.takenPorts, request)
         }
 
+        /// Returns which of the given paths exist on the host.
+        package func findHostPaths(_ request: PeerNodeHostPathsRequest) async throws -> PeerNodeHostPathsResponse {
+            try await client.call(StellarMethods.PeerNode.findHostPaths, request)
+        }
+
         /// Grants leases for replicas that must never run twice. Only one node at a time holds a replica's lease.
         package func lease(_ request: PeerNodeLeaseRequest) async throws -> PeerNodeLeaseResponse {
             try await client.call(StellarMethods.PeerNode.lease, request)

@@ -227,6 +227,7 @@ public enum StellarMethods {
         package static let changeQuarantine = RPCMethod(serviceName, "ChangeQuarantine")
         package static let drain = RPCMethod(serviceName, "Drain")
         package static let takenPorts = RPCMethod(serviceName, "TakenPorts")
+        package static let findHostPaths = RPCMethod(serviceName, "FindHostPaths")
         package static let lease = RPCMethod(serviceName, "Lease")
         package static let waitingHosts = RPCMethod(serviceName, "WaitingHosts")
         package static let admit = RPCMethod(serviceName, "Admit")

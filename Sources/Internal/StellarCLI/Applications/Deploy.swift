@@ -58,7 +58,9 @@ struct Deploy: Verb {
         ),
         completion: .list(ConflictResolution.allCases.map(\.rawValue)),
         transform: {
-            guard let choice = ConflictResolution(rawValue: $0) else { throw ValidationError("use keep, overwrite or skip") }
+            guard let choice = ConflictResolution(rawValue: $0) else {
+                throw ValidationError("use keep, overwrite or skip")
+            }
             return choice
         }
     )

@@ -53,8 +53,12 @@ final class DockerMove {
         try findData(of: compose)
         for container in containers where container.isRunning && container.service(in: app) == nil {
             let key = container[compose: "service"]
-            guard try AppSpec(request: request).inactiveServices.contains(ComposeNames(project: name).service(key)) else {
-                throw Failure("Docker runs the service \(key), which these files lack; add it, or stop it".singleLine, status: .conflict)
+            guard try AppSpec(request: request).inactiveServices.contains(ComposeNames(project: name).service(key))
+            else {
+                throw Failure(
+                    "Docker runs the service \(key), which these files lack; add it, or stop it".singleLine,
+                    status: .conflict
+                )
             }
             console.warn("the profile of \(key) is not enabled, so it will be stopped but not moved")
         }

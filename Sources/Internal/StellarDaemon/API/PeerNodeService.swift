@@ -55,6 +55,10 @@ struct PeerNodeService: Sendable {
             .unary(StellarMethods.PeerNode.takenPorts) { (request: PeerNodeTakenPortsRequest, _) in
                 request.response(holder: holder)
             },
+            .unary(StellarMethods.PeerNode.findHostPaths) { (request: PeerNodeHostPathsRequest, _) in
+                let contents = try await BindSources.find(request.paths)
+                return PeerNodeHostPathsResponse.with { $0.contents = contents }
+            },
             .unary(StellarMethods.PeerNode.lease) { (request: PeerNodeLeaseRequest, _) in
                 let sent = MonotonicTime(nanoseconds: request.sent)
                 let refused = await lease(try request.decoded(), request.node, sent)

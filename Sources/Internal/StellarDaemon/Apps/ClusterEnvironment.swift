@@ -6,6 +6,7 @@ import StellarNode
 import StellarOrchestrator
 import StellarPeers
 import StellarProxy
+import StellarRuntime
 import StellarState
 import SwiftProtobuf
 
@@ -63,6 +64,15 @@ struct ClusterEnvironment: OrchestratorEnvironment {
 
     func checkURLs(of desired: DesiredApp) async -> [URLReport] {
         await urls.reports(for: desired)
+    }
+
+    func findHostPaths(_ paths: [String]) async -> [String: HostPathContents] {
+        let results = await cluster.everywhere {
+            try await BindSources.find(paths)
+        } there: {
+            try await $0.findHostPaths(.with { $0.paths = paths }).contents
+        }
+        return results.reduce(into: [:]) { $0[$1.node.id] = $1.value }
     }
 
     func firstConflict(with ports: [PublishedPort], on names: Set<String>?) async -> PortConflict? {

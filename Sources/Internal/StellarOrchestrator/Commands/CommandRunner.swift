@@ -121,7 +121,7 @@ package struct CommandRunner: Sendable {
         let digests = try? await images.digests(for: command, given: current) { _ in }
         let inputs = AppCommand.Inputs(
             digests: digests ?? known,
-            placement: await context.scheduler.input(for: command.app),
+            placement: await context.scheduler.input(for: command.app, spec: command.spec(given: current)),
             now: context.clock.unixSeconds,
             isRestricted: false
         )
@@ -297,8 +297,9 @@ package struct CommandRunner: Sendable {
         for _ in 0..<AppWriter.maximumAttempts {
             let (previous, basis) = try cache.basis(name)
             try pending.checkNotSuperseded(name, since: start)
+            let spec = command.spec(given: previous)
             var desired = try await pending.unlessSuperseded(name, since: start) {
-                try await context.scheduler.schedule(name, from: previous, progress) { placement in
+                try await context.scheduler.schedule(name, from: previous, to: spec, progress) { placement in
                     let now = context.clock.unixSeconds
                     let inputs = AppCommand.Inputs(
                         digests: digests,
@@ -310,7 +311,7 @@ package struct CommandRunner: Sendable {
                         throw AppError.notFound(name)
                     }
                     try checks.checkVolumes(of: target, replacing: previous, allowsEmpty: record.allowsEmptyVolumes)
-                    guard command.spec(given: previous) != nil else { return target }
+                    guard spec != nil else { return target }
                     let running = running(previous, before: target)
                     return try target.firstBatch(from: running, placement, runsSteps: !command.isRollback)
                 }

@@ -17,11 +17,13 @@ struct Scheduler {
 
     /// Places an app and pulls its images on the chosen nodes. Nothing is written.
     ///
+    /// - Parameter spec: the new spec; nil if the app keeps its current one.
     /// - Parameter place: computes the app's new state. It is called again whenever a pull reveals something new: a node that does
     ///   not respond, an image that lacks a platform, or an image that declares volumes.
     func schedule(
         _ name: String,
         from previous: DesiredApp?,
+        to spec: App?,
         _ progress: @escaping ProgressHandler,
         place: (PlacementInput) throws -> DesiredApp
     ) async throws -> DesiredApp {
@@ -29,9 +31,11 @@ struct Scheduler {
         var platforms: [String: Set<String>] = [:]
         var imageVolumes: [String: [String]] = [:]
         do { try await context.agent.recover() } catch { excluded[context.node.id] = StellarError(of: error) }
+        let contents = await findHostPaths(of: spec ?? previous?.app)
         while true {
             let nodes = await context.nodes()
             var input = input(for: name, nodes: nodes, excluding: excluded)
+            input.hostPaths.contents = contents
             input.platforms = platforms
             input.imageVolumes = imageVolumes
             if input.nodes.isEmpty, let error = excluded[context.node.id] { throw error }
@@ -85,7 +89,12 @@ struct Scheduler {
     }
 
     /// The nodes that can take replicas, with their capacity and the load of all apps except `app`.
-    func input(for app: String) async -> PlacementInput { input(for: app, nodes: await context.nodes()) }
+    func input(for app: String, spec: App? = nil) async -> PlacementInput {
+        let contents = await findHostPaths(of: spec ?? context.cache.current.apps[app]?.app)
+        var input = input(for: app, nodes: await context.nodes())
+        input.hostPaths.contents = contents
+        return input
+    }
 
     func input(for app: String, nodes: [NodeView], excluding excluded: [String: StellarError] = [:]) -> PlacementInput {
         let (store, apps) = (context.store, context.cache.current.apps)
@@ -115,6 +124,9 @@ struct Scheduler {
         input.before = apps[app]?.app
         input.homes = context.cache.volumeCatalog(of: app).homes
         input.unchangedVolumes = store.unchangedVolumes(of: app)
+        var uses = hostPathUses()
+        input.hostPaths.own = uses.removeValue(forKey: app) ?? []
+        input.hostPaths.others = uses.values.flatMap(\.self)
         input.takenPorts = PortTable.taken(by: apps.values, without: app)
         return input
     }

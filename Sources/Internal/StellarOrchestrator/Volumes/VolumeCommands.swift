@@ -490,6 +490,7 @@ extension DesiredApp {
         return slots.allSatisfy { slot in
             var service = slot.service
             service.volumes = []
+            service.mounts = []
             if ignoringConstraints {
                 service.node = nil
                 service.placementPreference?.nodeIDs = []

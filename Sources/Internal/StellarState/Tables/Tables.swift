@@ -18,7 +18,7 @@ package enum Tables {
         secrets.layout, secretValues.layout, secretSalts.layout, pushedImages.layout, registryLogins.layout,
         nodeInfo.layout, nodeNetwork.layout, nodeProxy.layout, nodeSchedule.layout, nodeTrouble.layout,
         replicas.layout, networkMembers.layout, jobRuns.layout,
-        volumeClaims.layout, volumes.layout, volumeTrash.layout, volumeDisks.layout,
+        volumeClaims.layout, volumes.layout, volumeTrash.layout, volumeDisks.layout, hostPaths.layout,
         subnets.layout, routes.layout, dnsRecords.layout,
         proxyFiles.layout, proxyGeneration.layout,
         admissionWindow.layout, joinTokens.layout, credentials.layout, revokedCertificates.layout,
@@ -152,6 +152,14 @@ package enum Tables {
     package static let volumeTrash: Table<NestedKey<String>, TrashedVolume> = nodeTable("trash/")
     /// The random id of each node's volume directory; see ``VolumeClaim/disk``.
     package static let volumeDisks: Table<String, String> = nodeTable("disk/")
+    /// The host paths that each app mounted before its latest command. The record outlives the app, as the data does.
+    package static let hostPaths = Table<String, [HostPathUse]>(
+        "host paths",
+        bucket: StoreBucket.nodes,
+        prefix: "host-paths/",
+        codec: .json,
+        restore: .addMissing
+    )
 
     // MARK: Network
     // The formats of `subnets`, `routes` and `dnsRecords` must not change, because clients of the original Stellar read

@@ -35,12 +35,22 @@ extension DesiredApp {
         return volumes.volumes.filter { volumes.exists($0) && app.isVolume($0, tiedTo: replica) }
     }
 
+    /// The replicas without volumes that a host path ties to `replica`. During a rollout, the batches move them.
+    private func hostPathPartners(of replica: ContainerID) -> [ContainerID] {
+        guard rollout == nil, let service = app.service(named: replica.service), !service.dataMounts.isEmpty else {
+            return []
+        }
+        let names = app.servicesSharingNode(with: service).filter(\.volumes.isEmpty).map(\.name)
+        return assignment.entries.map(\.slot).filter { names.contains($0.service) }
+    }
+
     /// Assigns each replica that mounts volumes to the node that holds those volumes, overriding the stored placement.
     package mutating func followVolumes() {
         for (replica, ids) in volumeUsers {
             moves[replica] = nil
             if let home = ids.lazy.compactMap({ [volumes] in volumes.primary(of: $0)?.node }).first {
                 assignment[replica] = home
+                for partner in hostPathPartners(of: replica) { assignment[partner] = home }
             }
         }
         followNetworkLeaders()

@@ -1,0 +1,40 @@
+import StellarCore
+import StellarState
+import StellarStore
+
+extension Scheduler {
+    /// Asks the nodes which of an app's host paths they have. An app without host paths causes no requests.
+    func findHostPaths(of app: App?) async -> [String: HostPathContents] {
+        let paths = Set((app?.services ?? []).flatMap(\.dataMounts).map(\.normalSource))
+        guard !paths.isEmpty else { return [:] }
+        return await context.environment.findHostPaths(Array(paths.sorted().prefix(HostPaths.maximumCount)))
+    }
+
+    /// The host paths that each app mounts or has mounted, by app.
+    func hostPathUses() -> [String: [HostPathUse]] {
+        var uses: [String: [HostPathUse]] = [:]
+        for row in context.store.rows(in: Tables.hostPaths) { uses[row.key] = row.value }
+        for (name, desired) in context.cache.current.apps { uses[name] = desired.hostPathUses(after: uses[name] ?? []) }
+        return uses
+    }
+}
+
+extension DesiredApp {
+    /// The host paths that the replicas mount now, followed by the `earlier` ones that they no longer mount.
+    func hostPathUses(after earlier: [HostPathUse]) -> [HostPathUse] {
+        guard rollout != nil || app.services.contains(where: { !$0.dataMounts.isEmpty }) else { return earlier }
+        let placed = placed
+        var nodes: [String: Set<String>] = [:]
+        var written: Set<String> = []
+        for (id, node) in assignment.entries {
+            for mount in (placed.service(of: id) ?? app.service(named: id.service))?.dataMounts ?? [] {
+                nodes[mount.normalSource, default: []].insert(node)
+                if !mount.isReadOnly { written.insert(mount.normalSource) }
+            }
+        }
+        let current = nodes.sorted { $0.key < $1.key }.map {
+            HostPathUse(path: $0.key, nodes: $0.value.sorted(), isWritten: written.contains($0.key))
+        }
+        return Array((current + earlier.filter { nodes[$0.path] == nil }).prefix(HostPaths.maximumCount))
+    }
+}

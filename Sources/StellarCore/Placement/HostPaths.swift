@@ -1,0 +1,81 @@
+/// The nodes on which an app mounts a host path, or last mounted it.
+package struct HostPathUse: Sendable, Hashable, Codable {
+    package var path: String
+    package var nodes: [String]
+    package var isWritten: Bool
+
+    package init(path: String, nodes: [String], isWritten: Bool) {
+        self.path = path
+        self.nodes = nodes
+        self.isWritten = isWritten
+    }
+}
+
+/// The host paths that exist on one node. The value is false for an empty directory.
+package typealias HostPathContents = [String: Bool]
+
+/// The known locations of the host paths that an app mounts.
+package struct HostPaths: Sendable, Hashable {
+    /// The maximum number of paths that are looked up or remembered for an app. It keeps the record within the store's limit.
+    package static let maximumCount = 128
+
+    /// The app's own uses.
+    package var own: [HostPathUse] = []
+    /// The uses of other apps, including removed ones.
+    package var others: [HostPathUse] = []
+    /// The reports of the nodes that responded, by node ID.
+    package var contents: [String: HostPathContents] = [:]
+
+    /// The nodes on which a mount finds its data; empty if any node will do.
+    ///
+    /// - Parameters:
+    ///   - count: The number of nodes that the service can spread over.
+    ///   - cluster: The IDs of all nodes. A removed node no longer holds a service back.
+    func nodes(for mount: Mount, count: Int, in cluster: Set<String>) -> Set<String> {
+        let path = mount.normalSource
+        let existing = Set(contents.filter { $0.value[path] != nil }.keys)
+        let filled = Set(contents.filter { $0.value[path] == true }.keys)
+        /// Leaves out the nodes that do not have the data if another node has it.
+        func nodes(of uses: [HostPathUse], found: Set<String>) -> Set<String> {
+            cluster.intersection(uses.flatMap(\.nodes)).filter {
+                found.isEmpty || found.contains($0) || contents[$0] == nil
+            }
+        }
+        let related = (own + others).filter { ($0.isWritten || !mount.isReadOnly) && mount.overlaps($0.path) }
+        let sources = [
+            nodes(of: own.filter { $0.path == path }, found: existing),
+            nodes(of: related.filter(\.isWritten), found: filled),
+            nodes(of: related, found: filled),
+            filled,
+            mount.createsSource ? [] : existing,
+        ]
+        let known = sources.first { !$0.isEmpty } ?? []
+        guard !mount.isReadOnly else {
+            guard related.isEmpty else { return known }
+            // No service writes to the path, so any copy will do.
+            return known.isEmpty ? [] : known.union(filled.isEmpty ? existing : filled)
+        }
+        if known.count >= count { return known }
+        return mount.createsSource ? [] : known.union(existing)
+    }
+}
+
+/// A host path that limits the nodes of a service.
+struct HostPathLimit: Hashable {
+    var path: String
+    var nodes: Set<String>
+}
+
+extension PlacementInput {
+    /// The limits that a service's host paths impose. If the app file allows none of a path's nodes, the app file wins.
+    func hostPathLimits(of service: Service, isOnOneNode: Bool) -> [HostPathLimit] {
+        service.dataMounts.compactMap { mount in
+            let all = nodes + unavailable
+            let found = hostPaths.nodes(for: mount, count: isOnOneNode ? 1 : service.replicas, in: Set(all.map(\.id)))
+            guard Placement.candidates(for: service, among: all).contains(where: { found.contains($0.id) }) else {
+                return nil
+            }
+            return HostPathLimit(path: mount.normalSource, nodes: found)
+        }
+    }
+}

@@ -1,0 +1,8 @@
+<?php
+foreach (['DB_HOST', 'DB_NAME', 'DB_USER', 'DB_PASSWORD'] as $name) define($name, getenv("WORDPRESS_$name"));
+if (($_SERVER['HTTP_X_FORWARDED_PROTO'] ?? '') === 'https') $_SERVER['HTTPS'] = 'on';
+eval(getenv('WORDPRESS_CONFIG_EXTRA') ?: '');
+// The lab has no internet access.
+define('WP_HTTP_BLOCK_EXTERNAL', true);
+$table_prefix = 'wp_';
+require_once ABSPATH . 'wp-settings.php';

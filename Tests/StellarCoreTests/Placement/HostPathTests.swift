@@ -1,0 +1,81 @@
+import StellarCore
+import Testing
+
+@Suite struct HostPathTests {
+    private var input = PlacementInput(nodes: ["n1", "n2", "n3"].map { Node(id: $0) })
+    private let used = [HostPathUse(path: "/srv/a", nodes: ["n3"], isWritten: true)]
+
+    /// Each path may end in `:ro`.
+    private func service(_ name: String, _ paths: String..., node: String? = nil, replicas: Int = 1) -> Service {
+        var service = Service(name: name, image: "i")
+        service.node = node
+        service.replicas = replicas
+        service.mounts = paths.map { path in
+            let parts = path.split(separator: ":").map(String.init)
+            var mount = Mount(source: parts[0], destination: "/host" + parts[0], options: Array(parts.dropFirst()))
+            mount.createsSource = true
+            return mount
+        }
+        return service
+    }
+
+    private func nodes(_ services: Service...) throws -> [String] {
+        try Placement.assign(App(name: "app", services: services), to: input).entries.map(\.node)
+    }
+
+    private func failure(_ services: Service...) -> String {
+        do { _ = try Placement.assign(App(name: "app", services: services), to: input) } catch {
+            return error.description
+        }
+        return ""
+    }
+
+    @Test func overlappingPathsWithAWriterShareANode() throws {
+        for path in ["/srv/a/", "/srv/a:ro", "/srv:ro", "/srv/a/b"] {
+            #expect(try nodes(service("a", path), service("b", "/srv/a", node: "n2")) == ["n2", "n2"])
+        }
+        #expect(try nodes(service("a", "/a"), service("b", "/b"), service("c", "/a", "/b")) == ["n1", "n1", "n1"])
+        #expect(try nodes(service("a", "/a", replicas: 2)) == ["n1", "n1"])
+    }
+
+    @Test func otherServicesSpread() throws {
+        for (first, second) in [("/a", "/ab"), ("/a:ro", "/a:ro"), ("/a", "/:ro"), ("/dev/dri", "/dev/dri")] {
+            #expect(try nodes(service("a", first), service("b", second)) == ["n1", "n2"])
+        }
+        #expect(try nodes(service("a", "/a", node: "n3"), service("b", "/a", node: "n2")) == ["n3", "n2"])
+    }
+
+    @Test mutating func prefersFilesAndThenAnEmptyDirectory() throws {
+        input.hostPaths.contents = ["n1": [:], "n2": ["/a": false, "/b": false], "n3": ["/a": true]]
+        #expect(try nodes(service("a", "/a"), service("b", "/b")) == ["n3", "n2"])
+        #expect(try nodes(service("a", "/a:ro", replicas: 2)) == ["n3", "n3"])
+    }
+
+    @Test mutating func joinsAnotherAppUnlessTheFilesAreElsewhere() throws {
+        input.hostPaths.others = used
+        #expect(try nodes(service("a", "/srv/a/b:ro")) == ["n3"])
+        input.hostPaths.contents = ["n2": ["/srv/a/b": true], "n3": [:]]
+        #expect(try nodes(service("a", "/srv/a/b:ro")) == ["n2"])
+    }
+
+    @Test mutating func needsTheRememberedNodeUntilItIsRemovedOrOverridden() throws {
+        input.hostPaths.own = used
+        input.hostPaths.contents = ["n1": ["/srv/a": true]]
+        #expect(try nodes(service("a", "/srv/a")) == ["n3"])
+        input.unavailable = [input.nodes.removeLast()]
+        input.reasons = ["n3": "n3 is dead"]
+        #expect(failure(service("a", "/srv/a")).contains("/srv/a is on n3; n3 is dead"))
+        #expect(try nodes(service("a", "/srv/a", node: "n2")) == ["n2"])
+        input.unavailable = []
+        #expect(try nodes(service("a", "/srv/a")) == ["n1"])
+    }
+
+    @Test mutating func neverSeparatesAServiceFromItsData() {
+        input.hostPaths.own = used
+        input.hostPaths.contents = ["n1": ["/b": true]]
+        #expect(failure(service("a", "/srv/a", "/b")).contains("/b is on n1; /srv/a is on n3"))
+        #expect(
+            failure(service("a", "/srv/a"), service("b", "/srv/a", node: "n1")).contains("must share a node with b")
+        )
+    }
+}
