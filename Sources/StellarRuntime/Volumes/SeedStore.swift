@@ -1,3 +1,4 @@
+import CStellarLinux
 package import FoundationEssentials
 import Glibc
 package import StellarCore

@@ -1,4 +1,4 @@
-package import ArgumentParser
+import ArgumentParser
 import StellarAPI
 import StellarClient
 import StellarCompose
