@@ -16,13 +16,13 @@ unit="bubblewrap curl iproute2 openssl procps python3 rsync tzdata zstd"
 run="bubblewrap ca-certificates containerd containernetworking-plugins iproute2 iptables libyaml-0-2 nftables procps rsync runc tini tzdata zstd"
 demo="busybox-static caddy curl dnsutils docker-registry redis-server redis-tools"
 package="binutils dpkg-dev python3"
-servers="$demo apt-utils dnsmasq-base iproute2 jq mmdebstrap nginx openssh-client openssl pebble procps python3 runc"
+servers="$demo apt-utils dnsmasq-base iproute2 jq mmdebstrap nginx openssh-client openssl pebble procps python3 runc skopeo"
 test="$servers $package buildah chromium chromium-driver e2fsprogs fish golang-github-hashicorp-memberlist-dev golang-go golang-golang-x-net-dev gunicorn jq ldnsutils libnss3-tools lintian musl-tools
     libprotobuf-dev protobuf-compiler protobuf-compiler-grpc nghttp2-client nginx openssh-client openssh-server openssl pebble postgresql prometheus python3 python3-croniter python3-flask python3-grpcio python3-grpc-tools python3-jsonschema python3-pip python3-pkg-resources python3-protobuf python3-psycopg2 serf sqlite3 systemd
     wireguard-go wireguard-tools zsh zstd"
 vm="apt-utils buildah busybox-static curl e2fsprogs mmdebstrap nftables openssh-client openssl python3 qemu-system-x86 qemu-utils
     redis-server redis-tools"
-bench="$test dnsperf iperf3 skopeo unbound wrk"
+bench="$test dnsperf iperf3 unbound wrk"
 # Packages that Debian starts as services.
 services="caddy docker-registry nginx postgresql prometheus redis-server serf unbound"
 

@@ -30,7 +30,12 @@ def mount($type; $target; $options): {type: $type, source: $type, destination: $
         cgroupsPath: "/\($lab)-\($name)",
         namespaces: [{type: ("pid", "ipc", "uts", "mount", "cgroup")}, {type: "network", path: "/run/netns/\($lab)-\($name)"}],
         devices: [{path: "/dev/net/tun", type: "c", major: 10, minor: 200, fileMode: 438}],
-        resources: {devices: [{allow: false, access: "rwm"}, {allow: true, type: "c", major: 10, minor: 200, access: "rwm"}]},
+        resources: {devices: [
+            {allow: false, access: "rwm"},
+            {allow: true, type: "c", major: 10, minor: 200, access: "rwm"},
+            # Docker allows /dev/console in each of its containers, and fails if the parent cgroup does not.
+            {allow: true, type: "c", major: 5, minor: 1, access: "rwm"}
+        ]},
         # Hide AppArmor, whose profiles would be loaded into this machine's kernel.
         maskedPaths: ["/proc/kmsg", "/proc/sysrq-trigger", "/sys/module/apparmor"]
     }

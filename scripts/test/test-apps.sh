@@ -237,7 +237,7 @@ installs_docker() {
 wordpress_runs_on_docker() {
     sed 's|- wp_data:.*|&\n      - ./uploads:/var/www/html/wp-content/uploads|' "$checkout/Examples/wordpress/compose.yaml" > compose.yaml
     install -D -m 644 -t "$SERVERS_DIR/server1/root/srv/$project" compose.yaml
-    compose up --detach
+    compose up --detach --quiet-pull
     eventually has weblog_title http $site/wp-admin/install.php
     has 'Success!' http "$site/wp-admin/install.php?step=2" \
         -d 'weblog_title=Teapots&user_name=ada&admin_email=ada@example.com&admin_password=secret&admin_password2=secret'
