@@ -117,6 +117,9 @@ package struct VolumeSeeds: Sendable {
                 }
                 (seed.action, seed.digest) = (nil, current)
             } else if let changes = try await Self.send(seed, .compare, api) {
+                if let path = seed.local.unreadable.first, changes.deleted > 0 {
+                    throw StellarError(.permissionDenied, "cannot read \(path); run sctl as a user who can")
+                }
                 switch changes.conflicts == 0
                     ? nil : try resolve(seed.source, changes.conflicts(in: seed.source, isFile: seed.local.isFile))
                 {

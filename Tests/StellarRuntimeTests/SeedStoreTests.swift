@@ -21,7 +21,7 @@ struct SeedStoreTests {
         /// The volume's files, as `PATH:CONTENT`.
         func files() async throws -> String { String(try await sh("cd v; echo $(grep -r . | sort)").dropLast()) }
 
-        func deploy(overwrites: Bool = false) throws -> (seed: String, conflicts: [String]) {
+        func deploy(overwrites: Bool = false, applies: Bool = true) throws -> (seed: String, conflicts: [String]) {
             let local = LocalSeed(path: "\(directory)/p")
             let manifest = try #require(SeedManifest(encoded: local.manifest.encoded))
             let plan = try store.plan(manifest, overwrites: overwrites)
@@ -30,7 +30,7 @@ struct SeedStoreTests {
             #expect(try store.writer(of: missing).write(Data(data.joined())))
             try store.add(manifest, plan)
             try store.prune(keeping: [])
-            try store.apply(manifest.digest, containers: [])
+            if applies { try store.apply(manifest.digest, .deploy, containers: []) }
             return (manifest.digest, plan.conflicts.map { String(decoding: $0.path, as: UTF8.self) })
         }
     }
@@ -81,6 +81,26 @@ struct SeedStoreTests {
             try volume.store.apply(first, containers: [])
             #expect(try await volume.files() == "a:own d/b:1 upload:4")
             #expect(try await volume.sh("stat -c %i v/a") == inode)
+        }
+    }
+
+    @Test func undoRestoresAFileThatTheFailedVersionRewrote() async throws {
+        try await withVolume { volume, first in
+            try await volume.sh("echo broken >p/a")
+            _ = try volume.deploy()
+            try await volume.sh("echo rewritten >v/a; echo 2 >v/d/b")
+            try volume.store.apply(first, .undo, containers: [])
+            #expect(try await volume.files() == "a:1 d/b:2")
+        }
+    }
+
+    @Test func aChangeAfterTheUploadFailsTheDeploy() async throws {
+        try await withVolume { volume, first in
+            try await volume.sh("echo 2 >p/a; echo 2 >p/d/b")
+            let seed = try volume.deploy(applies: false).seed
+            try await volume.sh("echo saved >v/d/b")
+            #expect(throws: SpecError.self) { try volume.store.apply(seed, .deploy, containers: []) }
+            #expect(try await volume.files() == "a:1 d/b:saved" && volume.store.applied == first)
         }
     }
 

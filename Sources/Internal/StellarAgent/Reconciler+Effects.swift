@@ -182,7 +182,7 @@ extension Reconciler {
         // the container is up to date and is running or has stopped permanently, because it will not be started.
         let isSettled = container?.task?.isAlive == true || machines[slot.id]?.status.isOver == true
         if !isSettled || container?.specification != SpecificationHash(of: slot.service) {
-            try await withVolumes(of: slot) {}
+            try await withVolumes(of: slot, starts: false) {}
             _ = try slot.joining(shared)
         }
         if let old = container?.labels, old.dictionary != slot.service.labels.dictionary,

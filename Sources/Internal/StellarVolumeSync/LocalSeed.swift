@@ -37,7 +37,7 @@ package struct LocalSeed: Sendable {
         for entry in cache?.entries ?? [] where entry.kind == .file { cached[entry.path] = entry }
         let bytes = Array(path.utf8)
         if access(path, F_OK) == 0 || errno != ENOENT {
-            let parent = OpenDirectory(bytes.parent + "/".utf8)
+            let parent = access(path, F_OK) == 0 ? OpenDirectory(bytes.parent + "/".utf8) : nil
             if parent.map({ add(bytes.name, in: $0, as: Array((fileName ?? "").utf8)) }) != true {
                 unreadable.append(path)
             }

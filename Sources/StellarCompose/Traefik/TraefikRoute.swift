@@ -59,7 +59,9 @@ struct TraefikRoute {
 
     private func unknownProtection(on server: TraefikServer) -> String? {
         if router.hasConflict { return "it is defined twice, with different settings" }
-        if server.hasOtherProtection { return "Traefik's own configuration has middlewares or TLS options" }
+        if server.hasOtherProtection {
+            return "Traefik's own configuration is unreadable, or has middlewares or TLS options"
+        }
         if router.owners.contains(where: { $0["label_file"] != nil }) { return "label_file may add middlewares to it" }
         let unknown = router.options.filter { key, value in
             !Self.knownOptions.contains(key) && !key.hasPrefix("tls.domains") && !key.hasPrefix("observability.")
@@ -168,6 +170,13 @@ struct TraefikRoute {
     func conflict(with other: TraefikRoute) -> String? {
         let losesProtection = !other.protections.isSubset(of: protections)
         let isNarrower = other.match.path.count > match.path.count
+        // An endpoint's path also matches without its final slash, which often lists a directory.
+        if losesProtection, match.prefix.hasSuffix("/"), other.match.path.count < match.path.count,
+            match.intersection(other.match) != nil, backends.contains(where: other.backends.contains)
+        {
+            return "it would serve \(match.path), which the router \(quoted(other.name)) protects; "
+                + "if that may be public, write PathPrefix(`\(match.path)`)"
+        }
         // To be safe, a protected subpath counts whatever its priority, and so does HTTPS against plain HTTP.
         let isOutranked = other.priority >= priority || isNarrower && losesProtection || other.isSecure && !isSecure
         guard match.intersection(other.match) != nil, isOutranked, !(isSecure && other.isOnPort80Only),

@@ -12,9 +12,12 @@ struct TraefikServer {
     private var options: [String: String] = [:]
     /// The configuration file, in lower case and without comments or spaces. It is searched, not parsed.
     private var file = ""
+    /// Whether Traefik has a configuration file that is not in ``file``.
+    private var hasUnreadFile = false
 
     static func isTraefik(_ service: ComposeValue) -> Bool {
         ImageReference(service["image"]?.text ?? "")?.path.pathParts.last == "traefik"
+            || service["command"]?.items.contains { $0.text.lowercased().hasPrefix("--entrypoints.") } == true
     }
 
     init(among candidates: [ComposeValue], directory: String, files: any ProjectFiles) {
@@ -38,7 +41,17 @@ struct TraefikServer {
         }
         guard let path = paths.first(where: { files.kind(of: $0) == .file }),
             let bytes = try? files.read(path, limit: AppFile.maximumSize)
-        else { return }
+        else {
+            let targets = services.flatMap { ($0["volumes"]?.items ?? []) + ($0["configs"]?.items ?? []) }
+                .map { ($0["target"] ?? $0["source"])?.text.pathParts.last ?? "" }
+            // Traefik takes its entry points from a file, from flags or from variables, but never from several.
+            hasUnreadFile =
+                options["configfile"] != nil || targets.contains(where: names.contains)
+                || !services.isEmpty
+                    && !options.keys.contains { $0.hasPrefix("entrypoints.") || $0.hasPrefix("providers.") }
+            return
+        }
+        hasUnreadFile = options["configfile"].map { !names.contains($0.pathParts.last ?? "") } ?? false
         file = String(decoding: bytes, as: UTF8.self).lowercased().split(whereSeparator: \.isNewline)
             .map { $0.prefix { $0 != "#" }.filter { !$0.isWhitespace } }.joined(separator: "\n")
     }
@@ -59,7 +72,7 @@ struct TraefikServer {
 
     /// Whether the configuration may protect routers in a way that ``middlewares(of:)`` does not show.
     var hasOtherProtection: Bool {
-        file.contains("middlewares") || file.contains("clientauth")
+        hasUnreadFile || file.contains("middlewares") || file.contains("clientauth")
             || options.keys.contains { $0.hasSuffix(".tls.options") }
     }
 

@@ -53,6 +53,16 @@ public struct Volume: Sendable, Hashable {
     }
 }
 
+/// Says what happens to a file that a container has changed, when a seed that also changes it is merged into the volume.
+package enum SeedMergePolicy: Sendable {
+    /// Fail, unless the user chose a version when the seed was uploaded.
+    case deploy
+    /// Put the earlier version back if the failed deploy had replaced it.
+    case undo
+    /// Keep the container's version.
+    case keep
+}
+
 /// The settings for standby copies of a service's volumes on other nodes.
 public struct StandbyPolicy: Sendable, Hashable {
     /// The number of other nodes that keep a copy, from 1 to ``maximumCopies``.

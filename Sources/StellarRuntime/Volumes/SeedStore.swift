@@ -15,6 +15,8 @@ import SystemPackage
 ///     applied          the digest of the seed that was merged last
 ///     DIGEST.manifest  see `SeedManifest`
 ///     DIGEST.forced    see ``SeedPlan/forced``; deleted once it has been applied
+///     DIGEST.decided   all conflicts in which the user has chosen a version; deleted likewise
+///     replaced         the files that the last merge replaced
 ///     protected        see ``SeedPlan/protected``
 ///     KEY              a version of a file that is not in the volume now
 package struct SeedStore: Sendable {
@@ -75,6 +77,7 @@ package struct SeedStore: Sendable {
         let protected = plan?.protected ?? Set(new.entries.map(\.path))
         try write(protected.flatMap { $0 + [0] }, to: "protected")
         try write((plan?.forced ?? []).flatMap { $0 + [0] }, to: "\(digest).forced")
+        try write((plan?.conflicts ?? []).flatMap { $0.path + [0] }, to: "\(digest).decided")
         try write(new.encoded, to: "\(digest).manifest")
         if plan == nil { try write(Array(digest.utf8), to: "applied") }
     }
@@ -83,12 +86,12 @@ package struct SeedStore: Sendable {
     package func prune(keeping digests: Set<String>) throws(SpecError) {
         let store = try tree().store
         let names = try VolumeFolders.names(in: directory)
-        var unused = Set(names).subtracting(["applied", "protected"])
+        var unused = Set(names).subtracting(["applied", "protected", "replaced"])
         for name in names where name.hasSuffix(".manifest") {
             let digest = String(name.prefix { $0 != "." })
             let age = time(nil) - (store.status(of: Array(name.utf8))?.st_mtim.tv_sec ?? 0)
             guard digests.contains(digest) || digest == applied || age < Self.gracePeriod else { continue }
-            unused.subtract([name, "\(digest).forced"])
+            unused.subtract([name, "\(digest).forced", "\(digest).decided"])
             for entry in manifest(digest)?.entries ?? [] {
                 unused.remove(String(decoding: SeedTree.key(entry), as: UTF8.self))
             }
@@ -114,7 +117,11 @@ package struct SeedStore: Sendable {
     /// - Parameter containers: The node's containers.
     /// - Returns: The paths that kept a container's version, or whose other version is gone.
     @discardableResult
-    package func apply(_ digest: String, containers: [ContainerInfo]) throws(SpecError) -> [String] {
+    package func apply(
+        _ digest: String,
+        _ policy: SeedMergePolicy = .keep,
+        containers: [ContainerInfo]
+    ) throws(SpecError) -> [String] {
         guard applied != digest, try !folders.isBlank(id) else { return [] }
         // After a reset, or the promotion of an old copy, the seed is missing until the next deploy uploads it.
         guard let new = manifest(digest) else { return [] }
@@ -125,10 +132,25 @@ package struct SeedStore: Sendable {
             guard mounted.contains(where: { $0.pathParts.starts(with: parts) }) else { continue }
             throw SpecError(description: "\(entry.displayPath) cannot become a link, because a container mounts it")
         }
-        let (tree, forced, protected) = (try tree(), paths("\(digest).forced"), paths("protected"))
+        let (tree, protected) = (try tree(), paths("protected"))
+        let forced = paths("\(digest).forced").union(policy == .undo ? paths("replaced") : [])
+        let changes = SeedChange.all(from: manifest(applied), to: new)
+        if policy == .deploy, read("\(digest).decided") != nil {
+            let decided = paths("\(digest).decided")
+            let late = changes.first {
+                $0.new != nil && !$0.keepsContent && !decided.contains($0.path) && tree.find($0) == .other
+            }
+            if let path = late?.new?.displayPath {
+                throw SpecError(
+                    description:
+                        "a container has just changed \(path) in volume \(id); deploy again to choose a version"
+                )
+            }
+        }
+        var replaced: [UInt8] = []
         let isNew = applied == nil && tree.root.names(limit: 1) == []
         var skipped: [String] = []
-        for change in SeedChange.all(from: manifest(applied), to: new) {
+        for change in changes {
             let path = change.path
             if change.keepsContent || isNew && path.isEmpty {
                 guard let parent = tree.root.directory(at: path.parent), let current = parent.status(of: path.name)
@@ -139,12 +161,16 @@ package struct SeedStore: Sendable {
             let found = tree.find(change)
             let isAllowed = forced.contains(path) || found == .old && (change.new != nil || !protected.contains(path))
             if found == .new { continue }
-            if isAllowed, found != .obstacle, try tree.apply(change) { continue }
-            if let new = change.new { skipped.append(new.displayPath) }
+            if isAllowed, found != .obstacle, try tree.apply(change) {
+                if change.old != nil, change.new != nil { replaced += path + [0] }
+            } else if let new = change.new {
+                skipped.append(new.displayPath)
+            }
         }
         try VolumeFolders.flush(directory)
+        try write(replaced, to: "replaced")
         try write(Array(digest.utf8), to: "applied")
-        unlink("\(directory)/\(digest).forced")
+        for suffix in ["forced", "decided"] { unlink("\(directory)/\(digest).\(suffix)") }
         return skipped
     }
 

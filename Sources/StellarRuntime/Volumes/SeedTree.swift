@@ -26,7 +26,8 @@ struct SeedTree {
         case .directory: return true
         case .link: return parent.linkTarget(of: name) == entry.content
         case .file:
-            return status.st_size == entry.size
+            // A container could make the node hash terabytes of holes.
+            return status.st_size == entry.size && status.st_size >> 16 <= status.st_blocks + (1 << 14)
                 && FileHasher.hash(ofFile: open(name, in: parent, as: .file), size: entry.size) == entry.content
         }
     }

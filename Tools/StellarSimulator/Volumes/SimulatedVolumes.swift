@@ -48,7 +48,7 @@ struct SimulatedVolumes: VolumePort {
     }
 
     /// Simulated volumes have no files, and therefore no seeds.
-    func apply(seed: String, to volume: VolumeID) -> [String] { [] }
+    func apply(seed: String, to volume: VolumeID, _ policy: SeedMergePolicy) -> [String] { [] }
     func isUnchanged(_ volume: VolumeID) -> Bool { false }
 
     func discardStaging(token: String) async {

@@ -23,7 +23,7 @@ package protocol VolumePort: Sendable {
     func discardStaging(token: String) async
 
     /// Merges an uploaded seed into a volume, unless that has been done. Returns the paths that kept their content.
-    func apply(seed: String, to volume: VolumeID) async throws -> [String]
+    func apply(seed: String, to volume: VolumeID, _ policy: SeedMergePolicy) async throws -> [String]
     /// Whether a volume has nothing but the files of its seed.
     func isUnchanged(_ volume: VolumeID) async throws -> Bool
 

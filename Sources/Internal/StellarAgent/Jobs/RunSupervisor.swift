@@ -95,7 +95,7 @@ struct RunSupervisor {
         var slot = Slot(id: run.container, service: spec)
         slot.volumeOwner = run.replica
         try await agent.prepare(temporary: slot) {}
-        try await agent.volumes.using(spec.volumeIDs(of: run.replica)) { [agent, slot] in
+        try await agent.volumes.using(spec.volumeIDs(of: run.replica), starting: spec) { [agent, slot] in
             try await agent.make(temporary: slot)
             try await agent.runner.runtime.startTask(slot.id)
         }

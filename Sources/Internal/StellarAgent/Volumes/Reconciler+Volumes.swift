@@ -8,6 +8,7 @@ extension Reconciler {
     /// `SlotFailure` that shows the replica as waiting.
     func withVolumes<Result: Sendable>(
         of slot: Slot,
+        starts: Bool = true,
         _ body: @Sendable () async throws -> Result
     ) async throws -> Result {
         let ids = slot.service.volumeIDs(of: slot.id)
@@ -22,7 +23,7 @@ extension Reconciler {
             {
                 throw VolumeUnavailable(message: "\(user) is still using its volumes")
             }
-            return try await volumes.using(ids, body)
+            return try await volumes.using(ids, starting: starts ? slot.service : nil, body)
         } catch let error as VolumeUnavailable {
             var failure = SlotFailure(slot.id, error)
             failure.isWaiting = true

@@ -26,13 +26,31 @@ extension VolumeKeeper {
     }
 
     /// Merges the seed that the app's current revision names into a volume.
-    func applySeed(to volume: VolumeID, _ local: LocalVolumes) async throws {
+    ///
+    /// During a deploy, this waits for the first container of the new version. Until then the old one keeps its files.
+    ///
+    /// - Parameter starting: the service of the container that is about to start.
+    func applySeed(to volume: VolumeID, _ local: LocalVolumes, starting: Service? = nil) async throws {
         guard let desired = cache.current.apps[volume.app], let seed = desired.app.seededVolumes[volume]?.seed.nonEmpty,
-            let status = local.primary(volume), leaving[volume] == nil, !(desired.isRestricted && status.needsAdmin),
-            let skipped = try await disk.apply(seed: seed, to: volume).nonEmpty
+            let status = local.primary(volume), leaving[volume] == nil, !(desired.isRestricted && status.needsAdmin)
+        else { return }
+        let policy: SeedMergePolicy = !desired.rollbackReason.isEmpty ? .undo : desired.rollout == nil ? .keep : .deploy
+        guard
+            desired.rollout == nil
+                || starting?.volumes.contains(where: { $0.name == volume.name && $0.seed == seed }) == true,
+            let skipped = try await disk.apply(seed: seed, to: volume, policy).nonEmpty
         else { return }
         let others = skipped.count > 1 ? " and \(skipped.count - 1) more" : ""
         events.add(volume.app, "volume \(volume) kept its own version of \(quoted(skipped[0]))\(others)")
+    }
+
+    /// The background work for an app's seeded volumes.
+    func updateSeeds(of app: String, _ local: inout LocalVolumes) async throws {
+        // A deploy that fails before it replaces a container must get its earlier files back too.
+        for volume in local.statuses.keys.sorted() { try await applySeed(to: volume, local) }
+        // The later batches of a rollout must not start a second replica on a volume that has data by then.
+        guard cache.current.apps[app]?.rollout != nil else { return }
+        try await inspect(local.statuses.filter { $1.isUnchanged == true }.keys.sorted(), &local)
     }
 
     func inspect(_ volumes: [VolumeID], _ local: inout LocalVolumes) async throws {

@@ -73,6 +73,7 @@ package actor VolumeKeeper {
     /// - Throws: ``VolumeUnavailable``, or `StellarError` if the app may not use a volume.
     package func using<Result: Sendable>(
         _ volumes: [VolumeID],
+        starting service: Service? = nil,
         _ body: @Sendable () async throws -> Result
     ) async throws -> Result {
         guard let app = volumes.first?.app else { return try await body() }
@@ -89,7 +90,7 @@ package actor VolumeKeeper {
                     try status.checkAccess(by: .restricted)
                 }
                 try status.checkAccess(by: Requester.current)
-                try await applySeed(to: volume, local)
+                try await applySeed(to: volume, local, starting: service)
             }
             return try await body()
         }
@@ -251,8 +252,7 @@ package actor VolumeKeeper {
                 try await changing(app) { local in
                     try await cleanUp(&local, of: app)
                     try await publish(app, local)
-                    // A deploy that fails before it replaces a container must get its earlier files back too.
-                    for volume in local.statuses.keys.sorted() { try await applySeed(to: volume, local) }
+                    try await updateSeeds(of: app, &local)
                 }
             } catch {
                 failure = error

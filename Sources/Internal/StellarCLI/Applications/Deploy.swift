@@ -105,7 +105,7 @@ struct Deploy: Verb {
             try move.adjust(&request)
             try await move.run {
                 // The old containers may have written to the project's directories until they stopped.
-                let seeds = try await readSeeds(of: project, into: &request, imported: move.volumeIDs)
+                let seeds = try await readSeeds(of: project, into: &request, imported: move.localVolumes)
                 try await create(request, with: seeds, printsResult: !likeOriginal)
             }
         }

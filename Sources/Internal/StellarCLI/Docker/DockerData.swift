@@ -5,6 +5,8 @@ import StellarCore
 struct DockerData: Equatable {
     var volume: VolumeID
     var path: String
+    /// The part of ``path`` that no container can replace with a link.
+    var trustedPrefix: String
     var isFile = false
     /// The directories in it that become other volumes.
     var excluded: [String] = []

@@ -121,16 +121,25 @@ struct DockerHost {
         since time: Int?,
         _ body: (ForwardedConnection) async throws -> Void
     ) async throws {
-        let directory = data.isFile ? "/" + data.path.pathParts.dropLast().joined(separator: "/") : data.path
         let item = "./" + (data.isFile ? data.path.pathParts.last ?? "" : "")
         var rsync =
-            ["rsync", "--quiet"] + step.options + TransferStep.senderOptions + (data.isFile ? ["--copy-links"] : [])
+            ["rsync", "--quiet"] + step.options + TransferStep.senderOptions
         rsync += data.excluded.map { "--exclude=/\($0.map { "*?[\\".contains($0) ? "\\\($0)" : "\($0)" }.joined())/**" }
         rsync += (time == nil ? [item] : TransferStep.listOptions + ["./"]) + ["receiver:."]
-        let list = time.map { "find -H \(item.shellQuoted) -type f -newerct @\($0) -print0 |" } ?? ""
-        let words = command(
-            "exec 5<&0 6>&1 </dev/null >&2; cd \(directory.shellQuoted) && \(list) \(rsync.map(\.shellQuoted).joined(separator: " "))"
-        )
+        let list = time.map { "find \(item.shellQuoted) -type f -newerct @\($0) -print0 |" } ?? ""
+        let rest = data.path.pathParts.dropFirst(data.trustedPrefix.pathParts.count).map { "/" + $0 }.joined()
+        // The old containers can put links into their data. So rsync gets a read-only mount on which the kernel follows none.
+        let script = """
+            exec 5<&0 6>&1 </dev/null >&2
+            path=\(data.path.shellQuoted) mount=/tmp/\(item.shellQuoted) top=$(realpath \(data.trustedPrefix.shellQuoted))
+            test \(data.isFile ? "-f" : "-d") "$path"
+            exec 7<"$path"
+            test "$(readlink /proc/self/fd/7)" = "${top%/}"\(rest.shellQuoted) || { echo "$path leads through a symbolic link"; exit 1; }
+            mount -t tmpfs tmpfs /tmp; touch "$mount"
+            mount --no-canonicalize --rbind /proc/self/fd/7 "$mount"; mount -o remount,bind,ro,nodev,nosymfollow "$mount"
+            cd /tmp; \(list) \(rsync.map(\.shellQuoted).joined(separator: " "))
+            """
+        let words = command("exec unshare --mount sh -ec \(script.shellQuoted)")
         let status = try await Program(words[0]).connect(Array(words.dropFirst())) { connection in
             if let password = remote?.password.nonEmpty {
                 try await connection.channel.writeAndFlush(ByteBuffer(bytes: password))

@@ -25,6 +25,8 @@ final class DockerMove {
 
     private var console: Console { verb.console }
     private var running: [String] { containers.filter(\.isRunning).map(\.name) }
+    /// The volumes that are copied from the project's own files on this machine, and so need no comparison with them.
+    private(set) var localVolumes: Set<VolumeID> = []
     var volumeIDs: Set<VolumeID> { Set(data.map(\.volume)) }
 
     /// Finds the data and prints where it will go. Changes nothing.
@@ -134,7 +136,18 @@ final class DockerMove {
             }
             let seeded = app.seededVolumes[id]
             let inner = seeded.map { compose.volumes(inside: $0).keys.sorted() } ?? []
-            data.append(DockerData(volume: id, path: path, isFile: seeded?.isFile == true, excluded: inner))
+            if host.isLocal, let seeded, try path.realPath == compose.localPath(of: seeded) { localVolumes.insert(id) }
+            let writable = all.flatMap { $0.mounts ?? [] }.filter(\.isWritable).map(\.source) + paths.values
+            let outer = writable.filter(path.isPath(below:)).min { $0.count < $1.count }
+            data.append(
+                DockerData(
+                    volume: id,
+                    path: path,
+                    trustedPrefix: outer ?? path,
+                    isFile: seeded?.isFile == true,
+                    excluded: inner
+                )
+            )
         }
     }
 
@@ -183,7 +196,7 @@ final class DockerMove {
             try await deploy()
         } catch {
             var failure = error as? Failure ?? Failure(error, endpoint: try? verb.globals.endpoint())
-            if isStopped { failure.notes = await undo() }
+            if isStopped { failure.notes += await undo() }
             for volume in tokens.keys { try? await call("discard", volume) }
             throw failure
         }

@@ -96,11 +96,11 @@ package struct HostVolumes: VolumePort {
         }
     }
 
-    package func apply(seed: String, to volume: VolumeID) async throws -> [String] {
+    package func apply(seed: String, to volume: VolumeID, _ policy: SeedMergePolicy) async throws -> [String] {
         let seeds = SeedStore(of: volume, in: folders)
         guard try await VolumeFolders.blocking({ seeds.applied }) != seed else { return [] }
         let users = try await mounting([volume])
-        return try await VolumeFolders.blocking { try seeds.apply(seed, containers: users) }
+        return try await VolumeFolders.blocking { try seeds.apply(seed, policy, containers: users) }
     }
 
     package func isUnchanged(_ volume: VolumeID) async throws -> Bool {

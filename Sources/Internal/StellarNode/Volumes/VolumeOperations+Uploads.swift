@@ -24,6 +24,9 @@ extension VolumeOperations {
         to responses: RPCResponseWriter<VolumeSeedResponse>
     ) async throws {
         let (id, node) = try await apps.volumes.primary(named: start.name)
+        if start.action == .adopt {
+            try Requester.current.requireAdmin(because: "adopting a seed does not check its files")
+        }
         guard node == own else {
             return try await cluster.relay(
                 StellarMethods.Volumes.seed,
@@ -35,12 +38,21 @@ extension VolumeOperations {
         }
         let seeds = SeedStore(of: id, in: host.folders)
         guard try await VolumeFolders.blocking({ seeds.applied }) != start.digest else { return }
+        guard start.action != .compare else {
+            _ = try await receiveFiles(
+                of: receiveManifest(start, requests, responses),
+                into: seeds,
+                start,
+                requests,
+                responses
+            )
+            return
+        }
         try await keeper.withPrimary(id) {
             let manifest = try await receiveManifest(start, requests, responses)
             let plan =
                 start.action == .adopt
                 ? nil : try await receiveFiles(of: manifest, into: seeds, start, requests, responses)
-            guard start.action != .compare else { return }
             try await keeper.changingSeeds(of: id) { needed in
                 try await VolumeFolders.blocking {
                     try seeds.add(manifest, plan)

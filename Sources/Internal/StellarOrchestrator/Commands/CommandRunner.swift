@@ -69,7 +69,7 @@ package struct CommandRunner: Sendable {
                 if let spec = command.spec(given: cache.apps[command.app]) {
                     try await checks.checkCanRun(spec)
                     try checks.checkVolumesExist(of: spec)
-                    await VolumeCommands(context: context).inspectSeededVolumes(of: spec)
+                    try await VolumeCommands(context: context).inspectSeededVolumes(of: spec)
                 }
                 if let spec = command.newSpec {
                     try await AppFiles(app: spec.name, store: context.store)
@@ -114,7 +114,7 @@ package struct CommandRunner: Sendable {
         if let spec = command.newSpec {
             try AppFiles(app: spec.name, store: context.store).contents(of: spec, uploads: files)
             try await checks.checkCanRun(spec)
-            await VolumeCommands(context: context).inspectSeededVolumes(of: spec)
+            try await VolumeCommands(context: context).inspectSeededVolumes(of: spec)
         }
         let known = current?.images ?? [:]
         // A dry run should work without the registry. If the lookup fails, fall back to the app's current image digests.

@@ -17,13 +17,13 @@ extension Orchestrator {
             return AppError(.failedPrecondition, "cannot keep \(names) from an inactive profile: \(reason). \(advice)")
         }
         // Services share volumes and secrets, so a privileged app must not inherit code that no admin has chosen.
-        if current.isRestricted, spec.app.services.contains(where: Requester.current.policy.needsAdmin(containerOf:)) {
-            throw conflict("the app becomes privileged, but was last deployed without the admin role")
+        let needsAdmin = Requester.current.policy.needsAdmin(containerOf:)
+        if spec.app.services.contains(where: needsAdmin), !current.app.services.contains(where: needsAdmin) {
+            throw conflict("the app becomes privileged, so an admin must deploy all of its services")
         }
         var app = spec.app
         app.services += kept
-        do { try app.validate() } catch { throw conflict("\(error)") }
-        return app
+        do { return try app.validated() } catch { throw conflict("\(error)") }
     }
 }
 

@@ -123,7 +123,9 @@ struct Scheduler {
         input.responding = unavailable.availableIDs
         input.before = apps[app]?.app
         input.homes = context.cache.volumeCatalog(of: app).homes
-        input.unchangedVolumes = store.unchangedVolumes(of: app)
+        input.unchangedVolumes = store.unchangedVolumes(of: app).filter { name in
+            nodes.contains { $0.isAvailable && $0.id == input.homes[VolumeID(app: app, name: name)] }
+        }
         var uses = hostPathUses()
         input.hostPaths.own = uses.removeValue(forKey: app) ?? []
         input.hostPaths.others = uses.values.flatMap(\.self)

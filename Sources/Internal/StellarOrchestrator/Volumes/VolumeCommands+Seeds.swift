@@ -13,14 +13,14 @@ extension VolumeCommands {
     }
 
     /// Finds out which seeded volumes the containers have written to, before a deploy of `app` relies on that.
-    func inspectSeededVolumes(of app: App) async {
-        let specs = [app] + (context.cache.current.apps[app.name]?.specs ?? [])
+    func inspectSeededVolumes(of app: App) async throws {
+        let specs = context.cache.current.apps[app.name].map { $0.specs + [app] } ?? []
         let flagged = context.store.unchangedVolumes(of: app.name).map { VolumeID(app: app.name, name: $0) }
         guard let volumes = Set(specs.flatMap(\.seededVolumes.keys) + flagged).sorted().nonEmpty else { return }
         let homes = context.cache.volumeCatalog(of: app.name).homes
-        for node in Set(volumes.compactMap { homes[$0] }).sorted() {
-            // The deploy itself reports a node that is away.
-            try? await perform(.inspect, volumes.filter { homes[$0] == node }, on: node) { _ in }
+        // The deploy itself reports a node that is away.
+        for node in Set(volumes.compactMap { homes[$0] }).intersection(await context.nodes().availableIDs).sorted() {
+            try await perform(.inspect, volumes.filter { homes[$0] == node }, on: node) { _ in }
         }
     }
 }

@@ -49,8 +49,10 @@ extension DesiredApp {
         for (replica, ids) in volumeUsers {
             moves[replica] = nil
             if let home = ids.lazy.compactMap({ [volumes] in volumes.primary(of: $0)?.node }).first {
+                for partner in hostPathPartners(of: replica) where assignment[partner] == assignment[replica] {
+                    assignment[partner] = home
+                }
                 assignment[replica] = home
-                for partner in hostPathPartners(of: replica) { assignment[partner] = home }
             }
         }
         followNetworkLeaders()
