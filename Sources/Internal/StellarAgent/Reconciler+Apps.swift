@@ -14,7 +14,8 @@ extension Reconciler {
     /// - Returns: The replicas that failed to start or could not be removed.
     package func reconcile(_ name: String, _ occasion: Occasion, _ progress: @escaping Progress) async -> [SlotFailure]
     {
-        pending.remove(name)
+        // The revision can arrive through the store before the deploy's own request. That must not run a one-off service twice.
+        let started = pending.remove(name) == nil ? cache.current.versions[name]?.command : nil
         await journalNewReplicas(name)
         let ids = machines.keys.filter { $0.app == name }
         let waiting = replicasSharingDirectories(ids)
@@ -25,7 +26,10 @@ extension Reconciler {
         // A deploy must not start a finished replica of the revision that it replaces.
         let old = cache.current.apps[name]?.rollout?.slots ?? []
         let request = { (machine: inout SlotMachine, token: SlotMachine.Token) in
-            let occasion = old.contains(machine.id) ? .noticed : occasion
+            let hasStarted =
+                started != nil && machine.introducedBy == started
+                && machine.desired?.slot.service.restart.condition != .always
+            let occasion = old.contains(machine.id) || hasStarted ? .noticed : occasion
             return machine.desired == nil ? machine.requestRemoval(token) : machine.request(occasion, token)
         }
         let failures = await self.request(ids.filter { !waiting.contains($0) }, progress, request)

@@ -32,7 +32,9 @@ extension Reconciler {
         for slot in slots {
             let hash = hashes[slot.service] ?? SpecificationHash(of: slot.service)
             hashes[slot.service] = hash
+            let isNew = machines[slot.id]?.desired?.specification != hash
             send(slot.id) { $0.apply(DesiredSlot(slot, specification: hash)) }
+            if isNew { machines[slot.id]?.introducedBy = cache.versions[name]?.command }
         }
         for id in gone.sorted() { send(id) { $0.apply(nil) } }
         if !slots.isEmpty || !gone.isEmpty { pending.insert(name) }

@@ -182,6 +182,15 @@ extension SlotMachine {
         if plan == .restart || plan == .bringUp, run.occasion == .noticed, run.rest.staysDown {
             return end(run.rest, run, activity, nil)
         }
+        // The process has completed, but the event of its exit has not arrived yet.
+        if plan == .restart, run.occasion == .noticed, service.restart.condition != .always,
+            let task = observation.container?.task, task.status == .stopped, task.exitStatus == 0,
+            run.rest == .running(pid: task.pid)
+        {
+            return end(run.rest, run, activity, nil) + [
+                .probe(pid: task.pid, SlotExit(status: 0, words: "with status 0"))
+            ]
+        }
         if plan == .bringUp, run.occasion == .noticed, observation.hasCompleted {
             return finish(run, SlotRunner.Running(pid: 0, isDone: true), isAdopted: false, nil, activity, now)
         }

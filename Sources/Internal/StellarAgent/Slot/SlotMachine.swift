@@ -41,6 +41,8 @@ package struct SlotMachine: Sendable {
     /// The number of requests that are holding back this replica's start until other replicas, which use the same host
     /// directories, have been removed. Resyncs skip the replica while this is above zero.
     var waitsForOthers = 0
+    /// The command that gave the replica its current container spec.
+    var introducedBy: AppVersion.Write?
     private var lastTimer: Int
 
     /// - Parameter generation: Must differ for each state machine of the same replica, so that their timer ids do not
