@@ -133,6 +133,8 @@ struct TraefikTests {
         ("command: --providers.docker.exposedByDefault=false", []),
         ("volumes: ['./traefik.yml:/traefik.yml']", []),
         ("init: true", ["http://a.test:80"]),
+        ("command: --configFile=/static.yml", []),
+        ("volumes: [/etc/traefik:/etc/traefik]", []),
     ])
     func settingsOfTraefikApplyAfterItIsLeftOut(keys: String, expected: [String]) throws {
         let proxy =

@@ -6,6 +6,8 @@ private struct FuzzedFiles: ProjectFiles {
     struct Missing: Error {}
 
     func enterProject(at directory: String) {}
+    func isSameDirectory(_ path: String, _ other: String) -> Bool { path == other }
+    func exceedsUploadLimit(_ path: String) -> Bool { false }
 
     static let paths = ["/p/compose.yaml", "/p/.env", "/p/compose.override.yaml", "/p/a/b.yaml"]
     let contents: [String: ArraySlice<UInt8>]

@@ -47,7 +47,7 @@ struct TraefikServer {
             // Traefik takes its entry points from a file, from flags or from variables, but never from several.
             hasUnreadFile =
                 options["configfile"] != nil || targets.contains(where: names.contains)
-                || !services.isEmpty
+                || (targets.contains { $0 != "docker.sock" } || services.contains { $0["build"] != nil })
                     && !options.keys.contains { $0.hasPrefix("entrypoints.") || $0.hasPrefix("providers.") }
             return
         }
