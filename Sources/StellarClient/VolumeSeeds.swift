@@ -33,6 +33,21 @@ package struct VolumeSeeds: Sendable {
         /// nil if there is nothing to upload.
         var action: VolumeSeedAction? = .upload
         var isNew = true
+
+        /// - Parameter current: the seed of the deployed app.
+        mutating func resolve(_ changes: VolumeSeedChanges, by choice: ConflictResolution, current: String) throws {
+            switch choice {
+            case .skip: (action, digest) = (nil, current)
+            case .overwrite: action = .overwrite
+            case .keep where changes.written > 0 && changes.changedOnBothSides.contains(where: local.isBinary):
+                throw StellarError(
+                    .aborted,
+                    "\(source) may be a database, which a mix of two versions would corrupt. Deploy with --on-conflict skip, "
+                        + "or first replace the conflicting local files with the cluster's (see: sctl cp)"
+                )
+            case .keep: action = .keep
+            }
+        }
     }
 
     private static let chunkSize = 256 << 10
@@ -113,20 +128,18 @@ package struct VolumeSeeds: Sendable {
             guard !seed.isNew else { continue }
             if seed.local.isEmpty || seed.digest == current && !roles.contains(.primary) {
                 if seed.digest != current {
-                    await note("\(seed.source) has no files here, so volume \(seed.id) stays as it is")
+                    await note("\(seed.source) has nothing to upload, so volume \(seed.id) stays as it is")
                 }
                 (seed.action, seed.digest) = (nil, current)
             } else if let changes = try await Self.send(seed, .compare, api) {
                 if let path = seed.local.unreadable.first, changes.deleted > 0 {
                     throw StellarError(.permissionDenied, "cannot read \(path); run sctl as a user who can")
                 }
-                switch changes.conflicts == 0
-                    ? nil : try resolve(seed.source, changes.conflicts(in: seed.source, isFile: seed.local.isFile))
-                {
-                case .keep: seed.action = .keep
-                case .overwrite: seed.action = .overwrite
-                case .skip: (seed.action, seed.digest) = (nil, current)
-                case nil: await note("\(seed.source): \(changes.written) changed or new, \(changes.deleted) deleted")
+                if changes.conflicts > 0 {
+                    let choice = try resolve(seed.source, changes.conflicts(in: seed.source, isFile: seed.local.isFile))
+                    try seed.resolve(changes, by: choice, current: current)
+                } else if changes.written > 0 || changes.deleted > 0 {
+                    await note("Files in \(seed.source): \(changes.written) changed or new, \(changes.deleted) deleted")
                 }
             } else {
                 seed.action = nil
@@ -214,7 +227,7 @@ extension VolumeSeedChanges {
         func name(_ path: String) -> String { isFile ? source : source + (source.hasSuffix("/") ? "" : "/") + path }
         let lines =
             changedOnBothSides.map { "\(name($0)) has changed both here and in the cluster" }
-            + missingLocally.map { "\(name($0)) is gone here, but in the cluster it is among the app's data" }
+            + missingLocally.map { "\(name($0)) was deleted here, but the app may still need it" }
         return lines + (conflicts > lines.count ? ["\(source) has \(conflicts) such conflicts in all"] : [])
     }
 }

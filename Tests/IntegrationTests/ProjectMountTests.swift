@@ -41,6 +41,13 @@ struct ProjectMountTests {
             try await node.inProject("sctl deploy --on-conflict keep")
             #expect(try await node.inProject("get version old new big") == "twoeditedvisitorsmall\n")
 
+            let mixed =
+                "put db rows; head -c 9 /dev/zero | tee uploads/db >uploads/log; ! sctl deploy --on-conflict keep 2>&1"
+            #expect(try await node.inProject(mixed).contains("may be a database"))
+            let inner =
+                "sed s,uploads:/www,uploads/in:/www/in, compose.yaml >compose.in.yaml; ! sctl deploy -y -f compose.in.yaml 2>&1"
+            #expect(try await node.inProject(inner).contains("sctl volumes backup site.dir-uploads"))
+
             // A fresh clone has no uploads.
             try await node.inProject("rm -r uploads; sctl deploy; echo broken >site.conf; ! sctl deploy")
             #expect(try await node.inProject("get version old new big") == "twoeditedvisitorsmall\n")

@@ -252,10 +252,11 @@ struct TranslationTests {
             volumes:
               old: {external: true}
               here: {driver_opts: {type: none, o: bind, device: /my_shop/here}}
-              there: {driver_opts: {type: none, o: bind, device: /srv}}
+              there: {driver_opts: {type: none, o: "bind,ro", device: /srv}}
             """
         ).app().services[0]
         #expect(service.volumes.map(\.isExternal) == [true, false] && service.volumes.map(\.source) == ["", "./here"])
+        #expect(service.mounts.map(\.options) == [["ro"]])
         #expect(service.mounts.map(\.source) == ["/srv"] && !service.privileges(allowedMounts: []).isEmpty)
     }
 

@@ -94,6 +94,15 @@ package struct LocalSeed: Sendable {
         }
     }
 
+    /// Whether a file of the manifest is not text, judging by a zero byte near its start.
+    package func isBinary(_ path: String) -> Bool {
+        guard let entry = manifest.entries.first(where: { $0.path.elementsEqual(path.utf8) }) else { return false }
+        let descriptor = open(entry)
+        defer { close(descriptor) }
+        var start = [UInt8](repeating: 1, count: 8192)
+        return read(descriptor, &start, 8192) > 0 && start.contains(0)
+    }
+
     /// Opens a file of the manifest for reading; -1 if that fails.
     package func open(_ entry: SeedManifest.Entry) -> CInt {
         if isFile { return Self.open(Array(path.utf8), in: nil) }

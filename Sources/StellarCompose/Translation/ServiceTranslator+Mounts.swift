@@ -78,7 +78,7 @@ extension ServiceTranslator {
         if let driver = declaration?["driver"], !["local", ""].contains(driver.text) {
             diagnostics.refuse(driver, network)
         } else if let device = declaration?.boundDevice {
-            path(device, as: mount)
+            path(device, as: mount.restricted(by: declaration))
         } else if let options, options.entries.contains(where: { !$0.text.isEmpty }) {
             diagnostics.refuse(options, network)
         } else {
@@ -175,6 +175,17 @@ extension ServiceTranslator {
         {
             return diagnostics.refuse(mount, "\(source) does not exist; create it, or remove the mount")
         }
+        if !mount.isReadOnly,
+            let twin = project.mountedPaths.first(where: {
+                $0.path != path && project.files.isSameDirectory($0.path, path)
+            })
+        {
+            let other = LexicalPath.relative(twin.path, to: project.directory)
+            return diagnostics.refuse(
+                mount,
+                "\(source) and \(other) lead to the same files; use one of these paths for both"
+            )
+        }
         if runsOnEveryNode, !mount.isReadOnly {
             guard kind == nil || kind == .emptyDirectory else {
                 return diagnostics.refuse(
@@ -192,7 +203,13 @@ extension ServiceTranslator {
             for inner in Set(overlapping.map(\.path)).sorted()
             where inner.isPath(below: path) && project.isWritable(inner) {
                 let place = LexicalPath.absolute(LexicalPath.relative(inner, to: path), in: target)
-                if !targets.contains(where: place.isPath(atOrBelow:)) { addSeededVolume(inner, at: place, as: mount) }
+                guard !targets.contains(where: place.isPath(atOrBelow:)) else { continue }
+                addSeededVolume(inner, at: place, as: mount)
+                if mount.isReadOnly || project.files.kind(of: inner) == .file { continue }
+                diagnostics.warn(
+                    mount,
+                    "\(place) is a separate mount here, so files cannot be renamed or hard-linked into it. If \(service.key) does that, mount only \(source) in all services"
+                )
             }
         } else if kind == nil {
             diagnostics.warn(mount, "\(source) does not exist, so the container sees an empty directory")
@@ -297,7 +314,12 @@ extension ProjectTranslator {
             (service["volumes"]?.items ?? []).compactMap { mount in
                 guard let source = mount["source"]?.text, mount["content"] == nil else { return nil }
                 let path = mount["type"]?.text == "bind" ? source : root["volumes"]?[source]?.boundDevice
-                return path.flatMap(projectPath).map { (LexicalPath.absolute($0, in: directory), service.key, mount) }
+                return path.flatMap(projectPath).map {
+                    (
+                        LexicalPath.absolute($0, in: directory), service.key,
+                        mount.restricted(by: root["volumes"]?[source])
+                    )
+                }
             }
         }
     }
@@ -314,6 +336,14 @@ extension ComposeValue {
     /// The path behind a volume whose `driver_opts` make it a bind mount.
     fileprivate var boundDevice: String? {
         self["driver_opts"].flatMap { $0["o"]?.text.contains("bind") == true ? $0["device"]?.text : nil }
+    }
+
+    /// This mount, made read-only if the `driver_opts` of its volume say so.
+    fileprivate func restricted(by volume: ComposeValue?) -> ComposeValue {
+        guard volume?["driver_opts"]?["o"]?.text.split(separator: ",").contains("ro") == true else { return self }
+        var node = node
+        node[key: "read_only"] = with(.bool(true))
+        return ComposeValue(node: node, path: path, offset: offset)
     }
 
     fileprivate var isReadOnly: Bool { self["read_only"]?.flag == true }

@@ -259,7 +259,7 @@ package final class SeedWriter: Sendable {
         guard state.hasher.finish() == file.content else {
             throw StellarError(
                 .aborted,
-                "\(file.displayPath) changed during the upload; stop the program that writes it, and try again"
+                "\(file.displayPath) changed during the upload; stop the program that writes it, or use --from-docker"
             )
         }
         let time = timespec(tv_sec: Int(file.modified / 1_000_000_000), tv_nsec: Int(file.modified % 1_000_000_000))

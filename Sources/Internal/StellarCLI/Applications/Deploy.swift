@@ -86,7 +86,8 @@ struct Deploy: Verb {
         let requests = try projects.map { try $0.request(buildsImages: !noBuild, recordsOptions: !likeOriginal) }
         for (request, _) in requests where !likeOriginal { try await confirm(AppSpec(request: request)) }
         for (project, (var request, builds)) in zip(projects, requests) {
-            request.allowEmptyVolumes = volumes.allowEmptyVolumes
+            // A move checks the volumes itself. They do not exist when it plans, and those of images look unused later.
+            request.allowEmptyVolumes = volumes.allowEmptyVolumes || fromDocker != nil
             request.watchStartup = !likeOriginal
             var move: DockerMove?
             if let fromDocker { move = try await DockerMove(project, request, from: fromDocker, by: self) }
@@ -131,10 +132,13 @@ struct Deploy: Verb {
         if onConflict != nil || console.isInteractive || dry.dryRun {
             for conflict in conflicts { console.warn(conflict) }
             if let onConflict { return onConflict }
-            if dry.dryRun || console.confirm("Keep the cluster's version, and deploy the other changes?") {
+            if dry.dryRun || console.confirm("Leave all of \(source.singleLine) as it is in the cluster?") {
+                return .skip
+            }
+            if console.confirm("Keep only these files as they are, and deploy the other local changes?") {
                 return .keep
             }
-            if console.confirm("Overwrite or delete it in the cluster?") { return .overwrite }
+            if console.confirm("Make these files in the cluster match the local ones?") { return .overwrite }
         }
         throw Failure(
             conflicts.map(\.singleLine),

@@ -62,7 +62,7 @@ final class DockerMove {
                     status: .conflict
                 )
             }
-            console.warn("the profile of \(key) is not enabled, so it will be stopped but not moved")
+            console.warn("the profile of \(key) is not enabled, so it will be stopped but not deployed")
         }
         if let taken = existing.intersection(volumeIDs).sorted().nonEmpty {
             let advice = taken.map { "  sctl volumes delete \($0)" }
@@ -96,7 +96,18 @@ final class DockerMove {
                 app: app.name,
                 name: Name.suggestion(for: volume.labels?["com.docker.compose.volume"] ?? "")
             )
-            if paths[id] == nil, !app.services(using: id).isEmpty { paths[id] = volume.path }
+            guard paths[id] == nil, volume.device == nil, !paths.values.contains(volume.path) else { continue }
+            // The service of an inactive profile finds its data when it is deployed later.
+            if !app.services(using: id).isEmpty
+                || containers.contains(where: { $0.mounts?.contains { $0.name == volume.name } == true })
+            {
+                paths[id] = volume.path
+            } else {
+                console.warn("this deploy does not use Docker's volume \(volume.name), so it is not copied")
+            }
+        }
+        if containers.isEmpty, !paths.isEmpty {
+            console.warn("\(project) has no containers, so its anonymous volumes cannot be found")
         }
         let shared = app.services.flatMap(\.volumes).filter { $0.scope != .replica }
         guard !containers.isEmpty || !paths.isEmpty || host.isLocal && shared.allSatisfy({ !$0.source.isEmpty }) else {
@@ -112,7 +123,7 @@ final class DockerMove {
             } else if !existing.contains(id) {
                 let advice = "run \"docker compose create\" there first, or to start empty: sctl volumes create \(id)"
                 throw Failure(
-                    "cannot find \(volume.source.nonEmpty ?? "volume \(volume.name)") on \(host.name); \(advice)",
+                    "no container of \(project) mounts \(volume.source.nonEmpty ?? "volume \(volume.name)") on \(host.name); \(advice)",
                     status: .notFound
                 )
             }
@@ -153,8 +164,6 @@ final class DockerMove {
 
     /// Keeps the first deploy from starting without its data.
     func adjust(_ request: inout ApplicationCreateRequest) throws {
-        // The volumes of images count as unused until the images have been pulled.
-        request.allowEmptyVolumes = true
         try request.changeApp { app in
             for (number, service) in app.services.enumerated() {
                 for index in service.mounts.indices { app.services[number].mounts[index].createsSource = false }
@@ -238,6 +247,8 @@ final class DockerMove {
             notes.append("\(app.name) may still be in the cluster. To remove it: sctl rm \(app.name)")
         }
         guard !running.isEmpty else { return notes }
+        // Docker finishes an interrupted stop by itself, and ignores a start until then.
+        try? host.docker("stop", running)
         guard (try? host.docker("start", running)) != nil else {
             return notes + [
                 "\(project) is DOWN. Run this on \(host.name): docker start \(running.joined(separator: " "))"

@@ -52,9 +52,11 @@ struct CommandChecks {
     }
 
     /// Throws unless the volumes that a deploy may not create are there.
-    func checkVolumesExist(of app: App) throws {
+    ///
+    /// - Parameter isDryRun: leaves out the seeded volumes, which the client creates after its dry run.
+    func checkVolumesExist(of app: App, isDryRun: Bool = false) throws {
         let catalog = context.cache.volumeCatalog(of: app.name)
-        for volume in app.services.flatMap(\.volumes) where volume.isExternal || !volume.source.isEmpty {
+        for volume in app.services.flatMap(\.volumes) where volume.isExternal || !volume.source.isEmpty && !isDryRun {
             let id = VolumeID(app: app.name, name: volume.name)
             guard volume.scope != .replica, !catalog.exists(id) else { continue }
             var problem =

@@ -115,6 +115,7 @@ package struct CommandRunner: Sendable {
             try AppFiles(app: spec.name, store: context.store).contents(of: spec, uploads: files)
             try await checks.checkCanRun(spec)
             try await VolumeCommands(context: context).inspectSeededVolumes(of: spec)
+            if !allowsEmptyVolumes { try checks.checkVolumesExist(of: spec, isDryRun: true) }
         }
         let known = current?.images ?? [:]
         // A dry run should work without the registry. If the lookup fails, fall back to the app's current image digests.

@@ -14,6 +14,7 @@ extension DesiredApp {
             catalog.claims(of: $0).contains(where: \.hasData) && app.services(using: $0).isEmpty
         }
         for volume in volumeUsers.flatMap(\.volumes) where !all.exists(volume) {
+            try checkHidesNoData(volume, previous: previous, catalog: catalog)
             if let renamed = catalog.claims(of: volume).compactMap(\.renamedTo).first(where: unused.contains) {
                 throw AppError(
                     .failedPrecondition,
@@ -45,6 +46,23 @@ extension DesiredApp {
         for service in app.services { try checkKeepsMounts(of: service, previous: previous, catalog: catalog) }
     }
 
+    /// Throws if a new volume stands for a path that is inside that of a volume with data, or contains it.
+    private func checkHidesNoData(_ id: VolumeID, previous: DesiredApp?, catalog: VolumeCatalog) throws {
+        let current = app.seededVolumes
+        guard let new = current[id] else { return }
+        let known = current.merging(previous?.app.seededVolumes ?? [:]) { first, _ in first }
+        for (other, old) in known.sorted(by: { $0.key < $1.key }) where catalog.exists(other) {
+            guard new.source.pathParts.lastIndex(of: "..") == old.source.pathParts.lastIndex(of: ".."),
+                new.source.isPath(below: old.source) || old.source.isPath(below: new.source) && current[other] == nil
+            else { continue }
+            throw AppError(
+                .failedPrecondition,
+                "\(new.source) would become a new volume, without what containers have written to \(old.source). "
+                    + "\(old.downloadAdvice(in: app.name)). Then deploy with --allow-empty-volumes"
+            )
+        }
+    }
+
     /// Throws if a service would no longer write to a volume that has its data, or would mount that volume at another path.
     private func checkKeepsMounts(of service: Service, previous: DesiredApp?, catalog: VolumeCatalog) throws {
         guard let before = previous?.app.service(named: service.name) else { return }
@@ -55,18 +73,6 @@ extension DesiredApp {
             data(mount) == data(other) && mount.destination.pathParts == other.destination.pathParts
         }
         let added = service.volumes.filter { mount in !before.volumes.contains { isSame($0, as: mount) } }
-        for outer in before.volumes
-        where !outer.source.isEmpty && catalog.exists(VolumeID(app: app.name, name: outer.name)) {
-            let inner = added.first {
-                $0.source.isPath(below: outer.source) && $0.destination.isPath(below: outer.destination)
-            }
-            guard let inner else { continue }
-            throw AppError(
-                .failedPrecondition,
-                "\(inner.source) would become a separate volume, and hide what \(app.name).\(service.name) has written to "
-                    + "\(inner.destination). Copy those files to \(inner.source) with sctl cp, and add --allow-empty-volumes"
-            )
-        }
         for old in before.volumes where !service.volumes.contains(where: { isSame($0, as: old) }) {
             let hasData = catalog.claims.contains { claim in
                 claim.hasData
@@ -87,6 +93,7 @@ extension DesiredApp {
                 .failedPrecondition,
                 "\(app.name).\(service.name) has its data in volume \"\(old.name)\" at \(old.destination), but \(change). "
                     + "If you intend this, add --allow-empty-volumes"
+                    + (old.source.isEmpty ? "" : ". \(old.downloadAdvice(in: app.name))")
             )
         }
     }
@@ -109,5 +116,12 @@ extension DesiredApp {
 extension App {
     fileprivate func subpaths(of volume: VolumeID) -> Set<String> {
         Set(services(using: volume).flatMap(\.volumes).filter { $0.name == volume.name }.map(\.subpath))
+    }
+}
+
+extension Volume {
+    fileprivate func downloadAdvice(in app: String) -> String {
+        let target = isFile ? "-O > \(source)" : "-C \(source)"
+        return "To copy those files into the project first: sctl volumes backup \(app).\(name) | tar -x \(target)"
     }
 }
