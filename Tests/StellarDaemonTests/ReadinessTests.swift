@@ -151,7 +151,10 @@ struct ReadinessTests {
             )
         }
         let start = "not reachable on port 8080. The process is listening on "
-        #expect(result() == .unhealthy("nothing is listening on port 8080"))
+        #expect(
+            result()
+                == .unhealthy("nothing is listening on port 8080; if the port is unused, remove it from the service")
+        )
         #expect(result("00000000:1F90") == .unhealthy("port 8080 is open but does not accept connections"))
         #expect(
             result("0100007F:1F90", "00000000000000000000000001000000:1F90", "00000000:0050")

@@ -64,8 +64,12 @@ extension SimulatedEnvironment: OrchestratorEnvironment {
         return containers.first(where: \.isRunning).map { $0.service.process.args.contains("http-500") ? 500 : 200 }
     }
 
-    /// Every port is open, except 1.
-    func canConnect(to port: UInt16, at address: IPv4Address, within timeout: Duration) -> Bool { port != 1 }
+    /// Every port is open, except 1. A process with the argument `closes-ports` closes those of all containers on its host.
+    func canConnect(to port: UInt16, at address: IPv4Address, within timeout: Duration) -> Bool {
+        let hosts = cluster.hosts.filter { $0.attached.values.contains(address) }
+        let running = hosts.flatMap(\.containers.values).filter(\.isRunning)
+        return port != 1 && !running.contains { $0.service.process.args.contains("closes-ports") }
+    }
 
     /// There is no firewall to update, so a node confirms by responding.
     func confirmRoutes(of desired: DesiredApp, includingStoppedDaemons: Bool) async -> [String: StellarError] {

@@ -180,7 +180,13 @@ struct ServiceTranslator {
     mutating func dependencies(_ value: ComposeValue) {
         for dependency in value.entries {
             diagnostics.check(dependency, reads: ["condition", "required", "restart"])
-            if dependency["restart"]?.flag == true { diagnostics.ignore(dependency, as: "depends_on.restart") }
+            if dependency["restart"]?.flag == true {
+                diagnostics.warn(
+                    dependency,
+                    "\"restart: true\" has no effect: this service keeps running when \(dependency.key) is updated. "
+                        + "If it does not reconnect by itself, use sctl restart after the deploy"
+                )
+            }
             let exists = project.services.contains { $0.key == dependency.key }
             guard exists || dependency["required"]?.flag != false else { continue }
             let condition = dependency["condition"]?.node ?? dependency.with(DependencyCondition.started.rawValue)

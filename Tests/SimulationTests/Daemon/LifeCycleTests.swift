@@ -49,6 +49,62 @@ struct LifeCycleTests {
         }
     }
 
+    /// Each service depends on the one before it.
+    private static func chain(_ app: App) -> App {
+        var chain = app
+        for index in app.services.indices.dropFirst() {
+            chain.services[index].dependsOn = [app.services[index - 1].name: .started]
+        }
+        return chain
+    }
+
+    @Test func anUnchangedOneOffServiceWaitsForItsNewDependency() async throws {
+        try await DatabaseCluster.with(Self.chain(Self.shop("base 1", "db 1", "seed 1 exit 0 after 2"))) { test in
+            test.wait(10)
+            let before = test.started
+            test.deploy(Self.chain(Self.shop("base 2", "db 2", "seed 1 exit 0 after 2")))
+            test.expect(test.started, before + ["base 2", "db 2", "seed 1"])
+        }
+    }
+
+    @Test(arguments: [false, true]) func anAppMayExitUntilItsDependencyIsUp(isFirst: Bool) async throws {
+        try await DatabaseCluster.with(Self.chain(Self.shop("db 1", "app 1", "web 1"))) { test in
+            if isFirst { test.run(.delete("shop")) }
+            let hosts = test.cluster.hosts
+            for host in hosts { host.exitsAtOnce = ["app": 1] }
+            test.cluster.after(15_000_000_000) { for host in hosts { host.exitsAtOnce = [:] } }
+            test.deploy(Self.chain(Self.shop("db 2", "app 2", "web 2")))
+            test.expect(test.started.count { $0 == "app 2" } > 1, true)
+            test.expect(test.programs, ["app 2", "db 2", "web 2"])
+        }
+    }
+
+    @Test func aBrokenDependentStillRollsBack() async throws {
+        try await DatabaseCluster.with(Self.chain(Self.shop("db 1", "app 1"))) { test in
+            test.deploy(Self.chain(Self.shop("db 1", "app 2 exit 1 after 3")), refusal: "set restart to \"no\"")
+            test.expect(test.started.count { $0 == "app 2" } <= 2, true)
+            test.deploy(Self.chain(Self.shop("db 3", "app 3 exit 1 after 3")), refusal: "service_healthy")
+            test.expect(test.programs, ["app 1", "db 1"])
+        }
+    }
+
+    @Test func aSidecarMustKeepServingItsOwnersPort() async throws {
+        func app(_ mode: String) throws -> App {
+            try AppFile.parse(
+                #"""
+                {"name": "shop", "services": [
+                 {"name": "vpn", "image": "shop", "process": {"args": ["vpn", "1"]}, "ports": ["8011:80"]},
+                 {"name": "app", "image": "shop", "process": {"args": ["app", "\#(mode)"]}, "network_mode": "service:vpn"}]}
+                """#
+            )
+        }
+        let broken = try app("closes-ports")
+        try await DatabaseCluster.with(app("1")) { test in
+            test.deploy(broken, refusal: "published port 8011 got no response")
+            test.expect(test.programs, ["app 1", "vpn 1"])
+        }
+    }
+
     @Test func inactiveServicesAreNeitherRemovedNorStartedAgain() async throws {
         try await DatabaseCluster.with(Self.shop("worker 1", "admin 1", "reset 1 exit 0 after 2", "gone 1")) { test in
             for version in 2...3 {

@@ -283,6 +283,8 @@ struct AppExplainer {
             let moment = isNonsense || wait < 1 ? "soon" : "in \(RelativeTime.format(.seconds(wait)))"
             let before = status.restarts > 0 ? "; restarted \(times(status.restarts)) so far" : ""
             return ["\(start) will restart \(moment): \(status.reason)\(before)."] + output(status)
+        case .stopped where status.hasCompleted:
+            return ["\(start) has completed, and runs again at the next deploy: \(status.reason)."]
         case .stopped: return ["\(start) is stopped and will not be restarted: \(status.reason)."]
         case .failed: return ["\(start) has failed: \(status.reason)."] + output(status)
         case .creating where status.isRestartInProgress, .starting where status.isRestartInProgress:

@@ -49,6 +49,10 @@ package struct CommandPreview: Sendable {
                 "it is a global service"
             } else if service.runsOnce {
                 "its availability is \"once\""
+            } else if let owner = service.networkOwner {
+                "it shares the network of \(owner)"
+            } else if service.networkMode == .host {
+                "it uses the host's network"
             } else if service.startsFirst {
                 "an extra replica cannot be started"
             } else if service.update.order == nil {

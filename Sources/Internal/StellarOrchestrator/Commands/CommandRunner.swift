@@ -130,7 +130,7 @@ package struct CommandRunner: Sendable {
         if let next { try checks.checkVolumes(of: next, replacing: current, allowsEmpty: allowsEmptyVolumes) }
         return try CommandPreview(
             from: current,
-            running: next.flatMap { running(current, before: $0) } ?? current,
+            running: next.flatMap { running(current, before: $0, command) } ?? current,
             to: next,
             isDeploy: command.spec(given: current) != nil,
             placement: inputs.placement
@@ -138,8 +138,8 @@ package struct CommandRunner: Sendable {
     }
 
     /// The current state without the finished replicas that a deploy of `target` replaces.
-    private func running(_ current: DesiredApp?, before target: DesiredApp) -> DesiredApp? {
-        current?.retiring(before: target) { id in
+    private func running(_ current: DesiredApp?, before target: DesiredApp, _ command: AppCommand) -> DesiredApp? {
+        current?.retiring(before: target, rerunsUnchanged: command.occasion == .requested) { id in
             current?.assignment[id].flatMap { context.store.status(of: id, on: $0) }
         }
     }
@@ -313,7 +313,7 @@ package struct CommandRunner: Sendable {
                     }
                     try checks.checkVolumes(of: target, replacing: previous, allowsEmpty: record.allowsEmptyVolumes)
                     guard spec != nil else { return target }
-                    let running = running(previous, before: target)
+                    let running = running(previous, before: target, command)
                     return try target.firstBatch(from: running, placement, runsSteps: !command.isRollback)
                 }
             }

@@ -38,6 +38,7 @@ extension DesiredApp {
             old.contains { $0.service == service.name }
                 || former.contains { $0.service(named: service.name) != service }
         }
+        let started = Set(changing.map(\.name).filter(changesContainers))
         let replicas = changing.flatMap { service in
             let specification = SpecificationHash(of: service)
             let slots = assignment.entries.filter { id, _ in id.service == service.name && !old.contains(id) }
@@ -51,6 +52,7 @@ extension DesiredApp {
             let isHurried =
                 isWatched && isAwaited && slots.count >= service.replicas && service.startsFirst
                 && service.update.minHealthyTime == nil
+            let dependencies = started.intersection(app.dependencies(of: service.name))
             return slots.map {
                 RolloutGate.Replica(
                     id: $0.slot,
@@ -60,7 +62,8 @@ extension DesiredApp {
                     isWatched: isWatched,
                     isHurried: isHurried,
                     mustKeepRunning: canRollBack && service.restart.condition == .onFailure
-                        && rollout?.longRunning?.contains(service.name) == true
+                        && rollout?.longRunning?.contains(service.name) == true,
+                    startedDependencies: dependencies
                 )
             }
         }

@@ -120,14 +120,22 @@ extension DesiredApp {
 
     /// This state without the finished replicas of services that `next` changes, such as a one-off service that has exited.
     /// They are removed instead of being rolled, so that neither the rollout nor its rollback runs the old version again.
-    func retiring(before next: DesiredApp, status: (ContainerID) -> ReplicaStatus?) -> DesiredApp {
+    ///
+    /// - Parameter rerunsUnchanged: whether the command runs unchanged one-off services again. Those whose dependencies change
+    ///   are then removed too, so that they wait for them as a new service does.
+    func retiring(before next: DesiredApp, rerunsUnchanged: Bool, status: (ContainerID) -> ReplicaStatus?) -> DesiredApp
+    {
         var retired = self
         let (old, new) = (pinned, next.pinned)
+        func changes(_ name: String) -> Bool {
+            new.service(named: name).map(SpecificationHash.init) != old.service(named: name).map(SpecificationHash.init)
+                || rollout?.isChanging(name) == true
+        }
         for service in old.services where service.job == nil && rollout?.isChanging(service.name) != true {
             let replicas = assignment.entries.map(\.slot).filter { $0.service == service.name }
             guard service.restart.condition != .always, !service.isGlobal, !replicas.isEmpty,
                 replicas.allSatisfy({ status($0)?.isOver == true }),
-                new.service(named: service.name).map(SpecificationHash.init) != SpecificationHash(of: service)
+                changes(service.name) || rerunsUnchanged && new.dependencies(of: service.name).contains(where: changes)
             else { continue }
             for id in replicas { retired.assignment[id] = nil }
             retired.setReplicas(of: service.name, to: 0)

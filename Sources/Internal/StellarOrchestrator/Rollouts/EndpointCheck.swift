@@ -80,17 +80,19 @@ struct EndpointCheck {
     mutating func verdict(
         _ replicas: [RolloutGate.Replica],
         watched: Set<ContainerID>,
-        ignoring ignored: Set<String>
+        of desired: DesiredApp
     ) async -> RolloutGate.Verdict {
         for replica in replicas where replica.service.update.onFailure != .proceed {
-            guard let process = replica.status?.replica else { continue }
+            guard let process = replica.status, process.state == .known(.running),
+                let (service, address) = entrance(of: replica, in: desired)
+            else { continue }
             let pass = Pass(pid: process.pid, isAfterWatch: !watched.contains(replica.id))
             guard passes[replica.id] != pass else { continue }
             let start = firstRequests[replica.id] ?? context.clock.now
             firstRequests[replica.id] = start
-            let routes = replica.service.routes.filter { !ignored.contains($0.name) }
+            let routes = service.routes.filter { !desired.failingRoutes.contains($0.name) }
             guard
-                let (route, status) = await failures(of: routes, at: process.address, within: URLReport.responseTimeout)
+                let (route, status) = await failures(of: routes, at: address, within: URLReport.responseTimeout)
                     .first
             else {
                 passes[replica.id] = pass
@@ -111,6 +113,16 @@ struct EndpointCheck {
             return .failed(replica.id, "\(route.name) \(problem)\(advice)")
         }
         return .passed
+    }
+
+    /// The service and address through which clients reach a replica. For a sidecar, those are its owner's.
+    private func entrance(of replica: RolloutGate.Replica, in desired: DesiredApp) -> (Service, IPv4Address)? {
+        guard let name = replica.service.networkOwner, let owner = desired.app.service(named: name) else {
+            return replica.status?.replica.map { (replica.service, $0.address) }
+        }
+        let slots = desired.assignment.entries.filter { $0.slot.service == name }
+        let running = slots.compactMap { context.store.status(of: $0.slot, on: $0.node)?.replica }
+        return running.first.map { (owner, $0.address) }
     }
 
     private func failures(of routes: [Route], at address: IPv4Address, within timeout: Duration) async -> [Failure] {

@@ -64,7 +64,7 @@ struct RolloutDriver {
                 retriesFailed = false
                 let failed = replicas.filter { [.known(.failed), .known(.restarting)].contains($0.status?.state) }
                 failures = await context.dispatcher.restart(failed.map(\.id), on: desired.assignment, progress).failures
-            } else if let failure = failures.first(where: { failure in replicas.contains { $0.id == failure.id } }),
+            } else if let failure = startFailure(among: replicas),
                 desired.app.service(named: failure.id.service)?.update.onFailure != .proceed
             {
                 if await !postpone(failure.id, among: replicas) { try await abort(desired, version, failure) }
@@ -72,6 +72,19 @@ struct RolloutDriver {
                 try await advance(desired, version, replicas, alarm)
             }
         }
+    }
+
+    /// The first of ``failures`` that counts. The monitor judges a replica that may have exited for lack of a dependency.
+    private mutating func startFailure(among replicas: [RolloutGate.Replica]) -> SlotFailure? {
+        failures.removeAll { failure in
+            failure.hasRun && replicas.first { $0.id == failure.id }?.unprovenDependency(among: replicas) != nil
+        }
+        for var failure in failures {
+            guard let replica = replicas.first(where: { $0.id == failure.id }) else { continue }
+            if failure.hasRun { failure.reason = replica.explain(exit: failure.reason) }
+            return failure
+        }
+        return nil
     }
 
     private var awaited: [RolloutGate.Replica] { updated.filter { deferred[$0.id] != $0.node } }

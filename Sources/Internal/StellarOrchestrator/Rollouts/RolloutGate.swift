@@ -4,7 +4,8 @@ import StellarState
 /// Decides whether replicas are ready, so that a rolling update may continue with its next batch or a command may return.
 ///
 /// All updated replicas must be ready, including those of earlier batches. A replica is ready when its health check or readiness
-/// check passes and it has run for `min_healthy_time`, or when it has finished its job. A replica that exits in between fails.
+/// check passes and it has run for `min_healthy_time`, or when it has finished its job. A replica that exits in between fails,
+/// unless it may be waiting for a dependency: see ``dependencyGrace``.
 struct RolloutGate: Sendable {
     typealias Instant = ContinuousClock.Instant
 
@@ -22,6 +23,17 @@ struct RolloutGate: Sendable {
         var isHurried = false
         /// Whether it replaces a long-running version, so that an exit with status 0 is a failure too.
         var mustKeepRunning = false
+        /// The services that it depends on, directly or not, and that the same deploy has started.
+        var startedDependencies: Set<String> = []
+    }
+
+    /// The exits of a replica that started before a dependency was known to be ready.
+    private struct EarlyStart {
+        var dependency: String
+        var firstExit: Instant?
+        var restarts = 0
+        /// It must outlast its longest failed run, or a version that always crashes late would pass.
+        var minimumAge = Duration.zero
     }
 
     /// The process of a replica.
@@ -49,6 +61,10 @@ struct RolloutGate: Sendable {
     /// How long a hurried replica without a check must run. A wrong command or setting usually fails within this time.
     private static let hurriedAge = Duration.milliseconds(400)
 
+    /// Many apps exit until their database is up. Such a replica fails only if it still exits this long after its first exit.
+    private static let dependencyGrace = Duration.seconds(30)
+
+    private var earlyStarts: [ContainerID: EarlyStart] = [:]
     private var runs: [ContainerID: Run] = [:]
     private var working = 0
     /// Replicas that missed their `progress_deadline` but do not block the rollout, because their service has `on_failure:
@@ -72,7 +88,11 @@ struct RolloutGate: Sendable {
         // A replica whose node was away starts over.
         let ids = Set(replicas.map(\.id))
         runs = runs.filter { ids.contains($0.key) }
+        earlyStarts = earlyStarts.filter { ids.contains($0.key) }
         for replica in replicas {
+            if earlyStarts[replica.id] == nil, let dependency = replica.unprovenDependency(among: replicas) {
+                earlyStarts[replica.id] = EarlyStart(dependency: dependency)
+            }
             switch state(of: replica, now: now) {
             case .ready: working += 1
             case .pending where overdue.contains(replica.id): working += 1
@@ -121,12 +141,33 @@ struct RolloutGate: Sendable {
 
     private func condition(of replica: Replica) -> String {
         guard let status = replica.currentStatus, status.state == .known(.running) else {
-            return "it is not running yet"
+            guard let early = earlyStarts[replica.id], early.firstExit != nil else { return "it is not running yet" }
+            return "it exited and will be restarted, because \(early.dependency) may still be starting"
         }
         guard status.isServing else {
-            return status.healthReason ?? "its health check has not passed yet"
+            // Without a check in the spec, the node runs the image's check or tries the port.
+            let hasCheck = replica.service.healthCheck != nil
+            return status.healthReason ?? (hasCheck ? "its health check has not passed yet" : "it is still starting")
         }
-        return "it must stay up for \(GoDuration.format(status.minimumAge(for: replica.service)))"
+        let age = max(status.minimumAge(for: replica.service), earlyStarts[replica.id]?.minimumAge ?? .zero)
+        return "it must stay up for \(GoDuration.format(age))"
+    }
+
+    /// Records an exit that is followed by a restart. Returns the failure, or nil if the replica gets another try.
+    private mutating func exited(_ replica: Replica, _ reason: String, restarts: Int, now: Instant) -> State? {
+        guard var early = earlyStarts[replica.id] else { return .failed(replica.explain(exit: reason)) }
+        if let first = early.firstExit, now - first >= Self.dependencyGrace, restarts > early.restarts {
+            return .failed(
+                replica.explain(exit: reason) + ". If it needs \(early.dependency) to be ready, "
+                    + "give that service a health check and depend on it with the condition service_healthy"
+            )
+        }
+        let age = now - (runs.removeValue(forKey: replica.id)?.firstSeen ?? now)
+        early.minimumAge = max(early.minimumAge, .seconds(age.components.seconds) + UpdatePolicy.defaultMinHealthyTime)
+        early.firstExit = early.firstExit ?? now
+        early.restarts = restarts
+        earlyStarts[replica.id] = early
+        return nil
     }
 
     private mutating func state(of replica: Replica, now: Instant) -> State {
@@ -141,12 +182,17 @@ struct RolloutGate: Sendable {
                 "it exited with status 0, but the previous version kept running "
                     + "(if that is intended, set restart to \"no\", or to false in an app file)"
             )
-        case .restarting, .failed: return .failed(status.reason)
+        case .restarting: return exited(replica, status.reason, restarts: status.restarts, now: now) ?? .pending
+        case .failed: return .failed(status.reason)
         case .waiting, .pulling, .creating, .starting, .deleting, .removed: return .pending
         }
         if runs[replica.id]?.pid != status.pid {
             // The first restarts are so quick that the status in between may never arrive.
-            if status.restarts > runs[replica.id]?.restarts ?? .max { return .failed("it exited and was restarted") }
+            if status.restarts > runs[replica.id]?.restarts ?? .max,
+                let failure = exited(replica, "it exited and was restarted", restarts: status.restarts, now: now)
+            {
+                return failure
+            }
             runs[replica.id] = Run(pid: status.pid, restarts: status.restarts, firstSeen: now)
         }
         switch status.health {
@@ -155,7 +201,8 @@ struct RolloutGate: Sendable {
         case .known(.healthy), nil:
             if runs[replica.id]?.firstHealthy == nil { runs[replica.id]?.firstHealthy = now }
             let age = status.minimumAge(for: replica.service)
-            let ready = (runs[replica.id]?.firstSeen ?? now) + (replica.isHurried ? min(age, Self.hurriedAge) : age)
+            let usual = replica.isHurried ? min(age, Self.hurriedAge) : age
+            let ready = (runs[replica.id]?.firstSeen ?? now) + max(usual, earlyStarts[replica.id]?.minimumAge ?? .zero)
             if ready <= now { return .ready }
             nextReady = min(nextReady ?? ready, ready)
             return .pending
@@ -164,6 +211,25 @@ struct RolloutGate: Sendable {
 }
 
 extension RolloutGate.Replica {
+    /// One of the ``startedDependencies`` that has neither passed a check nor completed; nil if a restart cannot help.
+    func unprovenDependency(among replicas: [Self]) -> String? {
+        guard service.restart.condition != .never, !startedDependencies.isEmpty else { return nil }
+        return replicas.first {
+            startedDependencies.contains($0.id.service) && $0.currentStatus?.health != .known(.healthy)
+                && $0.currentStatus?.hasCompleted != true
+        }?.id.service
+    }
+
+    /// Adds a remedy to the reason for an exit, if the service is not a server and so may be meant to exit.
+    func explain(exit reason: String) -> String {
+        guard service.readinessPort == nil, service.restart.condition != .never else { return reason }
+        let advice =
+            service.restart.condition == .always
+            ? "it must keep running; if it is meant to exit, repeat its work in a loop, or set restart to \"on-failure\""
+            : "it is retried after a failure; to run it only once, set restart to \"no\", or to false in an app file"
+        return "\(reason) (\(advice))"
+    }
+
     /// The status, once the node has reported one for the new spec. An earlier status describes the old container.
     fileprivate var currentStatus: ReplicaStatus? {
         status?.describes(specification) == true ? status : nil
