@@ -54,6 +54,12 @@ struct TraefikTests {
         #expect(translation.diagnostics.filter { $0.severity == .warning } == [])
     }
 
+    @Test func warnsThatAPlainRouterBesideATLSRouterRedirects() throws {
+        let translation = translate("\(Self.site); routers.b.rule=Host(`a.test`); routers.b.tls=true")
+        #expect(try routes(of: translation) == ["https://a.test:80"])
+        #expect(translation.diagnostics.contains { $0.message.contains("redirected to HTTPS") })
+    }
+
     @Test func middlewaresBecomeSettings() throws {
         let hash = "$2y$05$" + String(repeating: "a", count: 53)
         let labels = [
@@ -63,6 +69,8 @@ struct TraefikTests {
             "middlewares.h.headers.customRequestHeaders.X-A=b", "middlewares.b.buffering.maxRequestBodyBytes=2000",
         ]
         var expected = Endpoint.HTTP(limits: "2000", proxyUpstreamHeaders: ["X-A": "b"])
+        expected.proxyUpstreamHeaders["X-Forwarded-Prefix"] = "/admin"
+        expected.proxyUpstreamHeaders["X-Real-Ip"] = "{http.request.remote.host}"
         expected.path = "/admin"
         expected.stripsPath = true
         expected.compresses = true

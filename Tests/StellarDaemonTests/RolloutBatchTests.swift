@@ -81,6 +81,26 @@ import Testing
         #expect(state.assignment.entries.map(\.node) == ["other", "other"])
     }
 
+    @Test func aHostPathIsNotSplitSilently() throws {
+        var spec = App(name: "demo", services: [.sample("b"), .sample("c")])
+        for (index, name) in ["v", "w"].enumerated() {
+            spec.services[index].volumes = [Volume(name: name, destination: "/v", scope: .app)]
+        }
+        var before = try desired(spec)
+        for (name, node) in [("v", "x"), ("w", "y")] {
+            let volume = VolumeID(app: "demo", name: name)
+            before.volumes.add([VolumeClaim(volume: volume, id: name, epoch: 0, generation: 0, node: node)])
+        }
+        before.followVolumes()
+        var after = before
+        for index in 0..<2 { after.app.services[index].mounts = [Mount(source: "/srv", destination: "/srv")] }
+        let error = #expect(throws: AppError.self) {
+            try after.checkVolumesAreTogether(before.volumes, previous: before)
+        }
+        #expect(error?.message.contains("sctl volumes move") == true)
+        #expect(after.bindMountNotes.last?.contains("b and c run on different nodes") == true)
+    }
+
     @Test func serviceWithWritableBindMountStopsFirst() throws {
         let keeps = { (service: inout Service) in
             service.mounts = [Mount(type: "bind", source: "/srv", destination: "/data")]

@@ -34,6 +34,8 @@ struct TraefikMiddlewares {
     init(_ names: [String], path: String, at router: ComposeValue, labels: TraefikLabels) {
         self.path = path
         config = router.with([:])
+        // Apps behind Traefik trust this header, so a client must not be able to set it.
+        setRequestHeader("X-Real-Ip", to: "{http.request.remote.host}", at: router)
         var waiting = names[...]
         for _ in 0..<Self.maximumCount {
             guard let name = waiting.popFirst() else { return }
@@ -56,6 +58,13 @@ struct TraefikMiddlewares {
             }
         }
         if let name = waiting.first { reject(name, because: "is one of more than \(Self.maximumCount)") }
+    }
+
+    /// Replaces any earlier value of the header, however its name is capitalized.
+    private mutating func setRequestHeader(_ name: String, to text: String, at place: ComposeValue) {
+        let field = "proxy_upstream_headers"
+        let others = (config[field]?.objectMembers ?? []).filter { $0.name.lowercased() != name.lowercased() }
+        config[key: field] = place.with(.object(others + [JSONNode.Member(name, place.with(text))]))
     }
 
     private mutating func reject(_ name: String, because reason: String) {
@@ -101,6 +110,7 @@ struct TraefikMiddlewares {
             guard let first, first != "/" else { return true }
             guard [path, path + "/"].contains(first), config["strip_path"] == nil else { return false }
             config.set("strip_path", to: value.with(.bool(true)))
+            setRequestHeader("X-Forwarded-Prefix", to: first, at: value)
         case "compress": config.set("compress", to: value.with(.bool(value.flag != false)))
         // Compressing nothing is safe for the content types that the options exclude.
         case _ where key.hasPrefix("compress."): config[key: "compress"] = nil
@@ -113,8 +123,12 @@ struct TraefikMiddlewares {
 
     private mutating func applyHeader(_ key: String, value: ComposeValue, among options: [String: ComposeValue]) -> Bool
     {
-        func set(_ name: String, to text: String, in field: String = "headers") -> Bool {
-            config.set(field, to: value.with([name: value.with(text)]))
+        func set(_ name: String, to text: String, inRequest: Bool = false) -> Bool {
+            if inRequest {
+                setRequestHeader(name, to: text, at: value)
+            } else {
+                config.set("headers", to: value.with([name: value.with(text)]))
+            }
             // An empty value removes the header in Traefik, and braces are a placeholder in Caddy.
             return !text.isEmpty && !text.contains("{")
         }
@@ -125,7 +139,7 @@ struct TraefikMiddlewares {
         let name = String(value.key.suffix(key.drop { $0 != "." }.dropFirst().count))
         switch key.prefix(while: { $0 != "." }) {
         case "customresponseheaders": return set(name, to: value.text)
-        case "customrequestheaders": return set(name, to: value.text, in: "proxy_upstream_headers")
+        case "customrequestheaders": return set(name, to: value.text, inRequest: true)
         case "sslproxyheaders": return true
         case "stsseconds":
             let flags = ["includeSubDomains", "preload"].filter {

@@ -160,6 +160,9 @@ struct TraefikRoute {
         (match.path.count, priority) > (other.match.path.count, other.priority)
     }
 
+    /// Whether the router serves plain HTTP, without a middleware that may redirect.
+    var servesPlainHTTP: Bool { !isSecure && !redirectsToHTTPS && problem == nil }
+
     /// Whether this is the plain HTTP companion of `other`. The proxy redirects to HTTPS by itself.
     func isCompanion(of other: TraefikRoute) -> Bool {
         guard !isSecure, other.isSecure, isOnPort80Only || protections.isEmpty else { return false }

@@ -54,8 +54,18 @@ struct TraefikTranslator {
         // A service's own endpoints replace its routers.
         let replaced = Set(project.services.filter(\.hasOwnEndpoints).map(\.key))
         routes = routes.filter { route in
-            !replaced.isSuperset(of: route.backends.map(\.service).nonEmpty ?? route.router.owners.map(\.key))
-                && !routes.contains(where: route.isCompanion)
+            if replaced.isSuperset(of: route.backends.map(\.service).nonEmpty ?? route.router.owners.map(\.key)) {
+                return false
+            }
+            guard let secure = routes.first(where: route.isCompanion) else { return true }
+            if route.servesPlainHTTP {
+                diagnostics.warn(
+                    route.router.options["rule"] ?? route.router.label,
+                    "HTTP requests to \(quoted(route.match.host ?? "")) are redirected to HTTPS, because the router "
+                        + "\(quoted(secure.name)) uses TLS. If clients need plain HTTP, give this router another host name"
+                )
+            }
+            return false
         }
         // In this order, the narrower routes that take requests away from a route are decided before it.
         routes.sort { $0.precedes($1) }

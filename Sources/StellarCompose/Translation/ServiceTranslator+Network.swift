@@ -152,8 +152,8 @@ extension ServiceTranslator {
                 diagnostics.warn(port, "port \(published) is not published, because the proxy uses it to serve x-ports")
                 continue
             }
-            let address =
-                port["host_ip"].flatMap { ["", "0.0.0.0", "::"].contains($0.text) ? nil : $0.text + ":" } ?? ""
+            let host = port["host_ip"]?.text ?? ""
+            let address = ["", "0.0.0.0", "::"].contains(host) ? "" : host.contains(":") ? "[\(host)]:" : "\(host):"
             if address.isEmpty, Self.databasePorts.contains(target) {
                 let advice = "Other services do not need that; remove it, or write 127.0.0.1:\(published):\(target)"
                 diagnostics.warn(port, "port \(published) opens a database on all addresses of every node. \(advice)")

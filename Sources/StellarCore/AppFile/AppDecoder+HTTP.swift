@@ -198,7 +198,8 @@ extension AppDecoder {
             } else if !hash.hasPrefix("$2") || hash.utf8.count != Self.hashBytes
                 || hash.utf8.contains(UInt8(ascii: "{"))
             {
-                let message = "invalid password hash; create a bcrypt hash with: caddy hash-password"
+                let message =
+                    "only bcrypt password hashes are supported; create one with htpasswd -nB USER or caddy hash-password"
                 reader.report(place.path, at: place.node.offset, message)
             } else {
                 users[name] = hash

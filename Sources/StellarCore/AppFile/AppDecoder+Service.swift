@@ -50,7 +50,7 @@ extension AppDecoder {
     ]
 
     /// The maximum `stop_grace_period`. It leaves time to save state, but keeps a delete from blocking indefinitely.
-    static let maximumStopGracePeriod = Duration.seconds(3600)
+    static let maximumStopGracePeriod = Duration.seconds(24 * 3600)
 
     mutating func service(_ node: JSONNode, _ path: String, app: String? = nil) -> Service? {
         let known = ServiceField.names

@@ -114,6 +114,9 @@ extension PublishedPort: CustomStringConvertible {
             throw error("the node port is missing; write \(quoted("\(text):\(text)"))")
         }
         let example = "use a form such as \"8080:80\", \"127.0.0.1:5432:5432\" or \"53:53/udp\""
+        if text.hasPrefix("[") || parts.count > 4 {
+            throw error("a port cannot be published on a specific IPv6 address; \(example)")
+        }
         guard (2...3).contains(parts.count) else { throw error(example) }
         let last = parts[parts.count - 1].split(separator: "/", omittingEmptySubsequences: false).map(String.init)
         guard last.count <= 2, let ports = range(parts[parts.count - 2]), let inside = range(last[0]),

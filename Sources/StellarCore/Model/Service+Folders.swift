@@ -20,25 +20,28 @@ extension Service {
     package var dataMounts: [Mount] { isGlobal ? [] : mounts.filter(\.holdsData) }
 
     /// Whether the app file asks for replicas on several nodes, each of which has its own host paths.
-    private var isSpread: Bool {
+    var isSpread: Bool {
         replicas > maxReplicasPerNode ?? .max || placementPreference?.spread.isEmpty == false
     }
 
     /// Whether one of two services writes to a host path that the other mounts, and the app file does not keep them apart.
     func sharesHostPath(with other: Service) -> Bool {
         guard !mounts.isEmpty, !other.mounts.isEmpty, !isSpread, !other.isSpread else { return false }
-        // A path that Stellar does not create is one that the operator provides on each node, such as a network share.
-        if name == other.name { return dataMounts.contains { $0.createsSource && !$0.isReadOnly } }
         if choosesNodes, other.choosesNodes, node != other.node || placementPreference != other.placementPreference {
             return false
         }
-        let others = other.dataMounts
-        return dataMounts.contains { own in
-            others.contains { !(own.isReadOnly && $0.isReadOnly) && own.overlaps($0.source) }
-        }
+        return commonHostPath(with: other) != nil
     }
 
-    private var choosesNodes: Bool { node != nil || placementPreference?.allowsEveryNode == false }
+    /// A host path of this service that overlaps one of `other`, and to which at least one of them writes.
+    package func commonHostPath(with other: Service) -> String? {
+        let others = other.dataMounts
+        return dataMounts.first { own in
+            others.contains { !(own.isReadOnly && $0.isReadOnly) && own.overlaps($0.source) }
+        }?.normalSource
+    }
+
+    var choosesNodes: Bool { node != nil || placementPreference?.allowsEveryNode == false }
 }
 
 extension Mount {

@@ -64,18 +64,31 @@ package struct HostPaths: Sendable, Hashable {
 struct HostPathLimit: Hashable {
     var path: String
     var nodes: Set<String>
+    /// The service that mounts the path.
+    var service: String
 }
 
 extension PlacementInput {
     /// The limits that a service's host paths impose. If the app file allows none of a path's nodes, the app file wins.
     func hostPathLimits(of service: Service, isOnOneNode: Bool) -> [HostPathLimit] {
-        service.dataMounts.compactMap { mount in
+        service.dataMounts.flatMap { mount -> [HostPathLimit] in
             let all = nodes + unavailable
             let found = hostPaths.nodes(for: mount, count: isOnOneNode ? 1 : service.replicas, in: Set(all.map(\.id)))
             guard Placement.candidates(for: service, among: all).contains(where: { found.contains($0.id) }) else {
-                return nil
+                return []
             }
-            return HostPathLimit(path: mount.normalSource, nodes: found)
+            let path = mount.normalSource
+            var locations = [path: found]
+            // A new mount of a parent directory needs every subdirectory that a service writes to.
+            if !service.choosesNodes, isOnOneNode || !service.isSpread,
+                !hostPaths.own.contains(where: { $0.path == path })
+            {
+                for use in hostPaths.own + hostPaths.others where use.isWritten && use.path.isPath(below: path) {
+                    for node in found.intersection(use.nodes) { locations[use.path, default: []].insert(node) }
+                }
+                if locations.count > 1 { locations[path] = nil }
+            }
+            return locations.map { HostPathLimit(path: $0.key, nodes: $0.value, service: service.name) }
         }
     }
 }

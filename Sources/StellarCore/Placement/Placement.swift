@@ -117,7 +117,10 @@ public enum Placement {
             case .success(let chosen):
                 for (slot, node) in chosen { assignment[slot] = node }
                 load = placing.load
-            case .failure(let error): errors.append(error)
+            case .failure(let error):
+                let partners = placing.group.map(\.name)
+                let isReported = errors.contains { $0.reason == .hostPathsElsewhere && partners.contains($0.service) }
+                if !isReported { errors.append(error) }
             }
         }
         guard errors.isEmpty else { throw PlacementErrors(errors) }

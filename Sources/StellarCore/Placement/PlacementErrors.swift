@@ -85,7 +85,11 @@ public struct PlacementError: Error, Sendable, Hashable, CustomStringConvertible
         self.app = app
         self.service = service.name
         reason = .hostPathsElsewhere
-        let locations = Set(limits).map { "\($0.path) is on \($0.nodes.sorted().joined(separator: " and "))" }
+        let locations = Dictionary(grouping: limits, by: \.path).map { path, limits in
+            let users = Set(limits.map(\.service)).sorted()
+            let mounted = users == [service.name] ? "" : " (mounted by \(users.joined(separator: " and ")))"
+            return "\(path) is on \(Set(limits.flatMap(\.nodes)).sorted().joined(separator: " and "))\(mounted)"
+        }
         description =
             "cannot place service \(app).\(service.name): " + (locations.sorted() + causes).joined(separator: "; ")
             + ". To use another node, copy the data there and set \"node\" (x-stellar.node in a Compose file) on each "
@@ -137,6 +141,8 @@ public struct PlacementError: Error, Sendable, Hashable, CustomStringConvertible
 /// The errors for all services of an app that cannot be placed.
 public struct PlacementErrors: Error, Sendable, Hashable, CustomStringConvertible {
     /// One error for each service that failed, in the app's service order. This array is never empty.
+    ///
+    /// Services that must share a node get a single error about their host paths.
     public let errors: [PlacementError]
 
     init(_ errors: [PlacementError]) {

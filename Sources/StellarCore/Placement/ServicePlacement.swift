@@ -4,7 +4,7 @@ struct ServicePlacement {
     private let spec: App
     private var app: String { spec.name }
     /// The services that must share a node with this one; see ``App/servicesSharingNode(with:)``.
-    private let group: [Service]
+    let group: [Service]
     /// The node of all replicas of ``group``, once it is known.
     private var groupNode: String?
     private let input: PlacementInput
@@ -71,9 +71,9 @@ struct ServicePlacement {
         for slot in slots {
             let home = groupNode ?? service.volumeIDs(of: slot).lazy.compactMap { [input] in input.homes[$0] }.first
             if let home, limits.contains(where: { !$0.nodes.contains(home) }) {
-                return .failure(
-                    PlacementError(app: app, service: service, limits: limits, causes: ["its volumes are on \(home)"])
-                )
+                let volumes = input.homes.filter { $0.value == home && spec.isVolume($0.key, tiedTo: slot) }.keys
+                let causes = ties + volumes.sorted().map { "volume \($0) is on \(home) (see: sctl volumes move)" }
+                return .failure(PlacementError(app: app, service: service, limits: limits, causes: causes))
             }
             if let home, isNewlyExcluded(home) {
                 return .failure(PlacementError(slot: slot, service: service, home: home, allowed: keeping))
@@ -228,6 +228,12 @@ struct ServicePlacement {
         return rank
     }
 
+    /// Names the rest of the ``group``, for an error message.
+    private var ties: [String] {
+        let partners = group.map(\.name).filter { $0 != service.name }.joined(separator: ", ")
+        return partners.isEmpty ? [] : ["it must share a node with \(partners)"]
+    }
+
     /// - Parameter slot: The first replica that does not fit, or `nil` if no node is eligible.
     private func error(_ slot: ContainerID?) -> PlacementError {
         guard let slot else {
@@ -235,9 +241,7 @@ struct ServicePlacement {
                 return PlacementError(app: app, service: service, platforms: platforms, nodes: allowed)
             }
             let reasonsOfPaths = keeping.sorted().compactMap { input.reasons[$0] }
-            let partners = group.map(\.name).filter { $0 != service.name }.joined(separator: ", ")
             if !limits.isEmpty, service.node == nil || keeping.isEmpty {
-                let ties = partners.isEmpty ? [] : ["it must share a node with \(partners)"]
                 return PlacementError(
                     app: app,
                     service: service,

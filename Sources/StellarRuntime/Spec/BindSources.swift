@@ -24,7 +24,7 @@ package enum BindSources {
                 let fix =
                     isFile
                     ? "the destination is a file; create the source file on the node"
-                    : "create or mount it on the node, or add \"create\": true to the mount to start with an empty directory"
+                    : "create or mount it on the node, for example with mkdir -p"
                 throw SpecError(description: "mount \(mount.destination): this node has no \(mount.source); \(fix)")
             }
             try makeFolders(of: mount, owner)

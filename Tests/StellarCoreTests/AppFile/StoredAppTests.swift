@@ -19,7 +19,7 @@ import Testing
     @Test func limitsAndRulesAcrossFieldsDoNotApply() throws {
         var service = Service(name: "b", image: "docker.io/library/c:1", network: false)
         service.endpoints = [Endpoint(service: "x", port: 1)]
-        service.stopGracePeriod = .seconds(7200)
+        service.stopGracePeriod = .seconds(25 * 3600)
         service.process.args = Array(repeating: "x", count: AppFile.maximumListLength + 1)
         let app = App(name: "a", services: [service])
         #expect(#expect(throws: AppFileErrors.self) { try app.validate() }?.errors.count == 3)

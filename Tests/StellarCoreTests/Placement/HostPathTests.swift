@@ -70,6 +70,20 @@ import Testing
         #expect(try nodes(service("a", "/srv/a")) == ["n1"])
     }
 
+    @Test mutating func aParentNeedsAllWrittenSubdirectories() throws {
+        input.hostPaths.others = used + [HostPathUse(path: "/srv/b", nodes: ["n2"], isWritten: true)]
+        #expect(failure(service("a", "/srv:ro")).contains("/srv/a is on n3; /srv/b is on n2"))
+        #expect(try nodes(service("a", "/srv:ro", node: "n2")) == ["n2"])
+        let message = failure(service("a", "/srv/a"), service("b", "/srv:ro"))
+        #expect(message.contains("/srv/b is on n2 (mounted by b)") && !message.contains("\n"))
+    }
+
+    @Test func replicasShareAPathThatIsNotCreated() throws {
+        var writer = service("a", "/a", replicas: 2)
+        writer.mounts[0].createsSource = false
+        #expect(try nodes(writer) == ["n1", "n1"])
+    }
+
     @Test mutating func neverSeparatesAServiceFromItsData() {
         input.hostPaths.own = used
         input.hostPaths.contents = ["n1": ["/b": true]]

@@ -92,7 +92,7 @@ struct BindSourcesTests {
     }
 
     /// It may be a typo or an unmounted share, or the data may be on another node.
-    @Test(arguments: [(Bool?.none, "\"create\": true"), (true, "\"create\": true"), (false, "create the source file")])
+    @Test(arguments: [(Bool?.none, "mkdir -p"), (true, "mkdir -p"), (false, "create the source file")])
     func aMissingSourceIsAnError(isFolder: Bool?, fix: String) throws {
         let folder = try TemporaryDirectory.make()
         defer { TemporaryDirectory.remove(folder) }

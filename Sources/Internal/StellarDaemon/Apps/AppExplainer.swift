@@ -324,9 +324,11 @@ struct AppExplainer {
         _ desired: DesiredApp
     ) -> String {
         let last = status.map { " Last reported: \($0.summary)." } ?? ""
+        let leader = desired.networkLeaders[id]
+        let tie = leader.map { " It moves only together with \($0). For that replica:" } ?? ""
         let advice =
             switch node.status {
-            case .dead, .left, .unknown: " \(outlook(desired.placed.service(of: id), node))"
+            case .dead, .left, .unknown: "\(tie) \(outlook(desired.placed.service(of: leader ?? id), node))"
             case .alive, .suspect, .unreachable: ""
             }
         return "\(id) is waiting for its node: \(node.standing).\(last)\(advice)"

@@ -98,7 +98,7 @@ extension DesiredApp {
         }
     }
 
-    /// Throws if a deploy would make one replica mount volumes that are on different nodes.
+    /// Throws if a deploy would make one replica, or replicas that must share a node, mount volumes on different nodes.
     func checkVolumesAreTogether(_ catalog: VolumeCatalog, previous: DesiredApp?) throws {
         let earlier = Dictionary((previous?.volumeUsers ?? []).map { ($0.replica, $0.volumes) }) { first, _ in first }
         for (replica, ids) in volumeUsers where earlier[replica] != ids {
@@ -109,6 +109,21 @@ extension DesiredApp {
                 "\(replica) needs volume \(first.volume) on \(first.node) and volume \(other.volume) on \(other.node). Move one of "
                     + "them first: sctl volumes move \(other.volume) --to \(first.node)"
             )
+        }
+        for (replica, ids) in volumeUsers {
+            guard let own = ids.first(where: catalog.exists), let home = catalog.primary(of: own)?.node else {
+                continue
+            }
+            for other in catalog.volumes {
+                guard let node = catalog.primary(of: other)?.node, node != home, app.isVolume(other, tiedTo: replica),
+                    previous?.app.isVolume(other, tiedTo: replica) != true
+                else { continue }
+                throw AppError(
+                    .failedPrecondition,
+                    "volume \(own) is on \(home) and volume \(other) is on \(node), but their services share files or a network "
+                        + "namespace. Move one of them first: sctl volumes move \(other) --to \(home)"
+                )
+            }
         }
     }
 }

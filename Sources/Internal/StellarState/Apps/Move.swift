@@ -69,6 +69,22 @@ extension DesiredApp {
             guard !paths.isEmpty, !nodes.isEmpty, !service.isGlobal else { return nil }
             return "\(app.name).\(service.name) mounts \(paths) from the host, so it is pinned to \(nodes) "
                 + "and does not move to another node after a failure"
+        } + splitPathWarnings
+    }
+
+    /// Warns about services that share a host path, but that the app file puts on different nodes.
+    private var splitPathWarnings: [String] {
+        let services = app.services.filter { !$0.dataMounts.isEmpty && !nodes(of: $0.name).isEmpty }
+        return services.enumerated().compactMap { index, service in
+            for other in services[..<index] {
+                guard let path = service.commonHostPath(with: other),
+                    Set(nodes(of: other.name)) != Set(nodes(of: service.name))
+                else { continue }
+                return
+                    "warning: \(other.name) and \(service.name) run on different nodes, so they see different files in "
+                    + "\(path), unless it is a network share. To share the files, give both services the same node"
+            }
+            return nil
         }
     }
 
