@@ -27,6 +27,8 @@ extension Service {
     /// Whether one of two services writes to a host path that the other mounts, and the app file does not keep them apart.
     func sharesHostPath(with other: Service) -> Bool {
         guard !mounts.isEmpty, !other.mounts.isEmpty, !isSpread, !other.isSpread else { return false }
+        // A path that Stellar does not create is one that the operator provides on each node, such as a network share.
+        if name == other.name { return dataMounts.contains { $0.createsSource && !$0.isReadOnly } }
         if choosesNodes, other.choosesNodes, node != other.node || placementPreference != other.placementPreference {
             return false
         }

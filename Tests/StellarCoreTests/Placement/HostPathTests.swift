@@ -78,12 +78,6 @@ import Testing
         #expect(message.contains("/srv/b is on n2 (mounted by b)") && !message.contains("\n"))
     }
 
-    @Test func replicasShareAPathThatIsNotCreated() throws {
-        var writer = service("a", "/a", replicas: 2)
-        writer.mounts[0].createsSource = false
-        #expect(try nodes(writer) == ["n1", "n1"])
-    }
-
     @Test mutating func neverSeparatesAServiceFromItsData() {
         input.hostPaths.own = used
         input.hostPaths.contents = ["n1": ["/b": true]]
