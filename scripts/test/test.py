@@ -36,7 +36,7 @@ SMOKE = INTEGRATION + (
 BINARIES = r"^SctlTests\.(Process|Context)Tests/|\.(IPAMPluginTLS|ContainerNetwork|Script|DaemonSeed)Tests/"
 # These run the programs that scripts/build/examples.sh builds.
 EXAMPLES = r"ExampleProgramTests/"
-NEWEST = INTEGRATION + r"(Proxy\w*|CertificateOrder|NewestPrograms|Compatibility|DockerParity|BuiltCode)Tests/|\.(ProxyConfiguration|ComposeOracle)Tests/"
+NEWEST = INTEGRATION + r"(Proxy\w*|CertificateOrder|NewestPrograms|Compatibility|Docker\w+|BuiltCode)Tests/|\.(ProxyConfiguration|ComposeOracle)Tests/"
 # These suites start first, so that all workers finish at about the same time.
 LONG = r"Fault|Proxy|Database|Shop|Tutorial|Guide|Port|Ending|Certificate|Attack|Healing|Dashboard|Monitoring|GossipPeer|Interop|Pull|Seed|Secured|Volume|Isolation|Deploy"
 

@@ -94,7 +94,7 @@ struct LifeCycleTests {
                 #"""
                 {"name": "shop", "services": [
                  {"name": "vpn", "image": "shop", "process": {"args": ["vpn", "1"]}, "ports": ["8011:80"]},
-                 {"name": "app", "image": "shop", "process": {"args": ["app", "\#(mode)"]}, "network_mode": "service:vpn"}]}
+                 {"name": "app", "image": "shop", "process": {"args": ["app", "\#(mode)"]}, "network": "service:vpn"}]}
                 """#
             )
         }
