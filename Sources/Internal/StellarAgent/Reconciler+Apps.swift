@@ -38,7 +38,7 @@ extension Reconciler {
 
     /// Returns the replicas among `ids` that must not start yet, because they share host directories with replicas that are
     /// being removed. Otherwise, renaming a database service would leave two processes writing to the same files.
-    private func replicasSharingDirectories(_ ids: [ContainerID]) -> Set<ContainerID> {
+    func replicasSharingDirectories(_ ids: [ContainerID]) -> Set<ContainerID> {
         let leaving = ids.compactMap { machines[$0]?.desired == nil ? machines[$0]?.former : nil }
         guard !leaving.isEmpty else { return [] }
         return Set(

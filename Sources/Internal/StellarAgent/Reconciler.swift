@@ -204,7 +204,9 @@ package actor Reconciler {
     /// Compares observed and desired state, and reconciles the slots that differ.
     package func reconcile(_ observed: [ObservedContainer]) {
         let containers = Dictionary(observed.map { ($0.id, $0) }, uniquingKeysWith: { first, _ in first })
-        for id in machines.keys.sorted() where machines[id]?.waitsForOthers == 0 {
+        // A resync can come between a new revision and the request that acts on it.
+        let waiting = Dictionary(grouping: machines.keys, by: \.app).values.flatMap(replicasSharingDirectories)
+        for id in machines.keys.sorted() where machines[id]?.waitsForOthers == 0 && !waiting.contains(id) {
             let container = containers[id.description]
             let hasStopped = container?.task?.isAlive != true && machines[id]?.needsExitStatus == true
             let ended = hasStopped ? container?.task.map { ending($0.exitStatus, id) } : nil
