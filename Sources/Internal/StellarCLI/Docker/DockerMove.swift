@@ -89,6 +89,44 @@ final class DockerMove {
         let volumes = try host.volumes()
         let all = try host.containers(given: volumes)
         containers = all.filter { $0[compose: "project"] == project && $0[compose: "oneoff"] != "True" }
+        let paths = try findPaths(of: compose, among: volumes)
+        for (id, path) in paths.sorted(by: { $0.key < $1.key }) {
+            let others = all.filter { other in other.isRunning && !containers.contains { $0.name == other.name } }
+            if let other = others.first(where: {
+                $0.mounts?.contains { $0.isWritable && $0.source.isPath(atOrBelow: path) } == true
+            }) {
+                throw Failure(
+                    "the container \(other.name) also writes to \(path), and would not see the copy; stop it first"
+                        .singleLine,
+                    status: .conflict
+                )
+            }
+            if let volume = volumes.first(where: { $0.path == path && $0.isMountedOnDemand }) {
+                throw Failure(
+                    "volume \(volume.name) is not on Docker's own disk; mount its storage on the node, and use a bind mount"
+                        .singleLine
+                )
+            }
+            let seeded = app.seededVolumes[id]
+            let inner = seeded.map { compose.volumes(inside: $0).keys.sorted() } ?? []
+            if host.isLocal, let seeded, try path.realPath == compose.localPath(of: seeded) { localVolumes.insert(id) }
+            let writable = all.flatMap { $0.mounts ?? [] }.filter(\.isWritable).map(\.source) + paths.values
+            let outer = writable.filter(path.isPath(below:)).min { $0.count < $1.count }
+            data.append(
+                DockerData(
+                    volume: id,
+                    path: path,
+                    trustedPrefix: outer ?? path,
+                    isFile: seeded?.isFile == true,
+                    excluded: inner
+                )
+            )
+        }
+    }
+
+    /// The path on the Docker host for each volume.
+    private func findPaths(of compose: ComposeProject, among volumes: [DockerHost.Volume]) throws -> [VolumeID: String]
+    {
         var paths = try DockerData.find(in: containers, for: app, replicas: Set(nodes.keys))
         // After `docker compose down`, only the named volumes and the directories are left.
         for volume in volumes where volume.labels?["com.docker.compose.project"] == project {
@@ -128,38 +166,7 @@ final class DockerMove {
                 )
             }
         }
-        for (id, path) in paths.sorted(by: { $0.key < $1.key }) {
-            let others = all.filter { other in other.isRunning && !containers.contains { $0.name == other.name } }
-            if let other = others.first(where: {
-                $0.mounts?.contains { $0.isWritable && $0.source.isPath(atOrBelow: path) } == true
-            }) {
-                throw Failure(
-                    "the container \(other.name) also writes to \(path), and would not see the copy; stop it first"
-                        .singleLine,
-                    status: .conflict
-                )
-            }
-            if let volume = volumes.first(where: { $0.path == path && $0.isMountedOnDemand }) {
-                throw Failure(
-                    "volume \(volume.name) is not on Docker's own disk; mount its storage on the node, and use a bind mount"
-                        .singleLine
-                )
-            }
-            let seeded = app.seededVolumes[id]
-            let inner = seeded.map { compose.volumes(inside: $0).keys.sorted() } ?? []
-            if host.isLocal, let seeded, try path.realPath == compose.localPath(of: seeded) { localVolumes.insert(id) }
-            let writable = all.flatMap { $0.mounts ?? [] }.filter(\.isWritable).map(\.source) + paths.values
-            let outer = writable.filter(path.isPath(below:)).min { $0.count < $1.count }
-            data.append(
-                DockerData(
-                    volume: id,
-                    path: path,
-                    trustedPrefix: outer ?? path,
-                    isFile: seeded?.isFile == true,
-                    excluded: inner
-                )
-            )
-        }
+        return paths
     }
 
     /// Keeps the first deploy from starting without its data.
