@@ -65,7 +65,7 @@ package struct NodeMaintenance: Sendable {
                 found.append(replica)
             }
         }
-        guard nodes.contains(where: { $0.id == node && $0.isReachable }) else { return found }
+        guard nodes.contains(where: { $0.id == node && $0.isAvailable }) else { return found }
         let listed = Set(found.map(\.id))
         let stopping = context.store.entries(in: Tables.replicas, under: node)
             .compactMap { Tables.replicas.key(of: $0)?.child }.filter { !listed.contains($0) }
