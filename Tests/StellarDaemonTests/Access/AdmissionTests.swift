@@ -43,8 +43,11 @@ import Testing
         }
         // One in 32 typos produces the same check character.
         #expect(found > 45)
+        for extra in "0123456789abcdefghjkmnpqrstvwxyz" {
+            #expect(throws: RPCError.self) { try JoinToken(String(text + [extra])) }
+        }
         for other in [
-            "", "stl1-", "stl1-0", String(text.dropLast()), String(text) + "0", "stl2-" + String(text.dropFirst(5)),
+            "", "stl1-", "stl1-0", String(text.dropLast()), "stl2-" + String(text.dropFirst(5)),
         ] {
             #expect(throws: RPCError.self) { try JoinToken(other) }
         }

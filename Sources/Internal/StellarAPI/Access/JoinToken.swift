@@ -29,7 +29,7 @@ package struct JoinToken: Sendable, Hashable {
         let text = String(decoding: text.utf8.prefix(256), as: UTF8.self).filter { !$0.isWhitespace }
         let count = Self.idBytes + Self.secretBytes + Self.pinBytes
         guard text.hasPrefix(Self.mark), let bytes = Base32.bytes(text.dropFirst(Self.mark.count).dropLast()),
-            bytes.count == count
+            bytes.count == count, text.count == 62
         else {
             throw RPCError(.invalidArgument, "invalid token: a token starts with \(Self.mark) and has 62 characters")
         }
