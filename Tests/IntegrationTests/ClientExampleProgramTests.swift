@@ -66,10 +66,10 @@ struct ClientExampleProgramTests {
             let closed = try await ClusterClient.withClient(to: .address(host.address)) { client in
                 try await client.deploy(ComposeProject(directory: directory))
                 _ = try host.file("shop/conf/local", "")
-                var project = try ComposeProject(directory: directory)
+                let project = try ComposeProject(directory: directory)
                 try await client.deploy(project)
-                #expect(try await ChildProcess.check(BuiltProduct.path("sctl"), list) == "kept\n")
-                project.app.labels["changed"] = "yes"
+                #expect(try await ChildProcess.check(BuiltProduct.path("sctl"), list) == "kept\nlocal\n")
+                _ = try host.file("shop/conf/kept", "changed on both sides")
                 await #expect(throws: StellarError.self) { try await client.deploy(project) }
 
                 #expect(try await client.apps().flatMap(\.replicas).map(\.isReady) == [true])
