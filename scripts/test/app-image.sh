@@ -37,7 +37,7 @@ add_blob() {
 tar -C "$root" --numeric-owner -cf "$work/layer" .
 layer=$(add_blob "$work/layer" layer.v1.tar)
 setting .config | jq --argjson layer "$layer" --arg architecture "$(dpkg --print-architecture)" '{
-    os: "linux", $architecture, rootfs: {type: "layers", diff_ids: [$layer.digest]},
+    os: "linux", $architecture, rootfs: {type: "layers", diff_ids: [$layer.digest]}, history: [{created: "1970-01-01T00:00:00Z"}],
     config: ({Env: ["PATH=/usr/local/bin:/usr/sbin:/usr/bin:/bin"]} + .)}' > "$work/config"
 printf '{"schemaVersion": 2, "mediaType": "application/vnd.oci.image.manifest.v1+json", "config": %s, "layers": [%s]}' \
     "$(add_blob "$work/config" config.v1+json)" "$layer" > "$work/image/manifest.json"

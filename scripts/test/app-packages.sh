@@ -19,11 +19,12 @@ files=$PWD/Tests/Applications/images
 mkdir -p .build/apps/packages
 cd .build/apps/packages
 
-# with_libraries PACKAGE...: lists the packages, and the libraries and parts of PHP and Erlang that they need on an empty system.
+# with_libraries PACKAGE...: lists the packages, and the libraries and parts of PHP, Erlang and Python that they need on an
+# empty system. PostgreSQL works without LLVM, which is large.
 with_libraries() {
     echo "$@"
     apt-get -o Dir::State::Status=/dev/null -o Dir::Cache::pkgcache= --simulate --no-install-recommends install "$@" |
-        awk '$1 == "Inst" && $2 ~ /^(lib|zlib|php|erlang)/ && $2 !~ /perl/ {print $2}'
+        awk '$1 == "Inst" && $2 ~ /^(lib|zlib|php|erlang|python)/ && $2 !~ /perl|llvm|libz3/ {print $2}'
 }
 
 # unpack NAME PACKAGE...
@@ -51,6 +52,12 @@ unpack_mongo() {
     done
 }
 
+# unpack_postgres NAME [PACKAGE...]
+unpack_postgres() {
+    unpack "$1" $(with_libraries postgresql-15 postgresql-client-15 "${@:2}") libc-bin tzdata
+    rm -r "$target/$1"/usr/lib/postgresql/15/lib/{bitcode,llvmjit*}
+}
+
 shift
 for name in ${*:-wordpress mariadb}; do
     case $name in
@@ -63,6 +70,9 @@ for name in ${*:-wordpress mariadb}; do
         etcd) unpack etcd etcd-server etcd-client libc6 ;;
         rabbitmq) unpack rabbitmq $(with_libraries rabbitmq-server) libc-bin ;;
         mongo) unpack_mongo ;;
+        postgres) unpack_postgres postgres ;;
+        patroni) unpack_postgres patroni etcd-client etcd-server patroni python3-etcd ;;
+        debian) unpack debian $(with_libraries gunicorn python3-flask python3-psycopg2) ;;
         prometheus) unpack prometheus prometheus libc6 ;;
         node-exporter) unpack node-exporter prometheus-node-exporter libc6 ;;
         *) fail "unknown application '$name'" ;;

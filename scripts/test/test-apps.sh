@@ -4,6 +4,7 @@
 #
 #   etcd, rabbitmq, mongo   clusters of three members; MongoDB's image needs micromamba
 #   redis                   a failover with Sentinel
+#   patroni                 Examples/patroni: loses the leader's server under writes, and restores a backup; needs micromamba
 #   prometheus              with node-exporter on every server
 #   wordpress               moves Examples/wordpress from Docker, once on the server and once over SSH
 #   media                   services that share a host directory
@@ -14,7 +15,7 @@ source "$(dirname "$0")/../lib.sh"
 help_if_requested "$@"
 cd "$(dirname "$0")/../.."
 bin=$(realpath "${1:-bin}")
-all='etcd rabbitmq mongo redis prometheus wordpress media'
+all='etcd rabbitmq mongo redis patroni prometheus wordpress media'
 apps=${*:2}
 for app in $apps; do [[ " $all " == *" $app "* ]] || { echo "test-apps: unknown app '$app'; choose from: $all" >&2; exit 2; }; done
 checkout=$PWD
@@ -35,20 +36,10 @@ deploy() {
     sctl deploy
 }
 
-push() {
-    local name image
-    for name in "$@"; do
-        image=$("$checkout/scripts/test/app-image.sh" "${name%:*}")
-        quietly "$machines" router skopeo copy --preserve-digests --dest-tls-verify=false "$image" "docker://127.0.0.1:5000/library/$name"
-    done
-}
-
 runs_on_every_server() { for number in 1 2 3; do has "$app." on $number 'ctr tasks list -q'; done; }
 
 sets_up_three_servers() {
-    cp "$bin"/{stellar,sctl} "$SERVERS_DIR/laptop/root/usr/bin"
-    install -D -t "$SERVERS_DIR/laptop/root/usr/share/stellar" Packaging/node.sh
-    quietly laptop apt-get install -y --no-install-recommends libyaml-0-2 libsqlite3-0 rsync zstd
+    install_sctl
     sctl cluster init root@server1
     for number in 2 3; do sctl node add root@server$number; done
 }
@@ -173,6 +164,90 @@ sentinel_promotes_the_replica() {
 }
 
 test_redis() { steps redis_replicates_a_key sentinel_keeps_its_state_in_an_update sentinel_promotes_the_replica; }
+
+# PostgreSQL with Patroni
+
+sql() { inside client sh -c 'psql "$DATABASE_URL" -XAtc "$0"' "$1"; }
+leader() { sql "SELECT btrim(pg_read_file('/proc/sys/kernel/hostname'), E'\n')"; }
+server_of() { for number in 1 2 3; do if has "$1" on $number 'ctr tasks list -q' > /dev/null; then echo $number; fi; done; }
+acknowledged() { inside client cat /data/acknowledged; }
+has_acknowledged() { [ "$(acknowledged | wc -l)" -ge "$1" ]; }
+
+has_two_standbys() {
+    has async,sync sql "SELECT string_agg(sync_state, ',' ORDER BY sync_state) FROM pg_stat_replication WHERE state = 'streaming'" &&
+        has sync_standby inside client wget -qO- http://db:8008/cluster
+}
+
+# has_every_row REPLICA: reads that replica's own data.
+has_every_row() {
+    acknowledged | sort > expected &&
+        sctl exec "$1" -- sh -c 'PGPASSWORD=$PATRONI_SUPERUSER_PASSWORD psql -h 127.0.0.1 -XAtc "TABLE orders"' | sort > actual &&
+        [ -s expected ] && ! comm -23 expected actual | grep .
+}
+
+accepts_writes() {
+    eventually acknowledged
+    eventually has_acknowledged $(($(acknowledged | wc -l) + 10))
+}
+
+every_replica_has_every_row() {
+    accepts_writes
+    eventually has_two_standbys
+    for replica in 0 1 2; do eventually has_every_row patroni.db.$replica; done
+}
+
+patroni_replicates_rows() {
+    cp "$checkout/Examples/patroni/patroni.yml" .
+    sed 's/build: \./image: patroni/' "$checkout/Examples/patroni/compose.yaml" > compose.yaml
+    sed -n 's/^ *DATABASE_URL: /DATABASE_URL=/p' compose.yaml > client.env
+    deploy 1
+    eventually sql 'CREATE TABLE IF NOT EXISTS orders (id uuid)'
+    every_replica_has_every_row
+}
+
+patroni_survives_the_loss_of_the_leaders_server() {
+    # The client and sctl use server1, so the leader must be elsewhere.
+    if [ "$(server_of "$(leader)")" = 1 ]; then
+        has Successfully inside db.0 patronictl switchover --force
+        every_replica_has_every_row
+    fi
+    server_of "$(leader)" | grep '[23]' > lost
+    "$machines" cut "$(cat lost)"
+    accepts_writes
+    has_every_row "$(leader)"
+}
+
+the_old_leader_rejoins() {
+    "$machines" boot "$(cat lost)"
+    every_replica_has_every_row
+}
+
+patroni_keeps_its_rows_in_an_update() {
+    deploy 2
+    every_replica_has_every_row
+}
+
+# The copy starts with empty volumes, as on a new cluster.
+patroni_restores_a_backup() {
+    sql "CREATE TABLE items AS SELECT 'teapot' AS name"
+    start_s3 1
+    with_credentials sctl backups setup s3:http://server1:9100/backups
+    sctl backups run
+    sql 'DROP TABLE items'
+    sctl backups restore patroni --as copy --yes
+    app=copy eventually has teapot sql 'TABLE items'
+    sctl rm copy
+    refused 'does not exist' sql 'TABLE items'
+    sctl backups restore patroni --yes
+    eventually has teapot sql 'TABLE items'
+    accepts_writes
+}
+
+test_patroni() {
+    push patroni
+    steps patroni_replicates_rows patroni_survives_the_loss_of_the_leaders_server the_old_leader_rejoins \
+        patroni_keeps_its_rows_in_an_update patroni_restores_a_backup
+}
 
 # Prometheus
 
