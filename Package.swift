@@ -161,10 +161,20 @@ let internalLibraries = [
         "StellarDaemon",
         in: internals,
         [
-            "StellarAPI", "StellarAgent", "StellarCore", "StellarGateway", "StellarGossip", "StellarLogs",
-            "StellarMonitoring", "StellarNet", "StellarNode", "StellarOrchestrator", "StellarPeers", "StellarPlatform",
-            "StellarProxy", "StellarRPC", "StellarRPCProtobuf", "StellarRuntime", "StellarState", "StellarStore",
-            "StellarSystem", "StellarVolumeSync", lifecycle, logging, nioCore, nioPosix, protobuf, signals, swiftSystem,
+            "StellarAPI", "StellarAgent", "StellarBackup", "StellarCore", "StellarGateway", "StellarGossip",
+            "StellarLogs", "StellarMonitoring", "StellarNet", "StellarNode", "StellarOrchestrator", "StellarPeers",
+            "StellarPlatform", "StellarProxy", "StellarRPC", "StellarRPCProtobuf", "StellarRuntime", "StellarState",
+            "StellarStore", "StellarSystem", "StellarVolumeSync", lifecycle, logging, nioCore, nioPosix, protobuf,
+            signals, swiftSystem,
+        ]
+    ),
+    library(
+        "StellarBackup",
+        in: internals,
+        [
+            "StellarAPI", "StellarAgent", "StellarCore", "StellarGossip", "StellarNet", "StellarNode",
+            "StellarOrchestrator", "StellarPeers", "StellarProxy", "StellarRPC", "StellarRuntime", "StellarState",
+            "StellarStore", "StellarSystem", logging, nioCore, nioPosix, protobuf, swiftSystem,
         ]
     ),
     library(
@@ -292,10 +302,11 @@ let testTargets = [
     tests(
         "StellarDaemonTests",
         [
-            "StellarAPI", "StellarAgent", "StellarCore", "StellarDaemon", "StellarGateway", "StellarGossip",
-            "StellarLogs", "StellarMonitoring", "StellarNet", "StellarNode", "StellarOrchestrator", "StellarPeers",
-            "StellarProxy", "StellarRPC", "StellarRPCProtobuf", "StellarRuntime", "StellarSimulator", "StellarState",
-            "StellarStore", "StellarSystem", "StellarTestKit", "StellarVolumeSync", logging, nioCore, protobuf,
+            "StellarAPI", "StellarAgent", "StellarBackup", "StellarCore", "StellarDaemon", "StellarGateway",
+            "StellarGossip", "StellarLogs", "StellarMonitoring", "StellarNet", "StellarNode", "StellarOrchestrator",
+            "StellarPeers", "StellarProxy", "StellarRPC", "StellarRPCProtobuf", "StellarRuntime", "StellarSimulator",
+            "StellarState", "StellarStore", "StellarSystem", "StellarTestKit", "StellarVolumeSync", logging, nioCore,
+            protobuf,
         ]
     ),
     tests(

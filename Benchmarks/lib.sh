@@ -1,5 +1,6 @@
 # Shared functions for the benchmarks. They set up a private network namespace, containerd, registry and daemon, and remove
 # them at exit. Source this file, call bench_setup, and then call the start_* functions that you need.
+# STELLAR_BIN names a directory of binaries to measure instead of bin. The lab tool is then built only if it is missing.
 
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
 source "$root/scripts/lib.sh"
@@ -60,7 +61,8 @@ lab_setup() {
     prepare
     prefix=bst$$
     progress "building and starting the lab"
-    quietly within 1800 "$root/scripts/build/debug.sh" --product stellar-lab || fail "cannot build stellar-lab"
+    [[ -n ${STELLAR_BIN:-} && -x $root/.build/debug/stellar-lab ]] ||
+        quietly within 1800 "$root/scripts/build/debug.sh" --product stellar-lab || fail "cannot build stellar-lab"
     trap lab_teardown EXIT
     STELLAR_PROGRAMS=$bin lab up --nodes "$1" > "$work/lab.log" 2>&1 || { cat "$work/lab.log" >&2; fail "the lab does not start"; }
 }
@@ -74,6 +76,12 @@ lab() { within 600 "$root/.build/debug/stellar-lab" "$@" --directory "$work/lab"
 on() { "$bin/sctl" --addr "unix://$work/lab/$1/state/stellar.sock" "${@:2}"; }
 # in_host NODE COMMAND...
 in_host() { nsenter --net="/run/netns/${prefix}n$1" -- "${@:2}"; }
+# Sends the lab's backups to $work/backups, with the password in $work/password.
+set_up_backups() {
+    openssl rand -hex 16 > "$work/password"
+    mkdir "$work/backups"
+    quietly on 0 backups setup "$work/backups" --password-file "$work/password"
+}
 
 # Runs a command in the benchmark's network namespace. Avoids `ip netns exec`, whose private mount namespace would hide mounts.
 inside() { nsenter --net="/run/netns/$netns" -- "$@"; }

@@ -27,5 +27,6 @@ export function risksPage() {
       ? table(['Service, volume or image', 'Effect', '~Why'], rows)
       : empty('No running service or data depends on this node alone.')));
   });
-  return [pageHeader('Risks', 'What would stop or be lost if one node died. Backups outside the cluster are not counted.'), cards];
+  const backups = risks.filter(risk => !risk.node).map(risk => card('If all nodes die', null, empty(risk.detail)));
+  return [pageHeader('Risks', 'What would stop or be lost if a node died.'), backups, cards];
 }

@@ -16,7 +16,12 @@ struct HostileVolumeTests {
             let attack =
                 "cd /data; while :; do rm -f d; mkdir -p d; echo decoy > d/key; sleep 0.2; "
                 + "rm -r d; ln -s \(cluster.directory)/host d; sleep 0.2; done"
-            let app = shellApp("evil", image, attack, #", "volumes": [{"name": "data", "destination": "/data"}]"#)
+            let app = shellApp(
+                "evil",
+                image,
+                attack,
+                #", "max_freeze": "30s", "volumes": [{"name": "data", "destination": "/data"}]"#
+            )
             try await cluster.nodes[0].sctl("apps", "create", "-f", cluster.nodes[0].file("app.json", app))
             let home = try await cluster.runs("evil", 1)[0].node
             let other = try #require(cluster.nodes.first { $0 !== home })

@@ -94,7 +94,7 @@ struct VolumeTests {
         try await StellarCluster.with(2, containerd: .each) { cluster in
             let image = try await cluster.push("busybox", .busybox())
             try await cluster.form()
-            let check = #""health_check": {"command": ["true"], "interval": "1s"}, "volumes""#
+            let check = #""health_check": {"command": ["true"], "interval": "1s"}, "max_freeze": "30s", "volumes""#
             let node = cluster.nodes[0]
             try await node.sctl(
                 "apps",
@@ -107,10 +107,12 @@ struct VolumeTests {
             let script = """
                 set -e
                 for _ in 1 2 3 4 5 6; do \(home.client) volumes copy shop.main --to \(other.name); done > /dev/null &
-                while kill -0 $! 2> /dev/null; do \(home.client) exec shop.main -- true < /dev/null; done
+                while kill -0 $! 2> /dev/null; do \(home.client) exec shop.main -- touch /data/busy < /dev/null; done
                 wait $!
                 """
             try await ChildProcess.check("bash", ["-c", script])
+            let primary = try await home.sctl("volumes", "list").split(separator: "\n").first { $0.contains("primary") }
+            #expect(primary?.split(separator: " ").last?.hasSuffix("s") == true, "the last freeze is listed")
         }
     }
 

@@ -195,6 +195,40 @@ import Testing
         }
     }
 
+    @Test func incomingDataLeavesAReserveAndTheTrash() async throws {
+        try await TemporaryDirectory.with { folder in
+            try await shell(in: folder, "mkdir small; mount -t tmpfs -o size=16m tmpfs small")
+            defer { umount2("\(folder)/small", Int32(MNT_DETACH)) }
+            let target = host("\(folder)/small/volumes")
+            let source = host("\(folder)/volumes", target: target)
+            try await source.install(.empty, as: status(), displaced: .none)
+            try await shell(in: source.folders.data(id), "head -c 15M /dev/urandom > file")
+            let refusal = await #expect(throws: StellarError.self) {
+                try await source.send(id, to: .unknown("n2"), token: token(1), isFinal: false) { _ in }
+            }
+            let failure = VolumeTransfer.failure(of: "\(id)", to: "n2", try #require(refusal))
+            #expect(VolumeTransfer.isLackOfRoom(failure.message, on: "n2") && failure.message.contains("it needs"))
+            #expect(try VolumeFolders.names(in: target.folders.stage(id, token: token(1))).isEmpty)
+
+            // An archive of unknown size, whose sender stalls.
+            try await shell(in: source.folders.data(id), "tar -cf '\(folder)/tar' file")
+            let archive = try #require(FileManager.default.contents(atPath: "\(folder)/tar"))
+            let abort = await #expect(throws: StellarError.self) {
+                try await target.withRoom(for: 0, of: id) {
+                    var part: ArchivePart? = .data(ByteBuffer(bytes: archive.prefix(15 << 20)))
+                    try await target.unpack(id, token: token(1)) {
+                        if part == nil { try await Task.sleep(for: .seconds(3600)) }
+                        return part.take()
+                    }
+                }
+            }
+            #expect(abort?.code == .resourceExhausted)
+            #expect(await !target.isLowOnSpace())
+            await target.discardStaging(token: token(1))
+            try await target.withRoom(for: 13 << 20, of: id) {}
+        }
+    }
+
     @Test(arguments: ["cat", "gzip", "zstd"])
     func aTruncatedArchiveIsRefused(compressor: String) async throws {
         try await TemporaryDirectory.with { folder in
@@ -237,6 +271,24 @@ import Testing
             sent.append(bytes.withLock { $0 })
         }
         return sent
+    }
+
+    /// Like `stage`, but sends a capture. The volume changes before, during and after the capture.
+    ///
+    /// - Returns: the contents at the time of the capture.
+    private func stageCapture(from source: HostVolumes, number: Int, changes: [String]) async throws -> String {
+        try await source.withCapture(of: [id], token: token(number)) { capture in
+            _ = try await source.send(id, to: .unknown("n2"), token: token(number), isFinal: false) { _ in }
+            try await shell(in: source.folders.data(id), changes[0])
+            let hasChanged = try await capture.converge()
+            #expect(hasChanged == (changes[0] != ":"))
+            try await shell(in: source.folders.data(id), changes[1])
+            if hasChanged { try await capture.complete() }
+            let captured = try await contents(source)
+            try await shell(in: source.folders.data(id), changes[2])
+            _ = try await source.send(id, to: .unknown("n2"), token: token(number), isFinal: true) { _ in }
+            return captured
+        }
     }
 
     private func commit(_ number: Int, on target: HostVolumes) async throws {
@@ -293,6 +345,55 @@ import Testing
             let attribute = #"python3 -c 'import os; print(os.getxattr("small", "trusted.test"))'"#
             #expect(try await shell(in: target.folders.data(id), attribute) == "b'x'\n")
             #expect(try await target.size(id) < 20_000_000)
+        }
+    }
+
+    @Test func aCaptureIsSentAsItWasDuringTheFreeze() async throws {
+        try await withCopy { source, target in
+            let busy = [
+                hiddenWrite("big", "2")
+                    + "mv a c; rm gone; chown -h 7 link pipe; echo more >> twin; mkdir -p d/e; echo > d/e/f",
+                hiddenWrite("big", "3") + hiddenWrite("sparse", "3") + "mv b a; rm -r d '#x'; mkdir '#x'; ln mode d",
+                hiddenWrite("big", "4") + hiddenWrite("small", "4") + "rm -r a",
+            ]
+            for (number, changes) in [(2, busy), (3, [":", ":", "rm big"])] {
+                let before = try await contents(target)
+                let captured = try await stageCapture(from: source, number: number, changes: changes)
+                #expect(try await contents(target) == before)
+                try await commit(number, on: target)
+                #expect(try await contents(target) == captured)
+            }
+            let attribute = #"python3 -c 'import os; print(os.getxattr("small", "trusted.test"))'"#
+            #expect(try await shell(in: target.folders.data(id), attribute) == "b'x'\n")
+            #expect(try await shell(in: source.folders.staging, "find . -name tree") == "")
+        }
+    }
+
+    @Test func aPlaceholderIsNeverTakenForData() async throws {
+        try await withCopy { source, target in
+            let loss = "rm '\(target.folders.staged(id, token: token(2)))/data/a/f'"
+            let error = await #expect(throws: StellarError.self) {
+                try await stageCapture(from: source, number: 2, changes: [":", ":", loss])
+            }
+            #expect(error?.message.contains("was missed") == true)
+        }
+    }
+
+    @Test func aCaptureNeedsRoomOnlyForChangedFiles() async throws {
+        try await TemporaryDirectory.with { folder in
+            try await shell(in: "/", "mount -t tmpfs -o size=20m tmpfs '\(folder)'")
+            defer { umount2(folder, Int32(MNT_DETACH)) }
+            let host = host("\(folder)/volumes")
+            try await host.install(.empty, as: status(), displaced: .none)
+            try await shell(in: host.folders.data(id), "head -c 12M /dev/urandom > big")
+            try await host.withCapture(of: [id], token: token(1)) { capture in
+                try await shell(in: host.folders.data(id), "echo row >> small")
+                #expect(try await capture.converge())
+                try await shell(in: host.folders.data(id), "echo row >> big")
+                let error = await #expect(throws: StellarError.self) { try await capture.complete() }
+                #expect(error?.code == .resourceExhausted)
+                #expect(await !host.isLowOnSpace())
+            }
         }
     }
 

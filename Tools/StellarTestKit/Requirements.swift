@@ -34,11 +34,11 @@ package struct Requirement: Sendable, Hashable {
     }
 
     /// Whether tests fail, instead of being skipped, if the requirement is not met. Set `STELLAR_REQUIRE` to a
-    /// comma-separated list of names, or to `all`.
+    /// comma-separated list of names, or to `all` for everything that Debian can provide.
     package var isEnforced: Bool {
         guard let list = getenv("STELLAR_REQUIRE").map({ String(cString: $0) }) else { return false }
         let names = list.split { $0 == "," || $0 == " " }
-        return names.contains { $0 == name || $0 == "all" }
+        return names.contains { $0 == name || $0 == "all" && self != .s3 }
     }
 }
 

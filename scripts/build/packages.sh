@@ -12,8 +12,8 @@ cd "$(dirname "$0")/../.."
 build="binutils ca-certificates git libc6-dev libncurses6 libstdc++-12-dev libuuid1 libxml2 zlib1g
     libcurl4-openssl-dev libnghttp2-dev libseccomp-dev libsqlite3-dev libssl-dev libyaml-dev pkg-config zlib1g-dev"
 # Programs that unit tests start without checking that they are installed.
-unit="bubblewrap curl iproute2 openssl procps python3 rsync tzdata zstd"
-run="bubblewrap ca-certificates containerd containernetworking-plugins iproute2 iptables libyaml-0-2 nftables procps rsync runc tini tzdata zstd"
+unit="bubblewrap curl iproute2 openssl procps python3 restic rsync tzdata zstd"
+run="bubblewrap ca-certificates containerd containernetworking-plugins iproute2 iptables libyaml-0-2 nftables openssh-client procps restic rsync runc tini tzdata zstd"
 demo="busybox-static caddy curl dnsutils docker-registry redis-server redis-tools"
 package="binutils dpkg-dev python3"
 servers="$demo apt-utils dnsmasq-base iproute2 jq mmdebstrap nginx openssh-client openssl pebble procps python3 runc skopeo"
@@ -22,7 +22,7 @@ test="$servers $package buildah chromium chromium-driver e2fsprogs fish golang-g
     wireguard-go wireguard-tools zsh zstd"
 vm="apt-utils buildah busybox-static curl e2fsprogs mmdebstrap nftables openssh-client openssl python3 qemu-system-x86 qemu-utils
     redis-server redis-tools"
-bench="$test dnsperf iperf3 unbound wrk"
+bench="$test dnsperf iperf3 unbound wrk xfsprogs"
 # Packages that Debian starts as services.
 services="caddy docker-registry nginx postgresql prometheus redis-server serf unbound"
 

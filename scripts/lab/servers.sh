@@ -7,6 +7,8 @@
 #   router COMMAND... runs a command in the router's network namespace, such as `ip link set server2 down`
 #   cut N             cuts the power of server N, by killing all its processes
 #   boot N            starts or restarts server N, and waits for ssh
+#   destroy N         removes server N and its disk
+#   new-laptop        replaces the laptop with a bare one, which has the same SSH key and SERVERS_DIR/work
 #   down              removes everything except the cached image
 #   image             only builds the image, in .build/servers
 #
@@ -165,6 +167,21 @@ wait_for_laptop() { eventually run systemctl is-active multi-user.target; }
 
 wait_for_ssh() { eventually run ssh -n -o ConnectTimeout=5 "root@server$1" true; }
 
+create_laptop() {
+    create_disk laptop
+    install -D -m 600 "$dir/key" "$dir/laptop/root/root/.ssh/id_ed25519"
+    printf 'StrictHostKeyChecking accept-new\nLogLevel error\n' > "$dir/laptop/root/root/.ssh/config"
+    power_on laptop home 192.168.1.2 "$dir/work:$dir/work:rw"
+    wait_for_laptop
+    quietly run sh -c 'apt-get update && apt-get install -y --no-install-recommends ca-certificates curl jq' < /dev/null ||
+        fail "cannot install the laptop's packages; remove the lab with: $0 down"
+}
+
+destroy() {
+    power_off "$1"
+    rm -rf --one-file-system "${dir:?}/$1"
+}
+
 up() {
     local number
     [[ $1 =~ ^[1-9][0-9]?$ ]] || fail "the number of servers must be from 1 to 99, not '$1'"
@@ -183,13 +200,7 @@ up() {
         create_disk "server$number"
         power_on "server$number" internet "$(address "$number")"
     done
-    create_disk laptop
-    install -D -m 600 "$dir/key" "$dir/laptop/root/root/.ssh/id_ed25519"
-    printf 'StrictHostKeyChecking accept-new\nLogLevel error\n' > "$dir/laptop/root/root/.ssh/config"
-    power_on laptop home 192.168.1.2 "$dir/work:$dir/work:rw"
-    wait_for_laptop
-    quietly run sh -c 'apt-get update && apt-get install -y --no-install-recommends ca-certificates curl jq' < /dev/null ||
-        fail "cannot install the laptop's packages; remove the lab with: $0 down"
+    create_laptop
     for number in $(seq "$1"); do wait_for_ssh "$number"; done
 }
 
@@ -207,7 +218,7 @@ down() {
     fail "$dir exists and is not a lab; set SERVERS_DIR to a path that does not exist yet"
 command=${1:-}
 shift || true
-case $command in cut | boot) [ -d "$dir/server${1:-}" ] || fail "there is no server${1:-}; give the number of a server, as in: $command 1" ;; esac
+case $command in cut | boot | destroy) [ -d "$dir/server${1:-}" ] || fail "there is no server${1:-}; give the number of a server, as in: $command 1" ;; esac
 case $command in
     up) up "${1:-2}" ;;
     run) run "$@" ;;
@@ -217,6 +228,11 @@ case $command in
         power_off "server$1"
         power_on "server$1" internet "$(address "$1")"
         wait_for_ssh "$1"
+        ;;
+    destroy) destroy "server$1" ;;
+    new-laptop)
+        destroy laptop
+        create_laptop
         ;;
     down) down ;;
     image) build_image ;;

@@ -1,10 +1,38 @@
-# Functions shared by test-servers.sh, test-apps.sh and test-vm.sh, which use servers from a laptop. Source this file after setting:
+# Functions shared by the tests that use servers from a laptop. Source this file after setting:
 #   machines   the script that runs the machines: servers.sh or vm.sh
+#   checkout   the root of the repository, if the machines are those of servers.sh
 #   host       the servers' host name, without its number
 #   work       a directory that the laptop can read
 
 laptop() { "$machines" run "$@" < /dev/null; }
 on() { laptop ssh -o ConnectTimeout=10 -o ServerAliveInterval=5 "root@$host$1" "${@:2}"; }
+
+# install_sctl [PACKAGE...]: installs the binaries in $bin on the laptop of servers.sh.
+install_sctl() {
+    cp "$bin"/{stellar,sctl} "$SERVERS_DIR/laptop/root/usr/bin"
+    install -D -t "$SERVERS_DIR/laptop/root/usr/share/stellar" "$checkout/Packaging/node.sh"
+    quietly laptop apt-get install -y --no-install-recommends libyaml-0-2 libsqlite3-0 rsync zstd "$@"
+}
+
+# push NAME[:TAG]...: builds images with app-image.sh, and pushes them to the registry of servers.sh.
+push() {
+    local name image
+    for name in "$@"; do
+        image=$("$checkout/scripts/test/app-image.sh" "${name%:*}")
+        quietly "$machines" router skopeo copy --preserve-digests --dest-tls-verify=false "$image" "docker://127.0.0.1:5000/library/$name"
+    done
+}
+
+# start_s3 N: serves the bucket http://serverN:9100/backups. Commands that name it need `with_credentials`.
+start_s3() {
+    "$checkout/scripts/test/fetch-s3.sh"
+    install "$checkout/.build/s3/bin/rclone" "$SERVERS_DIR/server$1/root/usr/local/bin"
+    on "$1" 'mkdir -p /srv/s3/backups && systemd-run rclone serve s3 --addr :9100 --auth-key ada,storage-secret /srv/s3'
+    eventually laptop curl -sS "http://server$1:9100"
+}
+with_credentials() {
+    laptop env AWS_ACCESS_KEY_ID=ada AWS_SECRET_ACCESS_KEY=storage-secret STELLAR_BACKUP_PASSWORD=correct-horse-battery-staple "$@"
+}
 
 # post N TEXT: sends TEXT through the proxy of server N. The app appends it to a list in Redis, and returns the list.
 post() {
@@ -72,7 +100,7 @@ steps() {
         if ! wait $!; then
             echo "FAIL  ${step//_/ }"
             cat "$work/output"
-            for number in 1 2; do on $number 'journalctl --unit stellar --lines 40 --no-pager' || true; done
+            for number in ${logged_servers:-1 2}; do on $number 'journalctl --unit stellar --lines 40 --no-pager' || true; done
             exit 1
         fi
         echo "ok    ${step//_/ } ($((SECONDS - start)) s)"

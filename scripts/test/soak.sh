@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # soak.sh [MINUTES [FILTER]]: runs the long versions of the fault tests and the hostile client tests, one at a time,
 # with release binaries. Each randomized test runs for MINUTES (10) and prints its seed. FILTER is a regular expression
-# for `swift test --filter`. Without one, the long journeys of test-servers.sh and test-apps.sh run too.
+# for `swift test --filter`. Without one, the long journeys of test-servers.sh, test-apps.sh and test-restore.sh run too.
 set -euo pipefail
 source "$(dirname "$0")/../lib.sh"
 help_if_requested "$@"
@@ -18,6 +18,7 @@ export STELLAR_SOAK=${1:-10} STELLAR_REQUIRE=${STELLAR_REQUIRE-all}
 status=0
 [ $# -gt 1 ] || for journey in installer lifecycle; do scripts/test/test-servers.sh $journey || status=1; done
 [ $# -gt 1 ] || scripts/test/test-apps.sh || status=1
+[ $# -gt 1 ] || scripts/test/test-restore.sh || status=1
 scripts/build/debug.sh --build-tests
 .build/debug/stellarPackageTests.xctest --testing-library swift-testing --no-parallel --filter "${2:-^SimulationTests\.((Lease|Rollout|Healing)Fault|DeployRule)Tests|^StellarSystemTests\.LogFileTests|^IntegrationTests\.DeployedFilesTests|^IntegrationTests\.((Store|Stranger|Join|Overlay|DatabaseMove|App[A-Za-z]*)FaultTests|StreamInterruptionTests|RolloutTests|DeployOutcomeTests|ShopTests|WordPressTests|HealthTests|HealingOnNodesTests|ProxyProtocolTests|OutageTests|ManyCommandsTests|CrashTests|HostileRequestTests|RawClientTests|ClusterTests/partitionHeals)}"
 exit $status

@@ -10,7 +10,7 @@
 With `unit` and `only`, a test is skipped if it needs root or a program that is missing. With the other plans it fails.
 
 `all` repeats the proxy and compatibility tests with the newest Caddy, containerd and CNI plugins. If those cannot be
-downloaded, it skips that part, or fails with STELLAR_REQUIRE_NEWEST=1.
+downloaded, it skips that part, or fails with STELLAR_REQUIRE_NEWEST=1. The same goes for the S3 server.
 """
 
 import os
@@ -139,9 +139,13 @@ def everything(runner):
     # This directory is outside the checkout, which the proxy's unprivileged user may be unable to read.
     with tempfile.TemporaryDirectory() as newest:
         download = script("scripts/test/newest-programs.sh", newest)
+        s3 = script("scripts/test/fetch-s3.sh")
         if os.environ.get("STELLAR_REQUIRE_NEWEST") != "1":
+            s3.command = ["sh", "-c", '"$0" || rm -rf .build/s3'] + s3.command
             download.command = ["sh", "-c", '"$0" "$1" || rm -rf "$1/usr"'] + download.command
-        build = Build(runner, downloads=[download, script("scripts/test/fetch-axe.sh"), script("scripts/lab/servers.sh image")])
+        build = Build(runner, downloads=[download, s3, script("scripts/test/fetch-axe.sh"), script("scripts/lab/servers.sh image")])
+        if not Path(".build/s3").exists():
+            say("skip  the tests with an S3 server, which is not available; scripts/test/fetch-s3.sh shows why")
         runner.stage("unit tests", build.suites(skip=[INTEGRATION, SIMULATIONS, EXAMPLES]) + build_checks(), UNIT_WORKERS)
 
         # The release build often uses only one core. Fill the other with checks that do not depend on timing.

@@ -34,6 +34,7 @@ let targets: [String: @Sendable ([UInt8]) -> Void] = [
     "scenario": fuzzScenario,
     "secrets": fuzzSecrets,
     "spec": fuzzSpec,
+    "storage": fuzzStorageURL,
     "store": fuzzStore,
     "stream": fuzzStream,
     "text": fuzzText,

@@ -30,6 +30,7 @@ actor AlertSender {
     ///
     /// A node that has left or was removed must stay silent, or it would report all others as down and keep the heartbeat alive.
     static func isSender(among members: [NodeView], store: any StorePort) -> Bool {
+        guard !store.isRehearsal else { return false }
         let candidates = members.filter { $0.status != .left && !store.contains($0.id, in: Tables.removedNodes) }.map {
             // A node does not see this flag on itself, so the nodes would disagree about the sender.
             var node = $0

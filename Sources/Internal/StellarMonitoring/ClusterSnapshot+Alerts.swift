@@ -14,7 +14,7 @@ extension ClusterSnapshot {
     package var alerts: [Alert] {
         let all =
             nodeAlerts + diskAlerts + services.compactMap(alert) + failedDeploys.compactMap(alert)
-            + jobs.compactMap(alert) + volumeAlerts + certificateAlerts + receiverAlerts
+            + jobs.compactMap(alert) + volumeAlerts + backupAlerts + certificateAlerts + receiverAlerts
         return Alert.Severity.allCases.reversed().flatMap { severity in all.filter { $0.severity == severity } }
     }
 
@@ -158,6 +158,20 @@ extension ClusterSnapshot {
         }
     }
 
+    private var backupAlerts: [Alert] {
+        guard let backups, let problem = backups.problem(now: now) else { return [] }
+        let isCritical = backups.isOverdue(now: now) || backups.outcomes[.damage] != nil
+        return [
+            Alert(
+                kind: Alert.backupFailed,
+                subject: "cluster",
+                severity: isCritical ? .critical : .warning,
+                summary: "\(problem) \(backups.summary(now: now))",
+                hint: "sctl backups list"
+            )
+        ]
+    }
+
     private var certificateAlerts: [Alert] {
         certificates.sorted { $0.key < $1.key }.compactMap { host, period in
             let (left, lifetime) = (period.upperBound - now, period.upperBound - period.lowerBound)
@@ -212,6 +226,9 @@ extension Alert {
     static let standbyOverdue = "standby_overdue"
     /// Critical. A volume is missing from its disk, or has conflicting primaries.
     static let volumeUnusable = "volume_unusable"
+    /// Warning. The last backup was not complete, or the nightly maintenance failed. Critical if stored data is damaged, or
+    /// if no backup has completed for 36 hours.
+    static let backupFailed = "backup_failed"
     /// Warning. The file system of the data directory or of `/var/lib/containerd` has under 10% free space. Critical
     /// under 3%.
     static let diskFull = "disk_full"

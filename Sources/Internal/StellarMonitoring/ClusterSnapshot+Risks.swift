@@ -7,6 +7,17 @@ extension ClusterSnapshot {
     /// The services and volumes that would not survive the failure of a single node.
     package var risks: [MonitorRisk] { services.compactMap(risk) + volumes.compactMap { risk($0.report) } }
 
+    /// What the loss of all nodes would mean. It names no node.
+    package var totalLossRisk: MonitorRisk {
+        .with {
+            $0.subject = "cluster"
+            $0.effect = backups?.lastSuccess == nil || backups?.outcomes[.damage] != nil ? "lost" : "stale"
+            $0.detail =
+                backups.map { [$0.problem(now: now), $0.summary(now: now)].compactMap(\.self).joined(separator: " ") }
+                ?? "Nightly backups are off. Turn them on with: sctl backups setup URL"
+        }
+    }
+
     /// A service is at risk if all of its running replicas are on one node.
     private func risk(_ service: ServiceState) -> MonitorRisk? {
         let homes = Set(service.replicas.filter { [.ready, .crashing].contains($0.condition) }.map(\.node))

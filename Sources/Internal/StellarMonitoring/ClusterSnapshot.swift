@@ -69,6 +69,8 @@ package struct ClusterSnapshot: Sendable {
     package var certificates: [String: ClosedRange<Int64>] = [:]
     /// The receivers that did not accept their last notification.
     var failingReceivers: [String] = []
+    /// nil if nightly backups are off.
+    var backups: BackupStatus?
 }
 
 extension ClusterSnapshot {
@@ -97,6 +99,7 @@ extension ClusterSnapshot {
         let apps = cache.current.apps
         for (_, desired) in apps.sorted(by: { $0.key < $1.key }) { add(desired, up: up, store: store) }
         volumes = cache.volumeReports(nodes: members).map { ($0, apps[$0.volume.app]?.standby(of: $0.volume)) }
+        backups = BackupStatus(in: store)
         failingReceivers = store.keys(in: Tables.deliveryErrors).filter {
             store.contains($0, in: Tables.alertReceivers)
         }

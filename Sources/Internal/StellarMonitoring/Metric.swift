@@ -157,6 +157,11 @@ extension Metric {
         labels: ["volume"],
         help: "The time of the volume's newest copy, in Unix seconds, or 0."
     )
+    static let backupTime = Metric(
+        "stellar_backup_last_success_timestamp_seconds",
+        .gauge,
+        help: "The time of the last complete backup, in Unix seconds, or 0."
+    )
     static let certificateExpiry = Metric(
         "stellar_certificate_expiry_timestamp_seconds",
         .gauge,

@@ -102,6 +102,7 @@ package struct MetricsText {
             Sample(["\($0.report.volume)"], Double($0.report.copies.first?.status.updatedAt ?? 0))
         }
         add(.volumeCopyTime, copies)
+        add(.backupTime, [Sample([], Double(cluster.backups?.lastSuccess ?? 0))])
         let expiries = cluster.certificates.sorted { $0.key < $1.key }.map { Sample([$0], Double($1.upperBound)) }
         add(.certificateExpiry, expiries)
         let alerts = cluster.alerts.map { Sample([$0.kind, $0.subject, $0.severity.rawValue], 1) }

@@ -3,6 +3,8 @@
 /// Unchanged files in the staging directory are hard links to the receiver's existing copy. To keep that copy intact, no step
 /// changes the contents or attributes of such a file: it is replaced instead.
 package enum TransferStep: String, Sendable, CaseIterable {
+    /// Fails unless the receiver has room. The input is one message: the number of bytes, as a big-endian 64-bit integer.
+    case checkRoom
     /// Lists the files of the existing copy that have several names.
     case listLinked
     /// First pass: copies the listed files, sending their differences from the existing copy.
@@ -33,7 +35,7 @@ package enum TransferStep: String, Sendable, CaseIterable {
         case .copyRest: return common + ["--recursive", "--ignore-existing"]
         case .copyRestByChecksum: return common + ["--recursive", "--ignore-existing", "--checksum"]
         case .finish, .copySeeds: return common + ["--recursive", "--delete"]
-        case .listLinked, .flush: return []
+        case .checkRoom, .listLinked, .flush: return []
         }
     }
 

@@ -128,6 +128,16 @@ extension ServiceField {
             visibility: .visible
         ),
         ServiceField(
+            "max_freeze",
+            \.maxFreeze,
+            summary: "How long a standby update or a backup may freeze the service to capture its volumes, up to `5m`. "
+                + "Default: `2s`.",
+            format: .duration(upTo: .seconds(300)),
+            change: .keepsContainer,
+            role: .deploy,
+            visibility: .visible
+        ),
+        ServiceField(
             "standby",
             \.standby,
             summary: "Keeps standby copies of the service's volumes on other nodes.",
@@ -646,6 +656,17 @@ extension ServiceField {
                     encode: { AppFile.node(of: $0).value }
                 )
             ),
+            change: .keepsContainer,
+            role: .deploy,
+            visibility: .secret
+        ),
+        ServiceField(
+            "backup",
+            \.backup,
+            summary:
+                "How backups save the service's data: `true` (the default) for the files of its volumes, `false` to "
+                + "leave them out, or the commands for a dump.",
+            format: .backup,
             change: .keepsContainer,
             role: .deploy,
             visibility: .secret

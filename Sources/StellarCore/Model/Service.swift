@@ -36,8 +36,14 @@ public struct Service: Sendable, Hashable {
     public var volumes: [Volume] = []
     /// The files and small directories that are deployed with the app.
     public var files: [ServiceFile] = []
+    /// The longest time for which a standby update or a backup may freeze the service's containers.
+    public var maxFreeze = Service.defaultMaxFreeze
+    /// The default of ``maxFreeze``, which is shorter than the timeouts of most clients.
+    public static let defaultMaxFreeze = Duration.seconds(2)
     /// The policy for standby copies of the service's volumes on other nodes. If `nil`, no copies are kept.
     public var standby: StandbyPolicy?
+    /// How backups save the service's data.
+    public var backup = BackupPolicy.files
     /// The ports that are published in DNS and, for HTTP, served by the proxy.
     public var endpoints: [Endpoint]
     /// The ports that are published on the nodes and forwarded to the replicas.

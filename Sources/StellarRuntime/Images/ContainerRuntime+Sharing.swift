@@ -40,6 +40,30 @@ extension ContainerRuntime {
         try await ContentStore(runtime: self, lease: nil).info(digest)?.isAvailable(to: domain) == true
     }
 
+    /// The blobs of an image, starting with its manifest or index; nil unless this node has all of them for some platform.
+    package func blobs(ofImage name: String) async throws -> [Descriptor]? {
+        let store = ContentStore(runtime: self, lease: nil)
+        var seen: Set<ContentDigest> = []
+        func blobs(of target: Descriptor, depth: Int) async throws -> [Descriptor]? {
+            guard depth < ImageIndex.maximumDepth, seen.insert(target.digest).inserted,
+                let bytes = try? await store.read(target.digest, limit: ManifestDocument.maximumSize),
+                Int64(bytes.count) == target.size
+            else { return nil }
+            var parts: [Descriptor] = []
+            switch try? ManifestDocument(parsing: bytes, mediaType: target.mediaType, name: name) {
+            case .manifest(let manifest):
+                parts = [manifest.configuration] + manifest.layers
+                for part in parts where try await store.info(part.digest)?.size != part.size { return nil }
+            case .index(let index):
+                for child in index.manifests { parts += try await blobs(of: child, depth: depth + 1) ?? [] }
+            case nil: break
+            }
+            return parts.isEmpty ? nil : [target] + parts
+        }
+        guard let record = try await imageRecord(name), let target = Descriptor(record.target) else { return nil }
+        return try await blobs(of: target, depth: 0)
+    }
+
     /// Passes the bytes of a blob to `sink`, from `offset` to the end.
     package func readBlob(_ digest: ContentDigest, from offset: Int64, _ sink: (Data) async throws -> Void) async throws
     {

@@ -26,11 +26,19 @@ package struct ContainerCgroup: Sendable {
         access("\(unified)/cgroup.freeze", F_OK) == 0 || access("\(freezer)/freezer.state", F_OK) == 0
     }
 
+    private var isUnified: Bool { access("\(unified)/cgroup.freeze", F_OK) == 0 }
+
+    /// The file that controls the freezer, and the value that thaws the group.
+    var freezerControl: (path: String, thawed: String) {
+        isUnified ? ("\(unified)/cgroup.freeze", "0") : ("\(freezer)/freezer.state", "THAWED")
+    }
+
+    var isFrozen: Bool { ProcFile.read(freezerControl.path)?.hasPrefix(isUnified ? "1" : "FROZEN") == true }
+
     /// Freezes or thaws the group's processes, and waits about ten seconds at most for that to take effect.
     func setFrozen(_ isFrozen: Bool) async throws {
-        let isUnified = access("\(unified)/cgroup.freeze", F_OK) == 0
-        let control = isUnified ? "\(unified)/cgroup.freeze" : "\(freezer)/freezer.state"
-        let thawed = isUnified ? "0" : "THAWED"
+        let isUnified = isUnified
+        let (control, thawed) = freezerControl
         let value = isFrozen ? (isUnified ? "1" : "FROZEN") : thawed
         // Short attempts get past a stuck execve(2). Long ones give a process in a slow disk write the time to finish it.
         for polls in [10, 10, 10, 100] + Array(repeating: 10, count: 45) + [500] {

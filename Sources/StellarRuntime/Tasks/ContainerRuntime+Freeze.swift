@@ -3,13 +3,14 @@ import StellarSystem
 // These use the cgroup freezer directly. containerd cannot pause the task of `sctl run`, which is never started, and it cannot
 // resume a task while another call for that task is stuck in the frozen cgroup.
 extension ContainerRuntime {
-    /// Freezes all processes of a container. Does nothing if it has none.
-    package func freeze(_ id: String) async throws {
-        guard try await taskProcess(id)?.status ?? .stopped != .stopped else { return }
-        try await ContainerCgroup(namespace: namespace, id: id).setFrozen(true)
+    /// Prepares to freeze all processes of a container. Returns nil if it has none.
+    package func freezeWatchdog(for id: String) async throws -> FreezeWatchdog? {
+        guard try await taskProcess(id)?.status ?? .stopped != .stopped else { return nil }
+        let cgroup = ContainerCgroup(namespace: namespace, id: id)
+        return try await VolumeFolders.blocking { try FreezeWatchdog(for: cgroup) }
     }
 
-    /// Undoes ``freeze(_:)``. Does nothing if the container is not frozen, or is gone.
+    /// Ends a freeze. Does nothing if the container is not frozen, or is gone.
     package func thaw(_ id: String) async throws {
         let cgroup = ContainerCgroup(namespace: namespace, id: id)
         if cgroup.hasFreezer { try await cgroup.setFrozen(false) }

@@ -16,6 +16,8 @@ struct FileList {
         var pathHash: Int
         /// A hash of the path, inode number and change time. It is only valid within this process.
         var version: Int
+        /// Its share of ``FileList/size``.
+        var diskUsage: UInt64
     }
 
     let directory: String
@@ -65,7 +67,8 @@ struct FileList {
         }
         let (kind, name) = (fields[0].first, fields[5])
         let links = kind == UInt8(ascii: "d") ? 1 : max(Self.number(fields[2]), 1)
-        size &+= UInt64(Self.number(fields[1])) &* 512 / UInt64(links)
+        let diskUsage = UInt64(Self.number(fields[1])) &* 512 / UInt64(links)
+        size &+= diskUsage
         guard depth > 0 else { return }
 
         ancestors.removeLast(ancestors.count + 1 - depth)
@@ -77,7 +80,8 @@ struct FileList {
             pathLength: Int16(clamping: Int(parent?.pathLength ?? 0) + 1 + name.count),
             name: names.count..<names.count + name.count,
             pathHash: pathHash,
-            version: Self.hash(pathHash, fields[4])
+            version: Self.hash(pathHash, fields[4]),
+            diskUsage: diskUsage
         )
         names += name
         try checkLimits(adding: entry)
@@ -106,7 +110,7 @@ struct FileList {
         }
     }
 
-    private static func hash(_ earlier: Int, _ bytes: ArraySlice<UInt8>) -> Int {
+    static func hash(_ earlier: Int, _ bytes: ArraySlice<UInt8>) -> Int {
         var hasher = Hasher()
         hasher.combine(earlier)
         bytes.withUnsafeBytes { hasher.combine(bytes: $0) }

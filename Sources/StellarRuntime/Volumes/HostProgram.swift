@@ -58,11 +58,16 @@ enum HostProgram {
     }
 
     /// Runs `command`, which starts with an absolute path. `name` is for error messages.
-    static func run(_ name: String, command: [String], input: [UInt8]) async throws -> End {
+    static func run(
+        _ name: String,
+        command: [String],
+        input: [UInt8],
+        environment: [String: String] = [:]
+    ) async throws -> End {
         let run = ProgramRun(
             path: command[0],
             arguments: Array(command.dropFirst()),
-            environment: ["PATH": folders, "LC_ALL": "C"],
+            environment: environment.merging(["PATH": folders, "LC_ALL": "C"]) { $1 },
             input: input,
             outputLimit: maximumOutput,
             timeLimit: timeLimit
@@ -76,7 +81,7 @@ enum HostProgram {
             return End(
                 status: status,
                 output: String(decoding: output, as: UTF8.self),
-                reason: "\(name): " + lines.joined(separator: "; ")
+                reason: "\(name): " + (lines.isEmpty ? "exited with status \(status)" : lines.joined(separator: "; "))
             )
         case .ended(.signalled(let signal), _, _): throw SpecError(description: "\(name) got signal \(signal)")
         case .failed(let reason): throw SpecError(description: "\(name) \(reason)")

@@ -11,6 +11,8 @@ struct Sandbox {
     var writable: [String] = []
     /// The paths that it may only read. They can be inside writable ones.
     var readable: [String] = []
+    /// What a backup program needs in addition.
+    var client: StorageClient.Launch?
 
     /// The address space of each process, in bytes: a quarter of the node's memory, and at least 256 MiB.
     static let memoryLimit = max(sysconf(Int32(_SC_PHYS_PAGES)) * sysconf(Int32(_SC_PAGESIZE)) / 4, 256 << 20)
@@ -44,13 +46,14 @@ struct Sandbox {
         // Without /proc, rsync cannot correct the mode of a device or socket, so it must create them with the right one.
         var script = name == "rsync" ? "umask 0; " : ""
         // If the node runs out of memory, the kernel should end this program before any container.
-        script += "echo 1000 >/proc/self/oom_score_adj; ulimit -v \(Self.memoryLimit >> 10) && exec \"$@\""
+        script += "echo 1000 >/proc/self/oom_score_adj; "
+        script += (client?.setup ?? "ulimit -v \(Self.memoryLimit >> 10)") + " && exec \"$@\""
         script += " 7<\(ShimPipe.path(filter))"
         if let pipes { script += " <\(pipes.input.path) >\(pipes.output.path)" }
         if let channel { script += " 5<\(channel.input.path) 6>\(channel.output.path)" }
         let launcher = ["/bin/sh", "-c", script, "sh", try HostProgram.path(of: "bwrap"), "--seccomp", "7"]
-        let command = launcher + options + [try HostProgram.path(of: name)] + arguments
-        let end = try await HostProgram.run(name, command: command, input: [])
+        let command = launcher + options + (try client?.command ?? [HostProgram.path(of: name)]) + arguments
+        let end = try await HostProgram.run(name, command: command, input: [], environment: client?.environment ?? [:])
         // bwrap fails with status 1, which for tar would only mean that a file has changed.
         guard !end.reason.hasPrefix("\(name): bwrap: ") || end.status != 1 else {
             throw SpecError(description: "cannot start \(end.reason)")
@@ -75,11 +78,12 @@ struct Sandbox {
     }
 
     private var options: [String] {
-        var options = ["--unshare-pid", "--unshare-net", "--unshare-ipc", "--unshare-uts", "--cap-drop", "ALL"]
+        var options = ["--unshare-pid", "--unshare-ipc", "--unshare-uts", "--cap-drop", "ALL"]
         if getuid() == 0 { options += Self.capabilities.flatMap { ["--cap-add", "CAP_\($0)"] } }
         options += Self.systemPaths.flatMap { ["--ro-bind-try", $0, $0] }
         options += writable.flatMap { ["--bind", $0, $0] }
         options += readable.flatMap { ["--ro-bind", $0, $0] }
+        options += client?.options ?? ["--unshare-net"]
         return options + ["--dev-bind", "/dev/null", "/dev/null", "--remount-ro", "/", "--chdir", "/", "--"]
     }
 }

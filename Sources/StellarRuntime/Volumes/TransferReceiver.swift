@@ -2,6 +2,7 @@ import Glibc
 package import NIOCore
 package import StellarCore
 package import StellarVolumeSync
+import Synchronization
 
 /// Returns the next bytes of a stream, or nil at its end.
 package typealias ByteSource = @Sendable () async throws -> ByteBuffer?
@@ -15,9 +16,29 @@ package protocol TransferReceiver: Sendable {
     func run(_ step: TransferStep, input: @escaping ByteSource, output: @escaping ByteSink) async throws
 }
 
+extension TransferReceiver {
+    /// Throws unless the receiver has room for `bytes` more.
+    func checkRoom(for bytes: UInt64) async throws {
+        let message = Mutex<ByteBuffer?>(ByteBuffer(integer: bytes))
+        try await run(.checkRoom, input: { message.withLock { $0.take() } }, output: { _ in })
+    }
+}
+
 extension VolumeFolders {
-    /// Runs a step of a transfer on the receiving node.
+    /// Runs a step of a transfer on the receiving node. It fails if the disk reaches its reserve.
     package func receive(
+        _ step: TransferStep,
+        of id: VolumeID,
+        token: String,
+        input: @escaping ByteSource,
+        output: @escaping ByteSink
+    ) async throws {
+        try await withRoom(for: 0, describedAs: "volume \(id)") {
+            try await run(step, of: id, token: token, input: input, output: output)
+        }
+    }
+
+    private func run(
         _ step: TransferStep,
         of id: VolumeID,
         token: String,
@@ -39,6 +60,10 @@ extension VolumeFolders {
             guard step.accepts(status: result.status) else { throw SpecError(description: result.reason) }
         }
         switch step {
+        case .checkRoom:
+            var message = try await input()
+            guard let size = message?.readInteger(as: UInt64.self) else { throw SpecError(description: "invalid size") }
+            try await checkRoom(for: size, describedAs: "volume \(id)")
         case .listLinked: return try await list(in: copy, ["-links", "+1"], output)
         case .flush:
             try await Self.blocking { try Self.flush(target) }

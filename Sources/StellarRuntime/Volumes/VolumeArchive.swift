@@ -4,6 +4,8 @@ package import NIOCore
 /// Packs and unpacks volumes with the host's `tar`, preserving owners, modes, sparse files and extended attributes.
 package enum VolumeArchive {
     private static let options = ["--numeric-owner", "--acls", "--xattrs", "--xattrs-include=*"]
+    /// These make tar report where it stopped reading. Only tar can tell the end marker from a file that ends in zeros.
+    private static let endOptions = ["--block-number", "--warning=none", "--warning=alone-zero-block"]
     /// The first bytes of a compressed archive (RFC 1952, RFC 8878), and the program that decompresses it.
     private static let decompressors: [(magic: [UInt8], program: String)] = [
         ([0x1F, 0x8B], "gzip"), ([0x28, 0xB5, 0x2F, 0xFD], "zstd"), ([0x50, 0x2A, 0x4D, 0x18], "zstd"),
@@ -74,14 +76,18 @@ package enum VolumeArchive {
         defer { pipes.close() }
         async let end = Sandbox(writable: [folder]).run(
             "tar",
-            options + ["-xpf", "-", "--same-owner", "-C", folder],
+            options + ["-xpf", "-", "--same-owner", "-C", folder] + endOptions,
             pipes: pipes
         )
-        var marker = EndMarker()
+        async let report = {
+            var tail: [UInt8] = []
+            while let bytes = try await pipes.output.next() { tail = (tail + Array(buffer: bytes)).suffix(64) }
+            return String(decoding: tail, as: UTF8.self)
+        }()
         var hasEnded = false
         func bytes() async throws -> ByteBuffer? {
             let bytes = try await next()
-            if let bytes { marker.add(bytes) } else { hasEnded = true }
+            hasEnded = bytes == nil
             return bytes
         }
         try await pipes.feed(bytes)
@@ -89,19 +95,6 @@ package enum VolumeArchive {
         guard result.status == 0 else { throw Failure(description: result.reason) }
         // tar exits at the end marker and ignores the padding after it, but the caller's checksum includes the padding.
         while !hasEnded { _ = try await bytes() }
-        return marker.isPresent
-    }
-
-    /// Checks that a stream ends with two blocks of zeros (tar(5)).
-    struct EndMarker {
-        private static let length = 1024
-        private var trailingZeros = 0
-
-        var isPresent: Bool { trailingZeros >= Self.length }
-
-        mutating func add(_ bytes: ByteBuffer) {
-            let zeros = bytes.readableBytesView.suffix(Self.length).reversed().prefix { $0 == 0 }.count
-            trailingZeros = zeros == bytes.readableBytes ? min(trailingZeros + zeros, Self.length) : zeros
-        }
+        return try await report.hasSuffix("** Block of NULs **\n") && !result.reason.contains("lone zero block")
     }
 }

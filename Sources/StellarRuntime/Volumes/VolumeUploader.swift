@@ -33,6 +33,8 @@ package final class VolumeUploader: Sendable {
     private let unfinished = Mutex<[Route: Baseline]>([:])
     /// Lets the next update of a copy skip unchanged files. Without an entry, it compares checksums.
     private let finished = Mutex<[Route: Baseline]>([:])
+    /// By the token of their transfer.
+    private let captures = Mutex<[String: VolumeCapture]>([:])
 
     package init(folders: VolumeFolders) {
         self.folders = folders
@@ -44,7 +46,21 @@ package final class VolumeUploader: Sendable {
         finished.withLock { $0 = $0.filter { $0.key.volume != volume } }
     }
 
-    /// Runs one pass. The data must not change during the final pass, which leaves an exact copy in the staging directory.
+    /// Makes the final pass of a transfer send a capture, which `body` must complete between the two passes.
+    package func withCapture<Result>(
+        of volumes: [VolumeID],
+        token: String,
+        _ body: (VolumeCapture) async throws -> Result
+    ) async throws -> Result {
+        try await VolumeCapture.with(volumes, in: folders) { capture in
+            captures.withLock { $0[token] = capture }
+            defer { captures.withLock { $0[token] = nil } }
+            return try await body(capture)
+        }
+    }
+
+    /// Runs one pass. The final pass leaves an exact copy in the staging directory. Without a capture, the volume must not
+    /// change during that pass.
     ///
     /// - Parameter progress: gets the number of bytes that this pass has sent.
     /// - Returns: the disk space that the volume uses, in bytes.
@@ -57,26 +73,44 @@ package final class VolumeUploader: Sendable {
         progress: @escaping @Sendable (UInt64) -> Void
     ) async throws -> UInt64 {
         let route = Route(volume: volume, node: node)
-        let files = try await FileList(of: folders.data(volume), isChanging: !isFinal)
-        let pass = Pass(files: files, receiver: receiver, progress: progress)
-        if isFinal {
-            guard var baseline = unfinished.withLock({ $0.removeValue(forKey: route) }), baseline.token == token else {
-                throw SpecError(description: "volume \(volume) was replaced during the transfer; try again")
+        @Sendable func run(from home: String, _ body: (Pass, FileList) async throws -> Void) async throws -> UInt64 {
+            let files = try await FileList(of: "\(home)/data", isChanging: !isFinal)
+            let pass = Pass(files: files, receiver: receiver, progress: progress)
+            try await body(pass, files)
+            if VolumeFolders.isDirectory("\(home)/seeds") { try await pass.run(.copySeeds, from: "\(home)/seeds") }
+            pass.reportProgress()
+            return files.size
+        }
+        guard isFinal else {
+            return try await run(from: folders.home(volume)) { pass, files in
+                try await firstPass(pass, files: files, since: finished.withLock { $0[route] })
+                let overwritable = try await pass.list(.flush)
+                let versions = Set(files.entries.map(\.version))
+                unfinished.withLock {
+                    $0[route] = Baseline(token: token, versions: versions, overwritable: overwritable)
+                }
             }
-            try await finalPass(pass, files: files, since: baseline)
-            baseline.overwritable = []
-            finished.withLock { $0[route] = baseline }
+        }
+        guard let baseline = unfinished.withLock({ $0.removeValue(forKey: route) }), baseline.token == token else {
+            throw SpecError(description: "volume \(volume) was replaced during the transfer; try again")
+        }
+        let size: UInt64
+        if let capture = captures.withLock({ $0[token] }) {
+            size = try await capture.read(volume) { [self] tree in
+                _ = try await run(from: tree.directory) { pass, files in
+                    let changed = files.entries.filter { tree.changed.contains($0.pathHash) }
+                    try await finalPass(pass, changed: changed, since: baseline)
+                }
+                return tree.size
+            }
         } else {
-            try await firstPass(pass, files: files, since: finished.withLock { $0[route] })
-            let overwritable = try await pass.list(.flush)
-            let versions = Set(files.entries.map(\.version))
-            unfinished.withLock { $0[route] = Baseline(token: token, versions: versions, overwritable: overwritable) }
+            size = try await run(from: folders.home(volume)) { pass, files in
+                let changed = files.entries.filter { !baseline.versions.contains($0.version) }
+                try await finalPass(pass, changed: changed, since: baseline)
+            }
         }
-        if VolumeFolders.isDirectory(folders.seeds(volume)) {
-            try await pass.run(.copySeeds, from: folders.seeds(volume))
-        }
-        pass.reportProgress()
-        return files.size
+        finished.withLock { $0[route] = Baseline(token: token, versions: baseline.versions) }
+        return size
     }
 
     private func firstPass(_ pass: Pass, files: FileList, since earlier: Baseline?) async throws {
@@ -88,6 +122,7 @@ package final class VolumeUploader: Sendable {
         try await VolumeFolders.blocking { try VolumeFolders.flush(pass.source) }
 
         guard let snapshot = try await pass.receiver.snapshot() else {
+            try await pass.receiver.checkRoom(for: files.size)
             try await pass.run(.copyRest)
             return
         }
@@ -101,12 +136,14 @@ package final class VolumeUploader: Sendable {
             let linked = try await pass.list(.listLinked)
             changed += files.entries.filter { $0.isRegular && linked.contains($0.pathHash) }
         }
+        // A changed file is staged in full, next to its old version.
+        try await pass.receiver.checkRoom(for: changed.reduce(0) { $0 &+ $1.diskUsage })
         let isComplete = try await pass.run(.copyChanged, files: changed)
         try await pass.run(earlier != nil && isComplete ? .copyRest : .copyRestByChecksum)
     }
 
-    private func finalPass(_ pass: Pass, files: FileList, since baseline: Baseline) async throws {
-        var changed = files.entries.filter { !baseline.versions.contains($0.version) }
+    private func finalPass(_ pass: Pass, changed: [FileList.Entry], since baseline: Baseline) async throws {
+        var changed = changed
         let split = changed.partition { !$0.isRegular || !baseline.overwritable.contains($0.pathHash) }
         try await pass.run(.overwrite, files: Array(changed[..<split]))
         try await pass.run(.replace, files: Array(changed[split...]))
@@ -200,9 +237,10 @@ package final class VolumeUploader: Sendable {
             }
             pipes.input.end()
             pipes.output.stopReading()
+            if let error = remoteError as? StellarError, error.code == .resourceExhausted { throw error }
             let result = try await end
-            // Statuses 10 and 12 only say that the connection broke.
-            if let remoteError, step.accepts(status: result.status) || [10, 12].contains(result.status) {
+            // These statuses only say that the connection broke.
+            if let remoteError, step.accepts(status: result.status) || [10, 12, 13].contains(result.status) {
                 throw remoteError
             }
             guard step.accepts(status: result.status) else { throw SpecError(description: result.reason) }

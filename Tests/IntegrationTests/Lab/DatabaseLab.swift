@@ -66,7 +66,8 @@ final class DatabaseLab {
         let arguments = command.map { #""args": ["sh", "-c", "\#($0)"], "# } ?? ""
         let common = """
             "name": "\(service)", "image": "\(image)", "process": {\(arguments)"env": ["POSTGRES_PASSWORD=secret"]},
-            "stop_grace_period": "10m", "lost_after": "10s", "update": {"min_healthy_time": "100ms"}
+            "stop_grace_period": "10m", "max_freeze": "30s",
+            "lost_after": "10s", "update": {"min_healthy_time": "100ms"}
             """
         let services = ["{\(([common] + fields).joined(separator: ", "))}"] + (other.map { [$0] } ?? [])
         let text = #"{"name": "shop", "services": [\#(services.joined(separator: ", "))]}"#

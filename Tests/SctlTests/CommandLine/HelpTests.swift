@@ -45,7 +45,7 @@ struct HelpTests {
             return configuration.subcommands.isEmpty
                 ? [configuration.abstract + configuration.discussion] : configuration.subcommands.flatMap(leaves)
         }
-        #expect(Set(leaves(Sctl.self)).count <= 90)
+        #expect(Set(leaves(Sctl.self)).count <= 95)
     }
 
     @Test("The root's help lists every exit code")

@@ -48,11 +48,13 @@ struct VolumeVerbTests {
         var copy = row("shop.data", on: "b", .copy)
         copy.updatedAt.seconds = 700
         copy.size = 2000
-        let lines = VolumesList.table([row("shop.data", .unreachable), copy], now: 1000).split(separator: "\n")
+        var primary = row("shop.data", .unreachable)
+        primary.lastFreezeMs = 120
+        let lines = VolumesList.table([primary, copy], now: 1000).split(separator: "\n")
         #expect(
             lines.map { $0.split(separator: " ").joined(separator: " ") } == [
-                "VOLUME NODE ROLE USE DATA AGE SIZE", "shop.data a unreachable used - -",
-                "shop.data b copy used 5 minutes 2.0 kB",
+                "VOLUME NODE ROLE USE DATA AGE SIZE LAST FREEZE", "shop.data a unreachable used - - 120ms",
+                "shop.data b copy used 5 minutes 2.0 kB -",
             ]
         )
     }

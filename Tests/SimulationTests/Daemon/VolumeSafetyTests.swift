@@ -345,6 +345,28 @@ struct VolumeSafetyTests {
         }
     }
 
+    @Test func aVolumeOverItsFreezeBudgetIsRetriedWhenTheBudgetChanges() async throws {
+        @Sendable func app(maxFreeze: Duration) -> App {
+            DatabaseCluster.shop {
+                $0.standby = StandbyPolicy(copies: 2, every: .seconds(3600))
+                $0.maxFreeze = maxFreeze
+            }
+        }
+        try await DatabaseCluster.with(DatabaseCluster.shop()) { test in
+            test.deploy(app(maxFreeze: .milliseconds(1)))
+            test.wait(30)
+            test.expect(test.roles.contains("copy"), false)
+            // An attempt now would fail with another error.
+            for host in test.cluster.hosts { host.faults.broken = [.firstPass] }
+            test.wait(90)
+            test.run(on: 0, refusal: "max_freeze") { throw StellarError(.aborted, await $0.problems.joined()) }
+            for host in test.cluster.hosts { host.faults.broken = [] }
+            test.deploy(app(maxFreeze: .seconds(2)))
+            test.wait(30)
+            test.expect(test.roles, ["primary", "copy", "copy"])
+        }
+    }
+
     @Test(arguments: [HostStep.firstPass, .freeze, .finalPass, .receiveVolume, .installVolume])
     func aFailedStandbyUpdateKeepsThePreviousCopy(step: HostStep) async throws {
         let app = DatabaseCluster.shop { $0.standby = StandbyPolicy(copies: 2, every: .seconds(10)) }

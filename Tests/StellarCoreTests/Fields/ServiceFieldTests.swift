@@ -20,9 +20,9 @@ import Testing
             AppSchema.process, AppSchema.mount, AppSchema.volume, AppSchema.endpoint, AppSchema.http, AppSchema.port,
             AppSchema.placementPreference, AppSchema.restart, AppSchema.update, AppSchema.resources,
             AppSchema.healthCheck, AppSchema.capabilities, AppSchema.logging, AppSchema.standby, AppSchema.job,
-            AppSchema.step, AppSchema.dependency, AppSchema.file, AppSchema.serviceNetwork,
+            AppSchema.step, AppSchema.dependency, AppSchema.file, AppSchema.serviceNetwork, AppSchema.backup,
         ]
-        #expect(objects.map(\.names.count) == [8, 5, 9, 5, 16, 2, 5, 4, 5, 4, 13, 2, 2, 2, 5, 5, 1, 8, 4])
+        #expect(objects.map(\.names.count) == [8, 5, 9, 5, 16, 2, 5, 4, 5, 4, 13, 2, 2, 2, 5, 5, 1, 8, 4, 2])
     }
 
     @Test func fieldRowControlsRoleAndRedaction() {

@@ -19,6 +19,23 @@ struct FreezerTests {
         }
         """
 
+    /// This process never thaws the group, like a daemon that hangs.
+    @Test func theWatchdogThawsAtTheDeadline() async throws {
+        let id = "stellar-watchdog-\(getpid())"
+        let hierarchy = access("/sys/fs/cgroup/freezer", F_OK) == 0 ? "/sys/fs/cgroup/freezer" : "/sys/fs/cgroup"
+        try #require(mkdir("\(hierarchy)/\(id)", 0o755) == 0)
+        defer { rmdir("\(hierarchy)/\(id)") }
+        let group = ContainerCgroup(namespace: ".", id: id)
+        let patient = try FreezeWatchdog(for: group)
+        try await patient.freeze(for: .seconds(300))
+        await patient.dismiss()
+        #expect(group.isFrozen)
+        let watchdog = try FreezeWatchdog(for: group)
+        try await watchdog.freeze(for: .milliseconds(200))
+        try await eventually("the group is thawed") { group.isFrozen ? nil : true }
+        await watchdog.dismiss()
+    }
+
     /// With cgroup v1, about one in five single attempts to freeze this program never finishes.
     @Test func aProcessInTheMiddleOfExecIsFrozen() async throws {
         try await TemporaryDirectory.with { directory in

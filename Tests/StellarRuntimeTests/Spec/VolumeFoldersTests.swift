@@ -240,16 +240,18 @@ struct VolumeFoldersTests {
         }
     }
 
-    @Test(arguments: [
-        ([[1, 2], Array(repeating: 0, count: 1024)], true), ([[1, 2], Array(repeating: 0, count: 1023)], false),
-        ([[1] + Array(repeating: 0, count: 500), Array(repeating: 0, count: 524)], true), ([[UInt8]](), false),
-        ([Array(repeating: 0, count: 4000) + [1]], false),
-        ([Array(repeating: 0, count: 900), [], Array(repeating: 0, count: 200)], true),
-    ])
-    func theEndOfAnArchiveIsFound(parts: [[UInt8]], isPresent: Bool) {
-        var marker = VolumeArchive.EndMarker()
-        for part in parts { marker.add(ByteBuffer(bytes: part)) }
-        #expect(marker.isPresent == isPresent)
+    /// Each file takes 4608 bytes with its header, and the end marker takes 1024.
+    @Test(arguments: [0, 4608, 4700, 9216, 9728, 10_239, 10_240])
+    func zerosInAFileAreNotTheEndOfAnArchive(length: Int) async throws {
+        try await with { _, folders, folder in
+            let script = "cd $0; head -c 4096 /dev/zero | tee a > b; tar --format=gnu -cf tar a b"
+            try await ChildProcess.check("sh", ["-ec", script, folder])
+            let archive = try #require(FileManager.default.contents(atPath: "\(folder)/tar"))
+            var rest = [ByteBuffer(bytes: archive.prefix(length))][...]
+            let target = try folders.stage(id, token: "new")
+            let isComplete = try? await VolumeArchive.unpack(into: target) { rest.popFirst() }
+            #expect((isComplete == true) == (length == 10_240))
+        }
     }
 
     /// A container can nest directories beyond the maximum path length.

@@ -33,6 +33,8 @@ struct SimulatedDisk: Sendable {
     var contents: [Int: VolumeContents] = [:]
     /// The staging directories, by token.
     var staging: [String: [VolumeID: VolumeContents]] = [:]
+    /// The completed captures, by token.
+    var captures: [String: [VolumeID: VolumeContents]] = [:]
     /// The ids of all claims that this disk had data for.
     var history: Set<String> = []
     var isFull = false
@@ -41,7 +43,7 @@ struct SimulatedDisk: Sendable {
     func contents(of volume: VolumeID) -> VolumeContents? { volumes[volume].flatMap { contents[$0.inode] } }
 
     func checkSpace() throws {
-        if isFull { throw StellarError(.resourceExhausted, "no space left on device") }
+        if isFull { throw StellarError(.resourceExhausted, "not enough disk space: no space left on device") }
     }
 
     /// - Returns: the inode of the new directory.

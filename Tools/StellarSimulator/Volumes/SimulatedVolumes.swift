@@ -8,13 +8,16 @@ struct SimulatedVolumes: VolumePort {
     enum Defect: Sendable, CaseIterable {
         /// The final pass of a transfer sends nothing.
         case skipsFinalPass
-        /// Containers keep writing during the final pass of a copy.
+        /// Containers keep writing while a capture is completed.
         case doesNotFreeze
         /// A primary that is missing from the disk is created empty.
         case createsMissingVolumes
         /// Diverged data is reported as a copy of the primary, so the next copy overwrites it.
         case hidesDivergence
     }
+
+    /// The length of every freeze, as far as its budget is concerned.
+    private static let freezeTime = Duration.milliseconds(100)
 
     let host: SimulatedHost
 
@@ -71,6 +74,15 @@ struct SimulatedVolumes: VolumePort {
 
     func isLowOnSpace() -> Bool { host.disk.isFull }
 
+    func withRoom(
+        for bytes: UInt64,
+        of volume: VolumeID,
+        _ body: @escaping @Sendable () async throws -> Void
+    ) async throws {
+        try host.disk.checkSpace()
+        try await body()
+    }
+
     func users(of volumes: [VolumeID]) async throws -> [ContainerID] {
         try await host.step(.readVolumes) { state in
             state.containers.filter { _, container in
@@ -80,15 +92,46 @@ struct SimulatedVolumes: VolumePort {
         }
     }
 
-    func whileFrozen<Result: Sendable>(
+    func whileFrozen(
         _ containers: [ContainerID],
-        _ body: @Sendable () async throws -> Result
-    ) async throws -> Result {
+        atMost limit: Duration,
+        _ body: @escaping @Sendable () async throws -> Void
+    ) async throws -> Duration? {
         let ids = host.volumeDefect == .doesNotFreeze ? [] : containers.map(\.description)
         // A daemon that crashes never gets here.
         defer { host.frozen.subtract(ids) }
         try await host.step(.freeze) { $0.frozen.formUnion(ids) }
-        return try await body()
+        guard limit >= Self.freezeTime else { return nil }
+        try await body()
+        return Self.freezeTime
+    }
+
+    private struct Capture: CapturePort {
+        var host: SimulatedHost
+        var volumes: [VolumeID]
+        var token: String
+
+        func converge() -> Bool { true }
+
+        func complete() async throws {
+            for volume in volumes {
+                let before = host.disk.contents(of: volume)
+                try await host.step(.finalPass) { state in
+                    guard var contents = state.disk.contents(of: volume) else { throw notFound(volume) }
+                    if contents != before { contents.isTorn = true }
+                    state.disk.captures[token, default: [:]][volume] = contents
+                }
+            }
+        }
+    }
+
+    func withCapture<Result>(
+        of volumes: [VolumeID],
+        token: String,
+        _ body: (any CapturePort) async throws -> Result
+    ) async throws -> Result {
+        defer { host.disk.captures[token] = nil }
+        return try await body(Capture(host: host, volumes: volumes, token: token))
     }
 
     func send(
@@ -104,11 +147,14 @@ struct SimulatedVolumes: VolumePort {
         else { throw Self.notFound(volume) }
         if isFinal, host.volumeDefect == .skipsFinalPass { return 0 }
         if contents != before { contents.isTorn = true }
+        if isFinal, let captured = host.disk.captures[token]?[volume] { contents = captured }
         let index = cluster.index(of: node.id)
         try await cluster.call(index, from: life) { [contents] daemon in
             try await daemon.reconciler.volumes.checkIncoming(volume, token: token)
             try await cluster.hosts[index].step(.receiveVolume) { state in
-                try state.disk.checkSpace()
+                do { try state.disk.checkSpace() } catch {
+                    throw VolumeTransfer.failure(of: "\(volume)", to: node.id, error)
+                }
                 state.disk.staging[token, default: [:]][volume] = contents
             }
         }

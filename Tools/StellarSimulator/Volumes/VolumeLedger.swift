@@ -150,8 +150,13 @@ extension ClusterSimulation {
         _ = run(within: .seconds(90)) {
             due.removeAll { volume, group, contents, copies, home in
                 let disks = hosts.indices.filter { $0 != home }.map { hosts[$0].disk }
-                // A node that has diverged data cannot take a copy. It may notice only now that its data has diverged.
-                let able = disks.count { disk in !group.contains { disk.volumes[$0]?.status.role == .diverged } }
+                // Diverged data keeps a node from taking a copy, unless it is only a copy that a promotion passed over. The
+                // node may notice only now that its data has diverged.
+                let able = disks.count { disk in
+                    !group.compactMap { disk.volumes[$0]?.status }.contains {
+                        $0.role == .diverged && hosts[home].disk.volumes[$0.volume]?.status.claim.passedOver($0) != true
+                    }
+                }
                 return disks.count { $0.contents(of: volume)?.contains(contents) == true } >= min(copies, able)
             }
             return due.isEmpty

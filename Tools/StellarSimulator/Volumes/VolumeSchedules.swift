@@ -144,7 +144,11 @@ struct VolumeSchedules {
         case 18:
             fault = "loses a process"
             if let id = host.running.first { cluster.endProcess(id, on: node, status: 1) }
-        case 19, 20:
+        case 19:
+            fault = "reboots, and cannot reach the others"
+            cluster.powerOff(node)
+            cluster.restart(node)
+        case 20:
             fault = "reboots"
             cluster.reboot(node)
         default: fault = loseDisk(of: node)

@@ -123,3 +123,25 @@ int CStellar_copy_descriptor(pid_t process, int fd);
 // The numbers of system calls that /proc/PID/syscall shows, which differ between architectures.
 static const long CStellar_SYS_NANOSLEEP = SYS_nanosleep;
 static const long CStellar_SYS_CLOCK_NANOSLEEP = SYS_clock_nanosleep;
+
+/// Opens a name in a directory with O_PATH, which neither follows a link nor opens a device (CLOEXEC).
+int CStellar_open_handle(int directory, const char *name);
+
+/// Makes `target` share the blocks of `source` (ioctl_ficlone(2)).
+int CStellar_clone_file(int source, int target);
+
+/// The first offset from `start` on at which either file has data instead of a hole; at most `end`.
+off_t CStellar_next_data(int one, int other, off_t start, off_t end);
+
+/// Makes a range of `target` equal to that of `source`. Writes only the blocks that differ.
+int CStellar_update_range(int source, int target, off_t start, off_t end);
+
+/// Gives `target` exactly the extended attributes of `source`, which include ACLs. Follows links.
+int CStellar_copy_xattrs(const char *source, const char *target);
+
+/// Returns a fanotify(7) descriptor (CLOEXEC), which becomes readable when a watched file is read.
+int CStellar_read_watcher(void);
+/// Watches the files directly in the subdirectory `name`.
+int CStellar_watch_reads(int watcher, int directory, const char *name);
+/// Exempts one file.
+int CStellar_ignore_reads(int watcher, int directory, const char *name);

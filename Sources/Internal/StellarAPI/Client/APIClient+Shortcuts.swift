@@ -434,11 +434,13 @@ extension APIClient.Volumes {
     public func restore(
         _ name: String,
         on node: String = "",
+        size: UInt64 = 0,
         _ body: (RPCTypedCall<VolumeRestoreRequest, VolumeRestoreResponse>) async throws -> Void
     ) async throws -> VolumeOutcome {
         try await restore { call in
             var first = VolumeRestoreRequest()
             first.start.name = name
+            first.start.size = size
             first.start.node = node
             try await call.send(first)
             try await body(call)

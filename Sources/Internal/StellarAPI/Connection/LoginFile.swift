@@ -21,6 +21,12 @@ package struct LoginFile: Sendable, Equatable {
         return (header.map { $0 + "\n" } + blocks).joined()
     }
 
+    /// Replaces the addresses in the text of a login file.
+    package static func text(_ text: String, movedTo address: RPCAddress) -> String {
+        text.split(separator: "\n").filter { !$0.hasPrefix(addressMark) }
+            .map { $0.hasPrefix(clusterMark) ? "\($0)\n\(addressMark)\(address)\n" : "\($0)\n" }.joined()
+    }
+
     /// Parses a login file. Returns `nil` if `text` is not one.
     package init?(_ text: String) {
         // This runs on every sctl command, so parse bytes, which is faster than parsing characters.

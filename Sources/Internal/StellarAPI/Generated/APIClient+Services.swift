@@ -180,6 +180,44 @@ extension APIClient {
         }
     }
 
+    /// The methods of `stellar.services.backup.v1.Backups`.
+    public var backups: Backups { .init(client: self) }
+
+    /// A client of `stellar.services.backup.v1.Backups`.
+    public struct Backups: Sendable {
+        let client: APIClient
+
+        /// Tests a location from every reachable node, and turns on nightly backups to it.
+        public func setup(_ request: BackupSetupRequest) async throws -> BackupSetupResponse {
+            try await client.call(StellarMethods.Backups.setup, request)
+        }
+
+        /// Makes a backup, after any that is running. Fails unless the backup is complete.
+        public func run(_ request: Google_Protobuf_Empty = .init(), _ body: (BackupEvent) async throws -> Void) async throws {
+            try await client.stream(StellarMethods.Backups.run, request, body)
+        }
+
+        /// Lists the backups that the location has.
+        public func list(_ request: Google_Protobuf_Empty = .init()) async throws -> BackupListResponse {
+            try await client.call(StellarMethods.Backups.list, request)
+        }
+
+        /// Reads all stored data back, and checks it.
+        public func verify(_ request: Google_Protobuf_Empty = .init(), _ body: (BackupEvent) async throws -> Void) async throws {
+            try await client.stream(StellarMethods.Backups.verify, request, body)
+        }
+
+        /// Restores one app or one volume.
+        public func restore(_ request: BackupRestoreRequest, _ body: (BackupEvent) async throws -> Void) async throws {
+            try await client.stream(StellarMethods.Backups.restore, request, body)
+        }
+
+        /// Restores a whole cluster on a single node that has no apps. Calling it again continues an unfinished restore.
+        public func restoreCluster(_ request: BackupRestoreClusterRequest, _ body: (BackupEvent) async throws -> Void) async throws {
+            try await client.stream(StellarMethods.Backups.restoreCluster, request, body)
+        }
+    }
+
     /// The methods of `stellar.services.cluster.v1.Cluster`.
     public var cluster: Cluster { .init(client: self) }
 
@@ -694,6 +732,19 @@ extension APIClient {
         }
     }
 
+    /// The methods of `io.stellar.peer.v1.Backups`.
+    package var peerBackups: PeerBackups { .init(client: self) }
+
+    /// A client of `io.stellar.peer.v1.Backups`.
+    package struct PeerBackups: Sendable {
+        let client: APIClient
+
+        /// Backs up or restores data on the called node. This can take hours. The last message has the result.
+        package func perform(_ request: PeerBackupTask, _ body: (PeerBackupTaskEvent) async throws -> Void) async throws {
+            try await client.stream(StellarMethods.PeerBackups.perform, request, body)
+        }
+    }
+
     /// The methods of `io.stellar.peer.v1.Images`.
     package var peerImages: PeerImages { .init(client: self) }
 
@@ -1036,7 +1087,7 @@ extension APIClient {
             try await client.call(StellarMethods.Volumes.rename, request)
         }
 
-        /// Creates or updates a copy on another node. The replicas are frozen while the last changes are sent.
+        /// Creates or updates a copy on another node. The replicas are frozen while the last changes are captured.
         public func copy(_ request: VolumeCopyRequest, _ body: (VolumeCopyResponse) async throws -> Void) async throws {
             try await client.stream(StellarMethods.Volumes.copy, request, body)
         }

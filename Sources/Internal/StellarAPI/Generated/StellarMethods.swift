@@ -48,6 +48,18 @@ public enum StellarMethods {
         public static let why = RPCMethod(serviceName, "Why")
     }
 
+    /// `stellar.services.backup.v1.Backups`.
+    public enum Backups {
+        public static let packageName = "stellar.services.backup.v1"
+        public static let serviceName = "stellar.services.backup.v1.Backups"
+        public static let setup = RPCMethod(serviceName, "Setup")
+        public static let run = RPCMethod(serviceName, "Run")
+        public static let list = RPCMethod(serviceName, "List")
+        public static let verify = RPCMethod(serviceName, "Verify")
+        public static let restore = RPCMethod(serviceName, "Restore")
+        public static let restoreCluster = RPCMethod(serviceName, "RestoreCluster")
+    }
+
     /// `stellar.services.cluster.v1.Cluster`.
     public enum Cluster {
         public static let packageName = "stellar.services.cluster.v1"
@@ -197,6 +209,13 @@ public enum StellarMethods {
         package static let apply = RPCMethod(serviceName, "Apply")
         package static let restart = RPCMethod(serviceName, "Restart")
         package static let confirmRoutes = RPCMethod(serviceName, "ConfirmRoutes")
+    }
+
+    /// `io.stellar.peer.v1.Backups`.
+    package enum PeerBackups {
+        package static let packageName = "io.stellar.peer.v1"
+        package static let serviceName = "io.stellar.peer.v1.Backups"
+        package static let perform = RPCMethod(serviceName, "Perform")
     }
 
     /// `io.stellar.peer.v1.Images`.

@@ -288,6 +288,9 @@ public nonisolated struct ClusterHealthResponse: Sendable {
   /// Diverged volume data and overdue standby copies.
   public var warnings: [String] = []
 
+  /// A sentence with the age of the last complete backup; empty if nightly backups are off.
+  public var backups: String = String()
+
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
   public init() {}
@@ -1422,7 +1425,7 @@ nonisolated extension ClusterHealthRequest.Detail: SwiftProtobuf._ProtoNameProvi
 
 nonisolated extension ClusterHealthResponse: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".HealthResponse"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}nodes\0\u{2}c\u{1}problems\0\u{1}warnings\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}nodes\0\u{2}c\u{1}problems\0\u{1}warnings\0\u{1}backups\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -1433,6 +1436,7 @@ nonisolated extension ClusterHealthResponse: SwiftProtobuf.Message, SwiftProtobu
       case 1: try { try decoder.decodeRepeatedMessageField(value: &self.nodes) }()
       case 100: try { try decoder.decodeRepeatedStringField(value: &self.problems) }()
       case 101: try { try decoder.decodeRepeatedStringField(value: &self.warnings) }()
+      case 102: try { try decoder.decodeSingularStringField(value: &self.backups) }()
       default: break
       }
     }
@@ -1448,6 +1452,9 @@ nonisolated extension ClusterHealthResponse: SwiftProtobuf.Message, SwiftProtobu
     if !self.warnings.isEmpty {
       try visitor.visitRepeatedStringField(value: self.warnings, fieldNumber: 101)
     }
+    if !self.backups.isEmpty {
+      try visitor.visitSingularStringField(value: self.backups, fieldNumber: 102)
+    }
     try unknownFields.traverse(visitor: &visitor)
   }
 
@@ -1455,6 +1462,7 @@ nonisolated extension ClusterHealthResponse: SwiftProtobuf.Message, SwiftProtobu
     if lhs.nodes != rhs.nodes {return false}
     if lhs.problems != rhs.problems {return false}
     if lhs.warnings != rhs.warnings {return false}
+    if lhs.backups != rhs.backups {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }

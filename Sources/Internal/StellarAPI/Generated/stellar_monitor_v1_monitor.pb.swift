@@ -183,7 +183,7 @@ public nonisolated struct MonitorRisk: Sendable {
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
-  /// The node whose failure has this effect.
+  /// The node whose failure has this effect. Empty for the loss of all nodes, whose subject is "cluster".
   public var node: String = String()
 
   /// The name of the service or volume.

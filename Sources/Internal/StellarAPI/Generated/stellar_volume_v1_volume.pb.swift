@@ -207,6 +207,16 @@ public nonisolated struct VolumeVolume: Sendable {
   /// Whether a global service uses the volume. Such a volume cannot move.
   public var global: Bool = false
 
+  /// For a primary: how long its replicas were last frozen for a copy or a backup, in milliseconds.
+  public var lastFreezeMs: UInt32 {
+    get {_lastFreezeMs ?? 0}
+    set {_lastFreezeMs = newValue}
+  }
+  /// Returns true if `lastFreezeMs` has been explicitly set.
+  public var hasLastFreezeMs: Bool {self._lastFreezeMs != nil}
+  /// Clears the value of `lastFreezeMs`. Subsequent reads from it will return its default value.
+  public mutating func clearLastFreezeMs() {self._lastFreezeMs = nil}
+
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
   /// The state of this node's data.
@@ -334,6 +344,7 @@ public nonisolated struct VolumeVolume: Sendable {
   fileprivate var _createdAt: SwiftProtobuf.Google_Protobuf_Timestamp? = nil
   fileprivate var _updatedAt: SwiftProtobuf.Google_Protobuf_Timestamp? = nil
   fileprivate var _size: UInt64? = nil
+  fileprivate var _lastFreezeMs: UInt32? = nil
 }
 
 /// Data that Undelete can bring back. It stays in the trash for 24 hours, unless the node's disk is nearly full.
@@ -590,6 +601,9 @@ public nonisolated struct VolumeRestoreStart: Sendable {
   /// The node to restore to. Empty means the primary's node. Required if the primary is unreachable or in conflict.
   /// Another node is allowed only if the volume has no usable primary.
   public var node: String = String()
+
+  /// The size of the archive in bytes, or 0 if it is unknown. The restore fails at once if the node has less room.
+  public var size: UInt64 = 0
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
@@ -981,7 +995,7 @@ nonisolated extension VolumeListResponse: SwiftProtobuf.Message, SwiftProtobuf._
 
 nonisolated extension VolumeVolume: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".Volume"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}id\0\u{1}node\0\u{1}role\0\u{1}use\0\u{3}created_at\0\u{3}updated_at\0\u{1}size\0\u{1}global\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}id\0\u{1}node\0\u{1}role\0\u{1}use\0\u{3}created_at\0\u{3}updated_at\0\u{1}size\0\u{1}global\0\u{3}last_freeze_ms\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -997,6 +1011,7 @@ nonisolated extension VolumeVolume: SwiftProtobuf.Message, SwiftProtobuf._Messag
       case 6: try { try decoder.decodeSingularMessageField(value: &self._updatedAt) }()
       case 7: try { try decoder.decodeSingularUInt64Field(value: &self._size) }()
       case 8: try { try decoder.decodeSingularBoolField(value: &self.global) }()
+      case 9: try { try decoder.decodeSingularUInt32Field(value: &self._lastFreezeMs) }()
       default: break
       }
     }
@@ -1031,6 +1046,9 @@ nonisolated extension VolumeVolume: SwiftProtobuf.Message, SwiftProtobuf._Messag
     if self.global != false {
       try visitor.visitSingularBoolField(value: self.global, fieldNumber: 8)
     }
+    try { if let v = self._lastFreezeMs {
+      try visitor.visitSingularUInt32Field(value: v, fieldNumber: 9)
+    } }()
     try unknownFields.traverse(visitor: &visitor)
   }
 
@@ -1043,6 +1061,7 @@ nonisolated extension VolumeVolume: SwiftProtobuf.Message, SwiftProtobuf._Messag
     if lhs._updatedAt != rhs._updatedAt {return false}
     if lhs._size != rhs._size {return false}
     if lhs.global != rhs.global {return false}
+    if lhs._lastFreezeMs != rhs._lastFreezeMs {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }
@@ -1483,7 +1502,7 @@ nonisolated extension VolumeBackupResponse: SwiftProtobuf.Message, SwiftProtobuf
 
 nonisolated extension VolumeRestoreStart: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".RestoreStart"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0\u{1}node\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0\u{1}node\0\u{1}size\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -1493,6 +1512,7 @@ nonisolated extension VolumeRestoreStart: SwiftProtobuf.Message, SwiftProtobuf._
       switch fieldNumber {
       case 1: try { try decoder.decodeSingularStringField(value: &self.name) }()
       case 2: try { try decoder.decodeSingularStringField(value: &self.node) }()
+      case 3: try { try decoder.decodeSingularUInt64Field(value: &self.size) }()
       default: break
       }
     }
@@ -1505,12 +1525,16 @@ nonisolated extension VolumeRestoreStart: SwiftProtobuf.Message, SwiftProtobuf._
     if !self.node.isEmpty {
       try visitor.visitSingularStringField(value: self.node, fieldNumber: 2)
     }
+    if self.size != 0 {
+      try visitor.visitSingularUInt64Field(value: self.size, fieldNumber: 3)
+    }
     try unknownFields.traverse(visitor: &visitor)
   }
 
   public static func ==(lhs: VolumeRestoreStart, rhs: VolumeRestoreStart) -> Bool {
     if lhs.name != rhs.name {return false}
     if lhs.node != rhs.node {return false}
+    if lhs.size != rhs.size {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }

@@ -3,7 +3,7 @@ extension VolumeVolume: JSONMessage {
         [
             "volume": id, "node": node, "role": role.word, "use": use.word,
             "created_at": hasCreatedAt ? createdAt : nil, "updated_at": hasUpdatedAt ? updatedAt : nil,
-            "size": hasSize ? size : nil,
+            "size": hasSize ? size : nil, "last_freeze_ms": hasLastFreezeMs ? lastFreezeMs : nil,
         ]
     }
 }

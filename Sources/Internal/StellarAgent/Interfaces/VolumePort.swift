@@ -34,14 +34,30 @@ package protocol VolumePort: Sendable {
     func purge(_ item: String) async throws
     /// Whether the disk is so full that the trash should be emptied early.
     func isLowOnSpace() async -> Bool
+    /// Runs `body`, which stages about `bytes` of data. Throws if the disk would reach its reserve, or does so meanwhile.
+    func withRoom(
+        for bytes: UInt64,
+        of volume: VolumeID,
+        _ body: @escaping @Sendable () async throws -> Void
+    ) async throws
 
     /// The containers that mount any of these volumes and have a process, or are about to start one.
     func users(of volumes: [VolumeID]) async throws -> [ContainerID]
-    /// Runs `body` while the processes of these containers are frozen (cgroup freezer). They are thawed even if `body` throws, or
-    /// at the next start of the daemon if it crashes.
-    func whileFrozen<Result: Sendable>(
+    /// Runs `body` while the processes of these containers are frozen (cgroup freezer). They are thawed after `limit` at the
+    /// latest, even if the daemon dies or hangs.
+    ///
+    /// - Returns: how long they were frozen; nil if `body` did not finish in time.
+    func whileFrozen(
         _ containers: [ContainerID],
-        _ body: @Sendable () async throws -> Result
+        atMost limit: Duration,
+        _ body: @escaping @Sendable () async throws -> Void
+    ) async throws -> Duration?
+    /// Tracks the changes to volumes while `body` runs. The final pass of the transfer `token` then sends the capture, which
+    /// must be complete, instead of the live volumes.
+    func withCapture<Result>(
+        of volumes: [VolumeID],
+        token: String,
+        _ body: (any CapturePort) async throws -> Result
     ) async throws -> Result
 
     /// Copies a volume to the staging directory that `node` keeps for the transfer `token`. Only differences are sent.
@@ -58,6 +74,14 @@ package protocol VolumePort: Sendable {
         isFinal: Bool,
         progress: @escaping @Sendable (UInt64) -> Void
     ) async throws -> UInt64
+}
+
+/// A local copy of the files that have changed in a group of volumes since a first pass began to read them.
+package protocol CapturePort: Sendable {
+    /// Copies the changes while containers write. Returns false if there were none, so that the capture is complete.
+    func converge() async throws -> Bool
+    /// Copies the last changes. Nothing may write to the volumes meanwhile.
+    func complete() async throws
 }
 
 /// The source of the data for a new or replaced volume.

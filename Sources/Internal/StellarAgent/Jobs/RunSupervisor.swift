@@ -27,6 +27,7 @@ struct RunSupervisor {
     /// Whether the service was stopped or deleted. A deploy does not interrupt a run, because that could be a migration.
     private var isCancelled: Bool {
         let cache = agent.cache.current
+        if cache.apps[run.replica.app]?.isRestoring(run.replica.service) == true { return true }
         let services = cache.apps[run.replica.app]?.specs.compactMap { $0.service(named: run.replica.service) } ?? []
         return cache.undecodable[run.replica.app] == nil && !services.contains { $0.replicas > 0 }
     }

@@ -51,7 +51,7 @@ struct LocalVolumes: Sendable {
                 status.updatedAt = status.handover.isEmpty ? nil : now
             } else if old.role == .copy, let primary, primary.node == node, old.fulfils(primary) {
                 status = old.asPrimary(primary)
-            } else if old.role == .copy, old.claim.epoch < catalog.epoch(of: old.volume) {
+            } else if old.role == .copy, catalog.hasDiverged(old) {
                 status.role = .diverged
             }
             return status == old ? nil : status
@@ -79,13 +79,13 @@ struct LocalVolumes: Sendable {
     }
 
     /// Throws unless a copy arriving from another node may overwrite this node's data of the same volume. Overwriting is safe
-    /// only if the local data is an earlier copy of the same primary.
+    /// only if the local data is an earlier copy of the same primary, or of the data that was promoted to it.
     func checkReplaceable(by incoming: VolumeStatus) throws(StellarError) {
         let volume = incoming.volume
         guard catalog.primary(of: volume) == incoming.claim else {
             throw StellarError(.aborted, "the primary of volume \(volume) has changed (see: sctl volumes list)")
         }
-        guard let own = statuses[volume] else { return }
+        guard let own = statuses[volume], !incoming.claim.descends(from: own) else { return }
         guard own.role == .copy, own.claim.id == incoming.claim.id, own.sequence < incoming.sequence else {
             throw StellarError(
                 .failedPrecondition,

@@ -1,5 +1,5 @@
 package import StellarCore
-import StellarState
+package import StellarState
 import StellarSystem
 
 /// Volume operations that users and other nodes request. Replaced or deleted data goes to the trash, from where it can be
@@ -13,7 +13,7 @@ extension VolumeKeeper {
             case .prepare(let transfer): return try await prepare(transfer, &local)
             case .commit(let transfer): return try await commit(transfer, &local)
             case .discard(let token): return await discard(token)
-            case .accept: return try await checkPrimaries(volumes, local)
+            case .accept, .confirm: return try await confirm(volumes, local)
             case .inspect: return try await inspect(volumes, &local)
             case .promote: return try await promote(volumes, &local)
             default: try await checkUnused(volumes, local)
@@ -48,7 +48,7 @@ extension VolumeKeeper {
             try await disk.install(.volume(volume), as: status, displaced: .none)
             local.remove(volume)
             local.update(status)
-        case .promote, .copy, .move, .prepare, .commit, .discard, .accept, .inspect: break
+        case .promote, .confirm, .copy, .move, .prepare, .commit, .discard, .accept, .inspect: break
         }
     }
 
@@ -57,7 +57,7 @@ extension VolumeKeeper {
         // Check every volume first, because a partial promotion would leave a replica's volumes on different nodes.
         let statuses = try volumes.map { volume in
             guard let status = local.statuses[volume] else { throw noData(volume) }
-            return status.asPrimary(newClaim(volume, local))
+            return status.asPrimary(newClaim(volume, local).continuing(status))
         }
         for status in statuses { try await write(status, &local) }
     }
@@ -84,12 +84,17 @@ extension VolumeKeeper {
     /// even if the primary was missing or on another node.
     ///
     /// - Parameter stage: writes the new data to the staging directory with the given token.
-    package func restore(_ volume: VolumeID, stage: @Sendable (String) async throws -> Void) async throws {
+    /// - Parameter size: the bytes that the data needs; 0 if that is unknown. `stage` is cancelled if the disk runs out of room.
+    package func restore(
+        _ volume: VolumeID,
+        size: UInt64 = 0,
+        stage: @escaping @Sendable (String) async throws -> Void
+    ) async throws {
         try await operations.withLock(volume.app) {
             try await changing(volume.app) { try await checkUnused([volume], $0) }
             let token = newToken()
             do {
-                try await stage(token)
+                try await disk.withRoom(for: size, of: volume) { try await stage(token) }
                 try await changing(volume.app) { local in
                     try await checkUnused([volume], local)
                     let status =
@@ -102,6 +107,40 @@ extension VolumeKeeper {
             }
             try? await publishTrash()
         }
+    }
+
+    /// Waits for the copies, moves and other operations on an app's volumes that are in progress.
+    package func waitForOperations(of app: String) async throws { try await operations.withLock(app) {} }
+
+    /// Makes data from a backup the primary of a volume, like ``restore(_:stage:)``, and returns the new claim.
+    ///
+    /// - Parameter known: the volume's claims, which may not have reached this node yet.
+    /// - Parameter isNew: whether to fail if the volume exists.
+    package func restore(
+        _ volume: VolumeID,
+        from source: VolumeSource,
+        known: [VolumeClaim],
+        isNew: Bool,
+        needsAdmin: Bool
+    ) async throws -> VolumeClaim {
+        try await record(known, of: volume.app)
+        let claim = try await operations.withLock(volume.app) {
+            try await changing(volume.app) { local in
+                if isNew { try checkAbsent(volume, local) }
+                try await checkUnused([volume], local)
+                var status =
+                    local.primary(volume).map { $0.asPrimary($0.claim.next(on: node)) } ?? newPrimary(volume, local)
+                if local.primary(volume) == nil, let lost = local.catalog.primary(of: volume) {
+                    // The copies of the lost primary may go to the trash, so that standby copies resume.
+                    status.claim = status.claim.continuing(VolumeStatus(claim: lost, role: .copy, createdAt: 0))
+                }
+                status.needsAdmin = status.needsAdmin || needsAdmin
+                try await install(source, as: status, &local)
+                return status.claim
+            }
+        }
+        try? await publishTrash()
+        return claim
     }
 
     private func install(_ source: VolumeSource, as status: VolumeStatus, _ local: inout LocalVolumes) async throws {
@@ -117,7 +156,9 @@ extension VolumeKeeper {
     /// two claims then conflict, and the new empty volume does not supersede the real data.
     private func newClaim(_ volume: VolumeID, _ local: LocalVolumes) -> VolumeClaim {
         let epoch = local.catalog.epoch(of: volume) &+ (local.catalog.exists(volume) ? 1 : 0)
-        return VolumeClaim(volume: volume, id: newToken(), epoch: epoch, generation: 1, node: node)
+        let id = newToken()
+        confirmed.insert(id)
+        return VolumeClaim(volume: volume, id: id, epoch: epoch, generation: 1, node: node)
     }
 
     /// Returns the status for a primary that is unrelated to any earlier data of the volume.
@@ -186,9 +227,20 @@ extension VolumeKeeper {
         // The primary's number catches up as it makes copies for other nodes, so record now that this data is newer.
         for var own in transfer.copies.compactMap(local.copy(newerThan:)) {
             own.role = .diverged
+            own.snapshot = nil
             try await write(own, &local)
         }
-        for copy in transfer.copies { try local.checkReplaceable(by: copy) }
+        let passedOver = transfer.copies.compactMap { copy in
+            local.statuses[copy.volume].flatMap { copy.claim.passedOver($0) ? $0 : nil }
+        }
+        var remaining = local
+        for own in passedOver { remaining.remove(own.volume) }
+        for copy in transfer.copies { try remaining.checkReplaceable(by: copy) }
+        // This cannot wait for the commit, because the new copy would then share files with the data in the trash.
+        for own in passedOver {
+            try await moveToTrash(own, .replaced, &local)
+            events.add(own.volume.app, "the diverged copy of \(own.volume) on \(node) was moved to the trash")
+        }
         for copy in transfer.copies {
             // Accept only one incoming transfer per volume. Discarding the earlier transfer also makes its commit fail, in case
             // that commit arrives late.
@@ -229,19 +281,11 @@ extension VolumeKeeper {
     /// Returns the statuses of `volumes`, after checking that this node has the primary of each volume.
     ///
     /// - Throws: if one of the volumes has its primary elsewhere.
-    func primaries(_ volumes: [VolumeID]) async throws -> [VolumeStatus] {
+    package func primaries(_ volumes: [VolumeID]) async throws -> [VolumeStatus] {
         try await changing(volumes[0].app) { local in
             try await checkPrimaries(volumes, local)
             return volumes.compactMap(local.primary)
         }
-    }
-
-    /// Runs `body` with the containers that use `volumes` paused, so that `body` can take a consistent copy.
-    func whileFrozen<Result: Sendable>(
-        _ volumes: [VolumeID],
-        _ body: @Sendable () async throws -> Result
-    ) async throws -> Result {
-        try await changing(volumes[0].app) { _ in try await disk.whileFrozen(try await disk.users(of: volumes), body) }
     }
 
     /// Saves each copy's sequence number in the status of its primary. Call this before the target commits the copies, so that

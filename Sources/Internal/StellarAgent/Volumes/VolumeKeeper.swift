@@ -30,6 +30,8 @@ package actor VolumeKeeper {
     /// For each volume being received from another node: the token of the transfer that may write to the staging directory, and
     /// the time of that transfer's last activity.
     var incoming: [VolumeID: (token: String, time: ContinuousClock.Instant)] = [:]
+    /// The ``VolumeClaim/id`` of each primary that containers may use before this node has synced with another one.
+    var confirmed: Set<String> = []
 
     package init(
         node: String,
@@ -77,6 +79,8 @@ package actor VolumeKeeper {
         _ body: @Sendable () async throws -> Result
     ) async throws -> Result {
         guard let app = volumes.first?.app else { return try await body() }
+        // This comes first, so that the claims that are read below are at least as new as the sync.
+        let hasSynced = await waitForClaims(of: volumes)
         return try await changing(app) { local in
             for volume in volumes {
                 if let target = leaving[volume] {
@@ -84,6 +88,7 @@ package actor VolumeKeeper {
                 }
                 try await createIfNew(volume, &local)
                 guard let status = local.primary(volume) else { throw await unavailable(volume, local) }
+                if !hasSynced { try await checkConfirmed(status) }
                 // An app deployed without the admin role must not mount an admin-only volume. Check again here, because the
                 // node that accepted the deploy may not have known that the volume is admin-only.
                 if cache.current.apps[app]?.isRestricted == true {
@@ -237,6 +242,7 @@ package actor VolumeKeeper {
     }
 
     private func reconcile(fence: @Sendable ([VolumeID]) async throws -> Void) async throws {
+        try? await confirmVolumesInUse()
         let trash = try await disk.trashed()
         let published = store.entries(in: Tables.volumes, under: node).compactMap { Tables.volumes.key(of: $0)?.child }
         let apps = Set((try await disk.volumes(of: nil) + trash.map(\.status)).map(\.volume.app) + published.map(\.app))
@@ -258,13 +264,19 @@ package actor VolumeKeeper {
                 failure = error
             }
         }
-        for (volume, transfer) in incoming where clock.now - transfer.time > TrashedVolume.retention {
-            incoming[volume] = nil
-            await disk.discardStaging(token: transfer.token)
-        }
+        await discardAbandonedTransfers()
         try await store.update(node, in: Tables.volumeDisks, to: try await disk.diskID())
         try await publishTrash()
         if let failure { throw failure }
+    }
+
+    /// Deletes the staged data of senders that have gone silent: after a day, or after a minute if the disk has no room.
+    private func discardAbandonedTransfers() async {
+        for (volume, transfer) in incoming.sorted(by: { $0.key < $1.key })
+        where clock.now - transfer.time > .seconds(60) {
+            let hasRoom = (try? await disk.withRoom(for: 0, of: volume) {}) != nil
+            if !hasRoom || clock.now - transfer.time > TrashedVolume.retention { await discard(transfer.token) }
+        }
     }
 
     /// Moves the old data of volumes that moved to another node into the trash. Then purges trash items that have expired, or

@@ -5,17 +5,13 @@ import StellarSystem
 
 /// Copies or moves a group of volumes from this node, which has their primaries, to another node.
 ///
-///     copy:  first pass ─▶ freeze the writers ─▶ final pass ─▶ thaw ─▶ commit
-///     move:  first pass ─▶ stop the writers ───▶ final pass ─────────▶ commit ─▶ hand over ─▶ the target accepts
+///     copy:  first pass ─▶ freeze the writers ─▶ capture locally ─▶ thaw ─▶ final pass ─▶ commit
+///     move:  first pass ─▶ stop the writers ─▶ final pass ─▶ commit ─▶ hand over ─▶ the target accepts
 ///
 /// This node remains the primary until it records the handover on its disk. If anything fails before that, including a daemon
 /// crash, the replicas start here again. After the handover, the replicas can start only on the target. No third node takes
 /// part in the decision.
 struct VolumeSender: Sendable {
-    /// The longest time that a copy may keep a service's containers paused. After this time the copy fails and the containers
-    /// resume.
-    static let freezeLimit = Duration.seconds(30)
-
     let reconciler: Reconciler
     let volumes: [VolumeID]
     let target: NodeView
@@ -29,11 +25,13 @@ struct VolumeSender: Sendable {
     /// - Returns: The store entries with the target node's volume statuses.
     func copy() async throws -> [StoreEntry] {
         try await staging { transfer in
-            let time = reconciler.clock.unixSeconds
-            let sizes = try await keeper.whileFrozen(volumes) {
-                try await withinFreezeLimit { try await pass(transfer, isFinal: true) }
+            let finished = try await keeper.disk.withCapture(of: volumes, token: transfer.token) { capture in
+                _ = try await pass(transfer, isFinal: false)
+                let time = reconciler.clock.unixSeconds
+                try await keeper.complete(capture, of: transfer.copies)
+                return transfer.finished(at: time, sizes: try await pass(transfer, isFinal: true))
             }
-            return try await commit(transfer.finished(at: time, sizes: sizes))
+            return try await commit(finished)
         }
     }
 
@@ -42,6 +40,7 @@ struct VolumeSender: Sendable {
     /// - Returns: The store entries with the target node's volume statuses.
     func move() async throws -> [StoreEntry] {
         let claims = try await staging { transfer in
+            _ = try await pass(transfer, isFinal: false)
             await keeper.setLeaving(volumes, for: target.id)
             do {
                 progress(VolumeProgress(.stopping))
@@ -79,7 +78,7 @@ struct VolumeSender: Sendable {
         }
     }
 
-    /// Copies the volumes to a staging directory on the target while the replicas keep running, then calls `finish` to complete
+    /// Prepares a staging directory on the target, then calls `finish` to send the volumes and complete
     /// the transfer. If either step fails, asks the target to delete the staged data.
     private func staging<Result>(_ finish: (VolumeTransfer) async throws -> Result) async throws -> Result {
         let token = await keeper.newToken()
@@ -93,7 +92,6 @@ struct VolumeSender: Sendable {
         let transfer = VolumeTransfer(token: token, copies: copies)
         do {
             _ = try await call(.prepare(transfer))
-            _ = try await pass(transfer, isFinal: false)
             return try await finish(transfer)
         } catch {
             reconciler.queue.submit { _ = try? await call(.discard(token: token)) }
@@ -101,7 +99,7 @@ struct VolumeSender: Sendable {
         }
     }
 
-    /// Sends each volume's changes to the target once. `isFinal` is true for the last pass, when no container is writing.
+    /// Sends each volume's changes to the target once. `isFinal` is true for the last pass, whose source does not change.
     ///
     /// - Returns: The size of each volume, in bytes.
     private func pass(_ transfer: VolumeTransfer, isFinal: Bool) async throws -> [UInt64] {
@@ -128,22 +126,6 @@ struct VolumeSender: Sendable {
         known.add(claims)
         if case .prepare(let transfer) = action { known.add(transfer.copies.map(\.claim)) }
         return try await keeper.nodes.agent(of: target).perform(VolumeRequest(action, volumes, known: known)) { _ in }
-    }
-
-    private func withinFreezeLimit(_ body: @escaping @Sendable () async throws -> [UInt64]) async throws -> [UInt64] {
-        try await withThrowingTaskGroup { group in
-            group.addTask { try await body() }
-            group.addTask {
-                try await reconciler.clock.sleep(for: Self.freezeLimit)
-                throw StellarError(
-                    .deadlineExceeded,
-                    "the last changes did not reach \(target.id) within \(GoDuration.format(Self.freezeLimit)), so the copy was "
-                        + "cancelled to let the service continue"
-                )
-            }
-            defer { group.cancelAll() }
-            return try await group.next() ?? []
-        }
     }
 }
 

@@ -7,11 +7,12 @@ struct Login: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "login",
         abstract: "Log in to a cluster with a login file or token.",
-        usage: "sctl login [--name <name>] <file>\nsctl login [--name <name>] --addr <node> <token>",
+        usage: "sctl login [--name <name>] [--addr <node>] <file>\nsctl login [--name <name>] --addr <node> <token>",
         discussion: """
             Get a login file from 'sctl cluster access grant', or a token from 'sctl cluster token create --role'. \
             sctl saves the login in your home directory and makes it the current context. Later commands connect to \
-            the first node that responds.
+            the first node that responds. With a file, --addr replaces the addresses in it, for example after the \
+            cluster was restored on a new server.
 
             EXAMPLES:
               sctl login alice.login
@@ -31,7 +32,7 @@ struct Login: Verb {
     var file: String
 
     func run() async throws {
-        let bytes = try file.hasPrefix(JoinToken.mark) ? await redeem(JoinToken(file)) : read()
+        let bytes = try file.hasPrefix(JoinToken.mark) ? await redeem(JoinToken(file)) : readdressed(read())
         guard LoginFile(String(decoding: bytes, as: UTF8.self)) != nil else {
             throw Failure(
                 "\(file) is not a login file; create one on a node with: sctl cluster access grant NAME --role ROLE"
@@ -41,6 +42,12 @@ struct Login: Verb {
         let endpoint = try SavedContext.named(name).endpoint()
         let nodes = try await withClient(endpoint) { try await $0.cluster.nodes() }
         report(name, "logged in", "logged in to a cluster of \(nodes.count.nodes)")
+    }
+
+    private func readdressed(_ bytes: [UInt8]) throws -> [UInt8] {
+        guard let address = try globals.addr.map({ try StellarEndpoint($0).address }) else { return bytes }
+        guard case .tcp = address else { throw Failure("a login needs the address of a node: --addr HOST[:PORT]") }
+        return Array(LoginFile.text(String(decoding: bytes, as: UTF8.self), movedTo: address).utf8)
     }
 
     private func read() throws -> [UInt8] {

@@ -12,6 +12,7 @@ struct ClusterHealth: Verb {
         discussion: """
             Exits with 5 if there is a problem. A node that is down is a problem until you remove it, but a node that \
             has left is not. A volume is a problem if a service uses it and its primary is missing or unreachable. \
+            So are failed, overdue and damaged backups. \
             Diverged data and overdue standby copies are only warnings.
 
             With --verbose, STATE is 'converged' if a node has all writes from the reachable nodes. 'behind node-2 \
@@ -41,6 +42,7 @@ struct ClusterHealth: Verb {
         for node in nodes {
             for warning in node.health.warnings { console.note("\(node.node.id): \(warning.singleLine)") }
         }
+        if !health.backups.isEmpty { console.note(health.backups.singleLine) }
         for warning in health.warnings { console.note(warning.singleLine) }
         let unwell = Self.unwell(nodes)
         let problems = (unwell.isEmpty ? [] : [unwell.joined(separator: ", ")]) + health.problems.map(\.singleLine)

@@ -41,7 +41,8 @@ struct Sctl: AsyncParsableCommand {
             CommandGroup(
                 name: "Storage and network",
                 subcommands: [
-                    VolumesGroup.self, ImagesGroup.self, RegistryGroup.self, ProxyGroup.self, Ports.self,
+                    VolumesGroup.self, BackupsGroup.self, ImagesGroup.self, RegistryGroup.self, ProxyGroup.self,
+                    Ports.self,
                     NameserverGroup.self,
                     NetworkGroup.self,
                 ]

@@ -6,7 +6,8 @@ struct ClusterInit: Verb {
         commandName: "init",
         abstract: "Install Stellar on a server over SSH, and create a cluster.",
         usage:
-            "sctl cluster init [--context <name>] [--name <name>] [--advertise-addr <ip>] [--binary <file>] <[user@]host>",
+            "sctl cluster init [--context <name>] [--name <name>] [--advertise-addr <ip>] [--binary <file>] <[user@]host>\n"
+            + "sctl cluster init --restore <url> [--at <id|time>] [--rehearsal] <[user@]host>",
         discussion: """
             The server needs Debian 12 or later, or Ubuntu 22.04 or later. Connect as root or as a user who can run \
             sudo. The new cluster becomes your current context, which is named after the node unless you pass \
@@ -15,16 +16,44 @@ struct ClusterInit: Verb {
             It is safe to run this command again. If the server is already a node, it installs nothing and logs you \
             in.
 
+            With --restore, the server gets the apps, data, certificates and logins of a lost cluster from its \
+            backups. If the restore is interrupted, run the same command again to continue.
+
             EXAMPLES:
               sctl cluster init root@203.0.113.7
               sctl cluster init ubuntu@vm.example.com --context production
+              sctl cluster init root@203.0.113.9 --restore s3:s3.amazonaws.com/my-backups
             """
     )
 
     @OptionGroup var options: InstallOptions
+
+    @Option(help: ArgumentHelp("Restore a cluster from the backups at this location.", valueName: "url"))
+    var restore: String?
+
+    @Option(
+        help: ArgumentHelp(
+            "The backup to restore: its id, or a time in UTC. (default: the latest)",
+            valueName: "id|time"
+        )
+    )
+    var at: String?
+
+    @Flag(
+        help:
+            "Test the restore. The copy makes no backups, sends no alerts, orders no certificates and runs no schedules."
+    )
+    var rehearsal = false
+
+    @OptionGroup var storageOptions: BackupStorageOptions
     @OptionGroup(title: "Global options") var globals: GlobalOptions
 
+    func validate() throws {
+        if restore == nil, at != nil || rehearsal { throw ValidationError("--at and --rehearsal need --restore URL") }
+    }
+
     func run() async throws {
+        let storage = try restore.map { try storageOptions.storage(at: $0, needsPassword: true) }
         var installer = try NodeInstaller(options)
         let (node, target) = (installer.name, installer.host.target)
         let known = SavedContext.all().first { $0.nodes.values.contains(target) }
@@ -44,8 +73,13 @@ struct ClusterInit: Verb {
         if existing == nil || installer.isNew { try SavedContext.save(name, address: "\(target)") }
         try SavedContext.named(name).setHost(target, of: node)
         try SavedContext.use(name)
+        let backup =
+            if let storage { try await restore(from: storage, on: installer.host, context: name) } else {
+                BackupInfo?.none
+            }
         let health = try await withClient(.context(name)) { try await $0.health.health() }
         for problem in health.problems { console.note("Warning: \(problem)".singleLine) }
+        if let backup { return reportRestore(of: backup, on: installer, context: name) }
         let outcome = installer.isNew ? "Created a cluster on \(node)" : "\(node) is already part of a cluster"
         report(
             node,
@@ -55,5 +89,46 @@ struct ClusterInit: Verb {
         let sctl = StellarEndpoint.socket == nil ? "sctl" : "sctl --context \(name)"
         console.note("Next, in a directory with a compose file: \(sctl) deploy".singleLine)
         console.note("To add another server: \(sctl) node add USER@HOST".singleLine)
+    }
+
+    private func restore(from storage: BackupStorage, on host: RemoteHost, context: String) async throws -> BackupInfo {
+        var request = BackupRestoreClusterRequest()
+        request.storage = storage
+        request.at = at ?? ""
+        request.rehearsal = rehearsal
+        func call() async throws -> BackupEvent {
+            let progress = BackupProgress(console)
+            defer { progress.finish() }
+            var last = BackupEvent()
+            try await withClient(.context(context), limit: nil) { client in
+                try await client.backups.restoreCluster(request) { event in
+                    progress.show(event)
+                    last = event
+                }
+            }
+            return last
+        }
+        var result = try await call()
+        if result.needsRestart {
+            console.note("Restarting Stellar with the cluster's certificate authority")
+            try host.run("start", ["restart"])
+            result = try await call()
+        }
+        guard result.hasBackup else { throw Failure("the restore did not finish; run this command again to continue") }
+        return result.backup
+    }
+
+    private func reportRestore(of backup: BackupInfo, on installer: NodeInstaller, context: String) {
+        let outcome = "Restored backup \(backup.id) on \(installer.name). You are logged in (context \(context))."
+        report(installer.name, "restored", outcome.singleLine)
+        guard !rehearsal else {
+            console.note(
+                "This rehearsal makes no backups, sends no alerts, orders no certificates and runs no schedules."
+            )
+            return console.note("To return to the real cluster: sctl context use NAME")
+        }
+        console.note("Nightly backups are on. Next, point your DNS records at this server.")
+        console.note("To use an existing login: sctl login --addr \(installer.address) ~/.config/stellar/login")
+        console.note("To add another server: sctl node add USER@HOST")
     }
 }

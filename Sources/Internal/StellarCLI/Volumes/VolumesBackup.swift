@@ -82,8 +82,11 @@ struct VolumesRestore: Verb {
         guard isatty(STDIN_FILENO) == 0 else {
             throw Failure("stdin is a terminal; give it an archive: sctl volumes restore … < data.tar")
         }
+        var input = stat()
+        let isFile = fstat(STDIN_FILENO, &input) == 0 && input.st_mode & S_IFMT == S_IFREG
+        let size = isFile ? UInt64(clamping: input.st_size) : 0
         let outcome = try await withClient(limit: nil) { client in
-            try await client.volumes.restore(argument.name, on: node ?? "") { call in
+            try await client.volumes.restore(argument.name, on: node ?? "", size: size) { call in
                 var bytes = [UInt8](repeating: 0, count: Self.chunk)
                 while true {
                     let count = read(STDIN_FILENO, &bytes, bytes.count)

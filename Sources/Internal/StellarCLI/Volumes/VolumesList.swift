@@ -23,6 +23,8 @@ struct VolumesList: Verb {
             USE is 'used' if a replica mounts the volume, 'stopped' if its service is stopped or scaled down, and \
             'unused' if no service refers to it. It is 'unknown' if the contacted node cannot tell yet.
 
+            LAST FREEZE is how long the replicas were last paused for a standby copy or a backup.
+
             With --trash, PRIMARY shows whether the data was the primary when it was deleted, replaced or moved.
 
             EXAMPLES:
@@ -69,11 +71,12 @@ struct VolumesList: Verb {
 
     /// - Parameter now: seconds since 1970.
     static func table(_ volumes: [VolumeVolume], now: Int64) -> String {
-        var table = Table(["VOLUME", "NODE", "ROLE", "USE", "DATA AGE", "SIZE"], minimumWidth: 8)
+        var table = Table(["VOLUME", "NODE", "ROLE", "USE", "DATA AGE", "SIZE", "LAST FREEZE"], minimumWidth: 8)
         for volume in volumes {
             let age = volume.hasUpdatedAt ? volume.updatedAt.age(now: now) : "-"
             let size = volume.hasSize ? HumanSize.format(volume.size) : "-"
-            table.add([volume.id, volume.node, volume.role.word, volume.use.word, age, size])
+            let freeze = volume.hasLastFreezeMs ? GoDuration.format(.milliseconds(volume.lastFreezeMs)) : "-"
+            table.add([volume.id, volume.node, volume.role.word, volume.use.word, age, size, freeze])
         }
         return table.text
     }

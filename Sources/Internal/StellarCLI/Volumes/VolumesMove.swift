@@ -9,7 +9,7 @@ struct VolumesCopy: Verb {
         abstract: "Create or update a copy of a volume on another node.",
         usage: "sctl [global options] volumes copy <name> --to <node>",
         discussion: """
-            Replicas keep running, and are frozen only while the last changes are sent. The copy is crash-consistent, \
+            Replicas keep running, and are frozen for at most "max_freeze" (2s by default). The copy is crash-consistent, \
             like a disk after a power failure. Replicas do not use it until you run 'sctl volumes promote'. To keep \
             copies up to date automatically, set "standby" in the app file.
 

@@ -15,8 +15,11 @@ struct VolumesPromote: Verb {
         usage: "sctl [global options] volumes promote <name> [--node <node>] [--yes]",
         discussion: """
             Use this command if the primary is lost. Replicas start on the copy, so they lose any writes since it was \
-            last updated. The old primary and the other standby copies are kept and listed as diverged. A node \
-            cannot hold a new standby copy until you delete its diverged data.
+            last updated. The old primary is kept and listed as diverged. So is a copy that is newer than the \
+            promoted one, until a new copy replaces it and moves it to the trash.
+
+            After a reboot, a primary that has standby copies waits until it reaches another node. To start it \
+            without waiting, promote it on its own node.
 
             EXAMPLES:
               sctl volumes promote shop.data        # Show what would be lost

@@ -59,6 +59,13 @@ struct ClusterService: Sendable {
                         .health
                     response.problems = volumes.problems
                     response.warnings = volumes.warnings
+                    if let backups = BackupStatus(in: cluster.store) {
+                        let now = cluster.clock.unixSeconds
+                        response.backups = backups.summary(now: now)
+                        if let problem = backups.problem(now: now) {
+                            response.problems.append("\(problem) See: sctl backups list")
+                        }
+                    }
                 }
                 return response
             },

@@ -27,10 +27,11 @@ struct MonitorService: Sendable {
                     try await history(request)
                 },
                 .unary(StellarMethods.Monitor.risks) { (_: Google_Protobuf_Empty, caller) in
-                    let risks = await monitor.snapshot().risks.filter {
+                    let snapshot = await monitor.snapshot()
+                    let risks = snapshot.risks.filter {
                         caller.covers(Selection(app: String($0.subject.prefix { $0 != "." })))
                     }
-                    return MonitorRisksResponse.with { $0.risks = risks }
+                    return MonitorRisksResponse.with { $0.risks = risks + [snapshot.totalLossRisk] }
                 },
                 .unary(StellarMethods.Monitor.alerts) { (_: Google_Protobuf_Empty, caller) in
                     let alerts = await monitor.snapshot().alerts.filter { alert in

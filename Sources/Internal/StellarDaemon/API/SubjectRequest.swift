@@ -19,6 +19,7 @@ extension ApplicationRolloutRequest: SubjectRequest { var subject: String { name
 extension ApplicationScaleRequest: SubjectRequest { var subject: String { name } }
 extension ApplicationStartRequest: SubjectRequest { var subject: String { name } }
 extension ApplicationStopRequest: SubjectRequest { var subject: String { name } }
+extension BackupRestoreRequest: SubjectRequest { var subject: String { name } }
 extension ClusterEvictRequest: SubjectRequest { var subject: String { node } }
 extension ClusterForgetRequest: SubjectRequest { var subject: String { node } }
 extension ClusterScheduleRequest: SubjectRequest {

@@ -255,6 +255,9 @@ struct AppExplainer {
         let node = picture.node(name)
         let status = picture.status(id, on: name)
         guard node.isAvailable else { return [waiting(id, for: node, status, desired)] }
+        if let hold = desired.restore, desired.isHeld(id) {
+            return ["\(id) on \(name) is waiting: \(hold.explanation)."]
+        }
         if desired.isHeld(id) { return ["\(id) on \(name) is waiting for its dependencies or pre_start steps."] }
         if desired.app.service(named: id.service)?.job != nil, let status {
             let state = status.state == .known(.running) ? "\(status.reason) is in progress" : status.reason

@@ -98,7 +98,7 @@ struct DatastoreService: Sendable {
                     throw RPCError(
                         .resourceExhausted,
                         "the backup is too large (\(response.data.count) bytes; the limit is "
-                            + "\(Self.maximumResponseBytes)); copy the data directory instead"
+                            + "\(Self.maximumResponseBytes)); use sctl backups instead"
                     )
                 }
                 if let key = keys.all.first { await share(backupKey: key) }

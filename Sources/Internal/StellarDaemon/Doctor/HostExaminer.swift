@@ -14,6 +14,8 @@ struct HostExaminer: Sendable {
     private static let programFolders = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
     private static let proxy = "caddy (for the proxy)"
     private static let rsync = "rsync (to copy and move volumes)"
+    private static let restic = "restic (for backups)"
+    private static let ssh = "ssh (for backups over SFTP)"
     private static let zstd = "zstd (to restore zstd archives)"
     private static let attemptLimit = Duration.seconds(10)
     /// The timeout for the daemon's health report.
@@ -142,10 +144,12 @@ struct HostExaminer: Sendable {
             (Self.proxy, host, "apt-get install caddy; systemctl disable --now caddy"),
             ("bwrap (to read and delete volumes safely)", "/usr/bin:/bin", "apt-get install bubblewrap"),
             (Self.rsync, "/usr/bin:/bin", "apt-get install rsync"),
+            (Self.restic, "/usr/local/bin:/usr/bin:/bin", "apt-get install restic"),
+            (Self.ssh, "/usr/bin:/bin", "apt-get install openssh-client"),
             (Self.zstd, "/usr/bin:/bin", "apt-get install zstd"),
         ].map { name, folders, remedy in
             let isThere = ProgramSearch.path(of: String(name.prefix { $0 != " " }), in: folders) != nil
-            let isOptional = [Self.proxy, Self.rsync, Self.zstd].contains(name)
+            let isOptional = [Self.proxy, Self.rsync, Self.restic, Self.ssh, Self.zstd].contains(name)
             return .init(name: name, remedy: remedy, isThere: isThere, isOptional: isOptional)
         }
     }

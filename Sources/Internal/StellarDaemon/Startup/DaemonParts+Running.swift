@@ -1,6 +1,7 @@
 import Logging
 import ServiceLifecycle
 import StellarAgent
+import StellarBackup
 import StellarCore
 import StellarNet
 import StellarNode
@@ -72,6 +73,7 @@ extension DaemonParts {
             loop { [traffic] in await traffic.ports.run() }, loop { [traffic] in await traffic.services.run() },
             runtime.guards,
             loop { [runtime] in await runtime.images.run() },
+            loop { [backups] in await backups?.run() },
             loop { await ProcessMemory.returnFreed(every: .seconds(10)) },
             MonitorKeeper(monitor: monitor, context: context),
             ReloadService(server: api.servers[0], logger: context.logger("rpc")), GossipService(gossip: gossip),

@@ -1,4 +1,5 @@
 import StellarAgent
+import StellarBackup
 import StellarCore
 import StellarMonitoring
 import StellarNode
@@ -20,7 +21,9 @@ extension DaemonParts {
             gossip: cluster.gossip,
             peers: { [operations] in await operations.nodes().filter { !$0.isSelf && $0.status == .alive } }
         )
+        let backups = backups.map { BackupService(backups: $0, cluster: operations, permissions: control.permissions) }
         return clusterServices(health) + appServices + monitoringServices(health) + nodeServices(health)
+            + (backups.map { [$0.service, $0.peerService] } ?? [])
     }
 
     private func monitoringServices(_ health: HealthService) -> [RPCService] {
@@ -147,10 +150,10 @@ extension DaemonParts {
         ReplicaLogs(cluster: operations, files: network.files, cache: runtime.reconciler.cache, content: content)
     }
 
-    private var replicaService: ReplicaService {
-        let cache = runtime.reconciler.cache
-        let search = ReplicaSearch(own: operations.own.id, cache: cache)
-        let temporary = TemporaryContainers(
+    private var search: ReplicaSearch { ReplicaSearch(own: operations.own.id, cache: runtime.reconciler.cache) }
+
+    private var temporary: TemporaryContainers {
+        TemporaryContainers(
             prepare: { [reconciler = runtime.reconciler] in try await reconciler.prepare(temporary: $0, $1) },
             make: { [reconciler = runtime.reconciler] in try await reconciler.make(temporary: $0) },
             remove: { [reconciler = runtime.reconciler] in await reconciler.remove(temporary: $0) },
@@ -158,17 +161,38 @@ extension DaemonParts {
                 await addresses.address(of: $0.description, node: own)
             }
         )
-        return ReplicaService(
+    }
+
+    private var commands: ReplicaCommands {
+        ReplicaCommands(
+            cluster: operations,
+            search: search,
+            runtime: runtime.runtime,
+            temporary: temporary,
+            volumes: runtime.reconciler.volumes,
+            reservations: runtime.port.reservations
+        )
+    }
+
+    var backupContext: BackupContext {
+        BackupContext(
+            cluster: operations,
+            apps: apps,
+            reconciler: runtime.reconciler,
+            volumes: runtime.volumes,
+            images: runtime.images,
+            commands: commands,
+            access: control.access,
+            dataDirectory: context.configuration.dataDirectory,
+            logger: context.logger("backups")
+        )
+    }
+
+    private var replicaService: ReplicaService {
+        ReplicaService(
             logs: logs(.output),
             events: logs(.events),
-            commands: ReplicaCommands(
-                cluster: operations,
-                search: search,
-                runtime: runtime.runtime,
-                temporary: temporary,
-                volumes: runtime.reconciler.volumes,
-                reservations: runtime.port.reservations
-            ),
+            commands: commands,
             connections: ReplicaConnections(
                 cluster: operations,
                 search: search,

@@ -1,5 +1,6 @@
 import StellarAPI
 import StellarAgent
+import StellarBackup
 import StellarCore
 import StellarMonitoring
 import StellarNet
@@ -25,6 +26,8 @@ struct DaemonParts: Sendable {
     var control: AccessControl
     var monitor: ClusterMonitor
     var bearerTokens: BearerTokens
+    /// Set last, because it uses most of the other parts.
+    var backups: BackupCoordinator?
 
     var apps: Orchestrator { runtime.controlPlane.orchestrator }
 
@@ -38,7 +41,7 @@ struct DaemonParts: Sendable {
         let runtime = RuntimeArea.make(context, disk, network, gossip: cluster.gossip, traffic: traffic, leases: leases)
         let storeClients = try ClusterArea.storeClients(context, operations)
         disk.store.connect(storeClients)
-        return DaemonParts(
+        var parts = DaemonParts(
             context: context,
             cluster: cluster,
             disk: disk,
@@ -56,6 +59,9 @@ struct DaemonParts: Sendable {
             monitor: monitor(context, agent: runtime.reconciler, traffic: traffic),
             bearerTokens: BearerTokens(store: disk.store, cluster: context.identity?.own.cluster, clock: context.clock)
         )
+        parts.backups = BackupCoordinator(context: parts.backupContext)
+        context.problems.register(.node) { disk.store.restoreProblems }
+        return parts
     }
 
     private static func traffic(

@@ -6,13 +6,13 @@ import StellarState
 package import StellarSystem
 import Synchronization
 
-/// Freezes containers for the final pass of a copy, and makes sure that they are thawed again.
+/// Freezes containers to complete a capture, and makes sure that they are thawed again.
 package final class ContainerFreezer: Sendable {
     private static let retryDelay = Duration.seconds(1)
 
     private let runtime: ContainerRuntime
     /// The directory with a marker file for each container that may be frozen, so that the daemon can thaw it after a
-    /// restart.
+    /// restart if its watchdog was killed too.
     private let directory: String
     private let clock: HostClock
     private let logger: Logger
@@ -37,25 +37,65 @@ package final class ContainerFreezer: Sendable {
         return wasFrozen() ? nil : result
     }
 
-    func whileFrozen<Result: Sendable>(
+    /// See `VolumePort.whileFrozen(_:atMost:_:)`. Nothing is frozen until every container is locked and has a watchdog.
+    func whileFrozen(
         _ containers: [ContainerID],
-        _ body: @Sendable () async throws -> Result
-    ) async throws -> Result {
-        guard let id = containers.first else { return try await body() }
+        atMost limit: Duration,
+        watchdogs: [ContainerID: FreezeWatchdog] = [:],
+        _ body: @escaping @Sendable () async throws -> Void
+    ) async throws -> Duration? {
+        guard let id = containers.first else { return try await freeze(watchdogs, atMost: limit, body) }
         return try await lock.withLock(id) {
             try await runtime.holdingCommands(in: id.description) {
-                let result: Swift.Result<Result, any Error>
+                var watchdogs = watchdogs
+                watchdogs[id] = try await runtime.freezeWatchdog(for: id.description)
+                let rest = Array(containers.dropFirst())
+                let result: Result<Duration?, any Error>
                 do {
-                    // Do not let a cancellation interrupt this, or the freeze could take effect after the thaw.
-                    try await Task { try await freeze(id) }.value
-                    result = .success(try await whileFrozen(Array(containers.dropFirst()), body))
+                    result = .success(try await whileFrozen(rest, atMost: limit, watchdogs: watchdogs, body))
                 } catch {
                     result = .failure(error)
                 }
-                if await !Task(operation: { await thaw(id) }).value { thawInBackground(id) }
+                await watchdogs[id]?.dismiss()
                 return try result.get()
             }
         }
+    }
+
+    private func freeze(
+        _ watchdogs: [ContainerID: FreezeWatchdog],
+        atMost limit: Duration,
+        _ body: @escaping @Sendable () async throws -> Void
+    ) async throws -> Duration? {
+        var start = clock.now
+        var failure: (any Error)?
+        do {
+            for id in watchdogs.keys { try await markFrozen(id) }
+            start = clock.now
+            // The group waits for both tasks, so a freeze cannot take effect after the thaw.
+            try await withThrowingTaskGroup(of: Void.self) { [clock, start] group in
+                group.addTask {
+                    for watchdog in watchdogs.values { try await watchdog.freeze(for: start + limit - clock.now) }
+                    try await body()
+                    guard watchdogs.values.allSatisfy(\.isFrozen) else {
+                        throw StellarError(.aborted, "a container was stopped or resumed during its freeze; try again")
+                    }
+                }
+                group.addTask {
+                    try await clock.sleep(for: limit)
+                    throw CancellationError()
+                }
+                defer { group.cancelAll() }
+                try await group.next()
+            }
+        } catch {
+            failure = error
+        }
+        let isLate = clock.now - start >= limit
+        for id in watchdogs.keys where await !Task(operation: { await thaw(id) }).value { thawInBackground(id) }
+        if isLate { return nil }
+        if let failure { throw failure }
+        return min(clock.now - start, limit)
     }
 
     /// Thaws the containers that an earlier daemon left frozen.
@@ -66,7 +106,7 @@ package final class ContainerFreezer: Sendable {
         }
     }
 
-    private func freeze(_ id: ContainerID) async throws {
+    private func markFrozen(_ id: ContainerID) async throws {
         thawedAt.withLock { $0[id] = .some(nil) }
         try await VolumeFolders.blocking { [directory] in
             mkdir(directory, 0o700)
@@ -74,7 +114,6 @@ package final class ContainerFreezer: Sendable {
             guard file >= 0 else { throw VolumeFolders.failure("create", "\(directory)/\(id)") }
             close(file)
         }
-        try await runtime.freeze(id.description)
     }
 
     /// - Returns: false if the container may still be frozen.

@@ -22,8 +22,8 @@ package final class ImageKeeper: Sendable {
         var unusedSince: [ImageReference: ContinuousClock.Instant] = [:]
         /// The images of each history entry, so that it is decoded only once.
         var revisions: [StoreKey: (stamp: StoreStamp, app: String, images: [String])] = [:]
-        /// The images that are being pushed, and whose tags are not stored yet.
-        var arriving: [ImageReference] = []
+        /// The images that are being pushed, backed up or restored.
+        var protected: [ImageReference] = []
     }
 
     package let exchange: ImageExchange
@@ -100,11 +100,16 @@ package final class ImageKeeper: Sendable {
 
     // MARK: Copies
 
-    /// Protects an image from the cleanup while `body` stores it and its tag.
-    func receiving<Result>(_ image: ImageReference, _ body: () async throws -> Result) async rethrows -> Result {
-        state.withLock { $0.arriving.append(image) }
+    /// Protects images from the cleanup while `body` stores or reads them.
+    package func protecting<Result>(
+        _ images: [ImageReference],
+        _ body: () async throws -> Result
+    ) async rethrows -> Result {
+        state.withLock { $0.protected += images }
         defer {
-            state.withLock { state in _ = state.arriving.firstIndex(of: image).map { state.arriving.remove(at: $0) } }
+            state.withLock { state in
+                for image in images { _ = state.protected.firstIndex(of: image).map { state.protected.remove(at: $0) } }
+            }
         }
         return try await body()
     }
@@ -189,7 +194,7 @@ package final class ImageKeeper: Sendable {
         let images = try await runtime.images(withSizes: withSizes).filter { $0.labels[ContentLabels.managed] != nil }
         guard !images.isEmpty else { return [] }
         var kept = Set(try await runtime.containers(filters: []).compactMap { ImageReference($0.image) })
-        kept.formUnion(state.withLock { $0.arriving })
+        kept.formUnion(state.withLock { $0.protected })
         for (tag, image) in store.pushedImages where !deletedTags.contains(tag.description) {
             kept.insert(tag.pinned(to: image.digest))
         }

@@ -48,7 +48,7 @@ package final class ImagePush: ContentSource {
         options.peers = PeerContent(exchange: exchange, image: tag, domain: isAdmin ? "" : tag.domain)
         let target = Descriptor(mediaType: start.mediaType, digest: digest, size: start.size)
         var result = ImagesPushResult()
-        try await keeper.receiving(image) {
+        try await keeper.protecting([image]) {
             result.image.size = try await exchange.runtime.receive(
                 tag,
                 target: target,

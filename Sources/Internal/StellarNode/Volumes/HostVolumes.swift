@@ -75,6 +75,14 @@ package struct HostVolumes: VolumePort {
     package func trashed() async throws -> [TrashedVolume] { try await onDisk { try $0.trashed() } }
     package func isLowOnSpace() async -> Bool { (try? await onDisk { $0.isLowOnSpace() }) ?? false }
 
+    package func withRoom(
+        for bytes: UInt64,
+        of volume: VolumeID,
+        _ body: @escaping @Sendable () async throws -> Void
+    ) async throws {
+        try await folders.withRoom(for: bytes, describedAs: "volume \(volume)", body)
+    }
+
     package func install(_ source: VolumeSource, as status: VolumeStatus, displaced: DisplacedData) async throws {
         if status.role == .primary {
             // Only a new container fills a blank volume, and checks that its subpath is not a link.
@@ -129,11 +137,20 @@ package struct HostVolumes: VolumePort {
         }
     }
 
-    package func whileFrozen<Result: Sendable>(
+    package func whileFrozen(
         _ containers: [ContainerID],
-        _ body: @Sendable () async throws -> Result
+        atMost limit: Duration,
+        _ body: @escaping @Sendable () async throws -> Void
+    ) async throws -> Duration? {
+        try await freezer.whileFrozen(containers, atMost: limit, body)
+    }
+
+    package func withCapture<Result>(
+        of volumes: [VolumeID],
+        token: String,
+        _ body: (any CapturePort) async throws -> Result
     ) async throws -> Result {
-        try await freezer.whileFrozen(containers, body)
+        try await uploader.withCapture(of: volumes, token: token) { try await body($0) }
     }
 
     package func send(
@@ -219,6 +236,7 @@ package protocol VolumeContainers: Sendable {
 }
 
 extension ContainerRuntime: VolumeContainers {}
+extension VolumeCapture: CapturePort {}
 
 /// Connects to the nodes that receive volumes.
 package protocol VolumeReceivers: Sendable {

@@ -53,8 +53,7 @@ private struct RemoteReceiver: TransferReceiver {
             return try await body()
         } catch {
             try Task.checkCancellation()
-            let cause = StellarError(of: error)
-            throw StellarError(cause.code, "cannot copy volume \(transfer.volume) to \(node.id): \(cause.message)")
+            throw VolumeTransfer.failure(of: transfer.volume, to: node.id, error)
         }
     }
 }

@@ -70,8 +70,15 @@ struct VolumeDisk: Sendable {
     }
 
     func isLowOnSpace() -> Bool {
-        guard let space = DiskSpace(at: directory) else { return false }
-        return space.freeBytes < space.totalBytes / 10 || space.freeInodes < space.totalInodes / 20
+        // Staged data is about to be deleted if the disk is this full, and the trash must not make room for it. The second
+        // measurement covers data that was deleted during the search.
+        folders.room?.isLow == true && !hasStagedData && folders.room?.isLow == true
+    }
+
+    private var hasStagedData: Bool {
+        ((try? VolumeFolders.names(in: folders.staging)) ?? []).contains {
+            (try? VolumeFolders.names(in: "\(folders.staging)/\($0)"))?.isEmpty == false
+        }
     }
 
     // MARK: Changes

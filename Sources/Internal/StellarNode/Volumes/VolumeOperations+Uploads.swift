@@ -16,6 +16,8 @@ import SwiftProtobuf
 extension VolumeOperations {
     /// The number of files that one response asks for.
     private static let batchSize = 10_000
+    /// An upload of up to this many bytes may use the disk's reserve, so that a fix can be deployed to a nearly full node.
+    private static let smallSeedSize: UInt64 = 4 << 20
 
     /// Compares a seed with a volume, and stores it.
     package func seed(
@@ -113,6 +115,9 @@ extension VolumeOperations {
                 .resourceExhausted,
                 "volume \(start.name) needs \(HumanSize.format(size)), but \(own) has \(HumanSize.format(free)) left"
             )
+        }
+        if size > Self.smallSeedSize {
+            try await host.folders.checkRoom(for: size, describedAs: "volume \(start.name)")
         }
         while let batch = missing.prefix(Self.batchSize).nonEmpty {
             missing.removeFirst(batch.count)

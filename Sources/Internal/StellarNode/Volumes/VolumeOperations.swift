@@ -104,9 +104,10 @@ package struct VolumeOperations: Sendable {
             var first = VolumeRestoreRequest()
             first.start.name = "\(id)"
             first.start.node = node
+            first.start.size = start.size
             return try await cluster.relay(StellarMethods.Volumes.restore, to: node, first, requests, responses)
         }
-        try await keeper.restore(id) { token in
+        try await keeper.restore(id, size: start.size) { token in
             var iterator = requests.makeAsyncIterator()
             try await host.unpack(id, token: token) { try await iterator.next()?.content.map(ArchivePart.init) }
         }

@@ -107,7 +107,9 @@ package struct VolumesView: Sendable {
             row.node = claim.node ?? ""
             row.role = role
             if let index = others.firstIndex(where: { $0.node == claim.node && $0.status.fulfils(claim) }) {
-                row.createdAt.seconds = others.remove(at: index).status.createdAt
+                let status = others.remove(at: index).status
+                row.createdAt.seconds = status.createdAt
+                if let time = status.lastFreezeMilliseconds { row.lastFreezeMs = time }
             }
             rows.append(row)
         }

@@ -23,6 +23,8 @@ package enum AppCommand: Sendable, Hashable, Codable {
     /// Adds one replica on a given node. This exists for compatibility with the API of the original Stellar.
     case addReplica(ContainerID, Service, node: String)
     case rollout(String, RolloutChange)
+    /// One step of a restore from a backup.
+    indirect case restore(String, RestoreStep)
 
     package enum RolloutChange: String, Sendable, Hashable, Codable {
         case pause, resume, undo
@@ -44,7 +46,7 @@ package enum AppCommand: Sendable, Hashable, Codable {
         switch self {
         case .deploy(let app, _), .update(let app, _), .rollback(let app, _, _): app.name
         case .scale(let name, _), .stop(let name), .start(let name), .delete(let name), .rollout(let name, _): name
-        case .changeSecret(let app, _, _): app
+        case .changeSecret(let app, _, _), .restore(let app, _): app
         case .addReplica(let id, _, _): id.description
         }
     }
@@ -63,7 +65,7 @@ package enum AppCommand: Sendable, Hashable, Codable {
     var occasion: Occasion {
         switch self {
         case .deploy, .rollback, .addReplica: .requested
-        case .update, .changeSecret, .scale, .stop, .start, .delete, .rollout: .noticed
+        case .update, .changeSecret, .scale, .stop, .start, .delete, .rollout, .restore: .noticed
         }
     }
 
@@ -72,6 +74,7 @@ package enum AppCommand: Sendable, Hashable, Codable {
         switch self {
         case .deploy: "deploy"
         case .update: "update"
+        case .restore: "restore from a backup"
         case .changeSecret(_, let secret, _): "set secret \(secret)"
         case .rollback(_, _, let revision): "rollback to \(revision)"
         case .scale(_, let replicas):
@@ -110,7 +113,7 @@ package enum AppCommand: Sendable, Hashable, Codable {
             var app = current?.app
             app?.pinSecrets(to: [secret: version])
             return app
-        case .scale, .stop, .start, .delete, .addReplica, .rollout: return nil
+        case .scale, .stop, .start, .delete, .addReplica, .rollout, .restore: return nil
         }
     }
 
@@ -148,7 +151,7 @@ package enum AppCommand: Sendable, Hashable, Codable {
                 service.replicas = replicas
                 return service
             }
-        case .rollback, .changeSecret, .stop, .delete, .rollout: return []
+        case .rollback, .changeSecret, .stop, .delete, .rollout, .restore: return []
         }
         return services.filter { current?.images[$0.image] == nil }
     }
@@ -176,7 +179,9 @@ package enum AppCommand: Sendable, Hashable, Codable {
         func deploy(images: [String: String]) throws -> DesiredApp? {
             try spec(given: current).map { try DesiredApp(deploying: $0, images: images, over: current, with: inputs) }
         }
+        try checkAllowed(during: current?.restore)
         switch self {
+        case .restore(_, let step): return try step.apply(to: current, named: app, now: inputs.now)
         case .deploy:
             var next = try deploy(images: inputs.digests)
             for service in startedSpec(given: current)?.services ?? []
@@ -210,6 +215,13 @@ package enum AppCommand: Sendable, Hashable, Codable {
             return next
         case .rollout(_, let change): return try existing().changingRollout(change, inputs.placement)
         }
+    }
+
+    /// Refuses a command that could start a service on data that is only partly restored.
+    private func checkAllowed(during hold: RestoreHold?) throws {
+        if case .restore = self { return }
+        guard let hold, self != .delete(app) else { return }
+        throw AppError(.failedPrecondition, "\(hold.explanation). To give up instead: sctl rm \(app)")
     }
 
     private func resize(_ current: DesiredApp, with inputs: Inputs) throws -> DesiredApp {

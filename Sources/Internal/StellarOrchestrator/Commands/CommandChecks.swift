@@ -14,6 +14,7 @@ struct CommandChecks {
         let current = cache.apps[command.app]
         switch command {
         case .scale, .stop, .start: return
+        case .restore: return try requester.requireAdmin(because: "a restore replaces data")
         case .rollout: return try requester.checkAccess(toExisting: current)
         case .addReplica(let id, let service, _):
             return try requester.checkAccess(to: App(name: id.app, services: [service]))
@@ -92,7 +93,7 @@ struct CommandChecks {
     }
 
     /// Throws if another app already uses one of the app's host names or ports, or if the proxy would reject its settings.
-    private func checkConflicts(of app: App) async throws {
+    func checkConflicts(of app: App) async throws {
         if let (host, holder) = ProxyRoutes.holder(of: app, among: context.cache.current.apps.values) {
             throw AppError(
                 .alreadyExists,

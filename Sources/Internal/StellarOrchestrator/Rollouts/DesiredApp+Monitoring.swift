@@ -34,7 +34,9 @@ extension DesiredApp {
     var updatedReplicas: [RolloutGate.Replica] {
         let (old, pinned) = (rollout?.slots ?? [], pinned)
         let former = (rollout?.former ?? []).map { $0.app.pinned(to: $0.images) }
-        let changing = pinned.services.filter { $0.job == nil && rollout?.stages[$0.name] == nil }.filter { service in
+        let changing = pinned.services.filter {
+            $0.job == nil && rollout?.stages[$0.name] == nil && !isRestoring($0.name)
+        }.filter { service in
             old.contains { $0.service == service.name }
                 || former.contains { $0.service(named: service.name) != service }
         }

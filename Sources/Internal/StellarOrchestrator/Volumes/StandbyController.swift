@@ -15,12 +15,16 @@ actor StandbyController {
     private static let period = Duration.seconds(5)
     /// The longest wait before retrying a failed update of a standby copy.
     private static let retryDelay = Duration.seconds(60)
+    /// The longest wait after an update that needed too long a freeze or too much disk space, unless the interval is longer.
+    private static let maximumBackoff = Duration.seconds(3600)
 
     private let context: OrchestratorContext
     private nonisolated let controller: Controller
     /// When each copy is next due. This uses the monotonic clock, so a wrong wall clock cannot stop the updates.
     private var due: [Copy: ContinuousClock.Instant] = [:]
     private var failures: [Copy: String] = [:]
+    /// The last wait of each copy that is over its budget, and the `max_freeze` that it had then.
+    private var backoffs: [Copy: (delay: Duration, maxFreeze: Duration?)] = [:]
 
     init(context: OrchestratorContext) {
         self.context = context
@@ -53,30 +57,46 @@ actor StandbyController {
                 let tied = desired.volumes(tiedTo: report.volume)
                 let group = reports.filter { tied.contains($0.volume) }
                 done.formUnion(tied)
-                for node in targets(for: group, count: policy.copies, among: nodes) {
+                var missing = policy.copies
+                for node in targets(for: group, among: nodes) where missing > 0 {
                     let copy = Copy(volume: report.volume, node: node)
                     wanted.insert(copy)
                     await update(copy, of: group.map(\.volume), every: policy.every)
+                    // The next node takes the place of one that has no room.
+                    if !VolumeTransfer.isLackOfRoom(failures[copy] ?? "", on: node) { missing -= 1 }
                 }
             }
         }
+        backoffs = backoffs.filter { wanted.contains($0.key) }
         due = due.filter { wanted.contains($0.key) }
         failures = failures.filter { wanted.contains($0.key) }
     }
 
-    /// Chooses up to `count` nodes to keep standby copies of the volumes in `group`. Nodes with the newest copies come
+    /// The nodes that can keep standby copies of the volumes in `group`. Nodes with the newest copies come
     /// first, and other nodes follow in a stable order.
-    private func targets(for group: [VolumeReport], count: Int, among nodes: [NodeView]) -> [String] {
-        let blocked = Set(group.flatMap { report in report.others.filter { !report.copies.contains($0) } }.map(\.node))
+    private func targets(for group: [VolumeReport], among nodes: [NodeView]) -> [String] {
+        let diverged = group.flatMap { report in
+            report.others.filter { !report.copies.contains($0) }.map {
+                (node: $0.node, isReplaceable: report.primary?.passedOver($0.status) == true)
+            }
+        }
+        let blocked = Set(diverged.filter { !$0.isReplaceable }.map(\.node))
+        let lastResort = Set(diverged.map(\.node))
         let candidates = AppLeaders.ranking(for: "\(group[0].volume)", among: nodes, preferring: nil).filter {
             $0 != context.node.id && !blocked.contains($0) && context.store.reasonAgainst($0) == nil
         }
         let holders = group[0].copies.map(\.node).filter(candidates.contains)
-        return Array((holders + candidates.filter { !holders.contains($0) }).prefix(count))
+        let ranked = holders + candidates.filter { !holders.contains($0) }
+        return ranked.filter { !lastResort.contains($0) } + ranked.filter(lastResort.contains)
     }
 
     private func update(_ copy: Copy, of volumes: [VolumeID], every interval: Duration) async {
         let start = context.clock.now
+        let maxFreeze = context.cache.current.apps[copy.volume.app]?.maxFreeze(of: volumes)
+        if let backoff = backoffs[copy], backoff.maxFreeze != maxFreeze {
+            backoffs[copy] = nil
+            due[copy] = nil
+        }
         guard due[copy] ?? start <= start else { return }
         do {
             try await VolumeCommands(context: context).perform(.copy(to: copy.node), volumes, on: context.node.id) {
@@ -84,10 +104,16 @@ actor StandbyController {
             }
             due[copy] = start + interval
             failures[copy] = nil
+            backoffs[copy] = nil
         } catch {
             guard !Task.isCancelled else { return }
             let reason = StellarError(of: error).message
-            due[copy] = context.clock.now + min(interval, Self.retryDelay)
+            var delay = min(interval, Self.retryDelay)
+            if StellarError(of: error).code == .resourceExhausted {
+                delay = max(interval, min(backoffs[copy].map { $0.delay * 2 } ?? interval, Self.maximumBackoff))
+                backoffs[copy] = (delay, maxFreeze)
+            }
+            due[copy] = context.clock.now + delay
             if failures.updateValue(reason, forKey: copy) != reason {
                 context.logger.warning(
                     "cannot update a standby copy",

@@ -164,6 +164,13 @@ package struct VolumeCommands: Sendable {
         let available = await context.nodes().availableIDs
         let first = all.first { $0.condition != .ready } ?? all[0]
         let newest = first.condition == .conflict ? nil : first.others.first { available.contains($0.node) }?.node
+        let own = context.node.id
+        let isHome = all.allSatisfy { $0.condition == .ready && $0.primary?.node == own }
+        if isHome, node ?? newest ?? own == own, !context.store.hasExchanged,
+            all.contains(where: { !$0.copies.isEmpty })
+        {
+            return try await startWithoutSync(all, isConfirmed: isConfirmed)
+        }
         guard let node = node ?? newest else {
             let problem = first.condition == .conflict ? first.problem(now: context.clock.unixSeconds) : nil
             throw AppError(
@@ -188,6 +195,21 @@ package struct VolumeCommands: Sendable {
             return "volume \(report.volume) will continue from \(source), \(writes)"
         }
         return try await replacePrimary(of: group, by: .promote, on: node, losses: losses, isConfirmed: isConfirmed)
+    }
+
+    /// Uses this node's primaries, which are waiting for a sync with another node. The claims do not change, so a promotion
+    /// that this node has missed still wins.
+    private func startWithoutSync(_ group: [VolumeReport], isConfirmed: Bool) async throws -> Outcome {
+        let outcome = Outcome(volumes: group.map(\.volume), node: context.node.id)
+        guard isConfirmed else {
+            throw AppError(
+                .failedPrecondition,
+                "nothing was changed, because this can lose data: if a copy of volume \(group[0].volume) was promoted, "
+                    + "new writes on \(outcome.node) will end up as diverged data. To continue, add --yes"
+            )
+        }
+        try await perform(.confirm, outcome.volumes, on: outcome.node) { _ in }
+        return try await start(outcome, leaving: group)
     }
 
     /// Replaces the selected volumes with empty ones. If some of them have no usable primary, only those are replaced.

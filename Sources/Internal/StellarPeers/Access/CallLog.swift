@@ -64,9 +64,14 @@ package struct CallLog: Sendable {
         StellarMethods.Access.removeNode: "removed node",
         StellarMethods.Access.changeGossipKey: "rotated the gossip key",
         StellarMethods.Access.changeAuthority: "rotated the certificate authority",
+        StellarMethods.Backups.setup: "changed the backup settings",
+        StellarMethods.Backups.run: "made a backup",
+        StellarMethods.Backups.verify: "verified the backups",
+        StellarMethods.Backups.restore: "restored a backup of",
         StellarMethods.Cluster.evict: "evicted node",
         StellarMethods.Cluster.forget: "forgot node",
         StellarMethods.Cluster.changeQuarantine: "reviewed quarantined changes",
+        StellarMethods.Backups.restoreCluster: "ran a restore of the cluster",
         StellarMethods.Cluster.schedule: "changed the scheduling of",
         StellarMethods.Dashboard.publish: "changed the dashboard's host name",
         StellarMethods.Images.push: "pushed image",
@@ -101,7 +106,7 @@ package struct CallLog: Sendable {
     private static let reading: Set<RPCMethod> = [
         StellarMethods.Datastore.get, StellarMethods.Datastore.search, StellarMethods.Datastore.backup,
         StellarMethods.Datastore.sync, StellarMethods.Access.status, StellarMethods.Proxy.config,
-        StellarMethods.Volumes.backup, StellarMethods.Scheduler.schedule,
+        StellarMethods.Volumes.backup, StellarMethods.Scheduler.schedule, StellarMethods.Backups.list,
     ]
     /// The subject is truncated because the caller controls it.
     private static let maximumSubjectBytes = 300

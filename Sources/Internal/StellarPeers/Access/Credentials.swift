@@ -135,7 +135,9 @@ package struct Credentials: Sendable {
         guard !records.isRevoked(own.fingerprint) else { return }
         if !known.contains(own) { try await records.add(own) }
         // Remove stale entries from a restored backup or an earlier release.
-        for other in known where other.cluster != own.cluster { try await records.remove(other) }
+        for other in known where other.cluster != own.cluster && other.fingerprint != own.fingerprint {
+            try await records.remove(other)
+        }
     }
 
     private func all(of name: String, areNodes: Bool) -> [AccessCredential] {

@@ -97,6 +97,18 @@ package struct NodeIdentity: Sendable {
         }
     }
 
+    /// Makes this node a member of a cluster that is being restored. The daemon must restart afterwards.
+    package func adopt(_ authority: CertificateAuthority, of cluster: String) throws {
+        try current.expiry.withLock { _ in
+            let member = AccessIdentity(cluster: cluster, role: .node, name: own.name)
+            let certificate = try authority.issue(member, publicKey: keyPair.publicKey, expiry: clock.now.expiry)
+            // The certificate has the cluster's id, and is written last so that the id shows that both files are there.
+            for (name, text) in [(Self.authority, authority.file), (Self.certificate, certificate)] {
+                try Disk.replace("\(directory)/\(name)", with: text, mode: 0o600, isDurable: true)
+            }
+        }
+    }
+
     /// Signs a new certificate for the same key, if one is due.
     package func renewIfDue(now: CertificateTime, _ logger: Logger) throws {
         try current.expiry.withLock { expiry in

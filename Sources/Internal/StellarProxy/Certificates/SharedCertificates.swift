@@ -3,7 +3,7 @@ import StellarCore
 package import StellarGossip
 import StellarRPC
 package import StellarState
-import StellarStore
+package import StellarStore
 package import StellarSystem
 
 /// Replicates Caddy's storage through the store, so that all proxies behave as if they shared one storage.
@@ -101,7 +101,7 @@ package actor SharedCertificates {
 
     /// - Parameter kind: The kind of files to synchronize; nil for all.
     private func synchronizeInTurn(only kind: SharedStoragePath.Kind?) async throws -> Bool {
-        let keys = await keys().map { $0.derived(for: "proxy storage") }
+        let keys = await keys().map(Self.storageKey)
         guard let key = keys.first else { return false }
         if keys != knownKeys { (knownKeys, known) = (keys, [:]) }
         var hasNewAuthority = try kind == nil && discardReplacedAuthority()
@@ -148,8 +148,30 @@ package actor SharedCertificates {
         return wasDiscarded
     }
 
+    /// The writes that store another cluster's certificates under this cluster's gossip key.
+    ///
+    /// - Parameter entries: The other cluster's records. Those that none of `oldKeys` decrypts are skipped.
+    package static func changes(
+        importing entries: [StoreEntry],
+        oldKeys: [GossipKey],
+        newKey: GossipKey
+    ) throws -> [StoreChange] {
+        let generation = entries.compactMap(Tables.proxyGeneration.row).first?.value ?? ""
+        var random = SystemRandomNumberGenerator()
+        return try entries.compactMap(Tables.proxyFiles.row).compactMap { row in
+            guard let label = SharedStoragePath(row.key).map({ label(of: $0, generation: generation) }),
+                let files = try? SealedBlock.open(row.value[...], keys: oldKeys.map(storageKey), authenticating: label)
+            else { return nil }
+            let nonce = SealedBlock.Nonce(using: &random)
+            let sealed = try SealedBlock.seal(files, key: storageKey(newKey), nonce: nonce, authenticating: label)
+            return Tables.proxyFiles.put(sealed, at: row.key)
+        }
+    }
+
+    private static func storageKey(_ key: GossipKey) -> GossipKey { key.derived(for: "proxy storage") }
+
     /// The associated data of a stored entry. With the generation in it, a replaced CA cannot be read back from the store.
-    private func label(of place: SharedStoragePath) -> [UInt8] {
+    private static func label(of place: SharedStoragePath, generation: String) -> [UInt8] {
         Array((place.path + (place.kind == .authority ? generation : "")).utf8)
     }
 
@@ -166,13 +188,18 @@ package actor SharedCertificates {
     private func seal(_ files: SharedFiles, _ place: SharedStoragePath, _ key: GossipKey) throws -> [UInt8] {
         var random = SystemRandomNumberGenerator()
         let nonce = SealedBlock.Nonce(using: &random)
-        return try SealedBlock.seal(files.encoded, key: key, nonce: nonce, authenticating: label(of: place))
+        return try SealedBlock.seal(
+            files.encoded,
+            key: key,
+            nonce: nonce,
+            authenticating: Self.label(of: place, generation: generation)
+        )
     }
 
     /// - Returns: nil if no key can decrypt the entry.
     private func files(of place: SharedStoragePath, _ keys: [GossipKey]) -> SharedFiles? {
         guard let value = store.get(place.path, from: Tables.proxyFiles) else { return nil }
-        let label = label(of: place)
+        let label = Self.label(of: place, generation: generation)
         return (try? SealedBlock.open(value[...], keys: keys, authenticating: label)).flatMap { SharedFiles($0) }
     }
 
@@ -222,6 +249,8 @@ package actor SharedCertificates {
     ///   - hosts: The public host names that use HTTPS.
     ///   - authority: The public CA's directory name in the storage.
     package func plan(_ hosts: Set<String>, authority: String) async {
+        // Failed orders would count against the real cluster's rate limits.
+        guard !store.isRehearsal else { return hold(hosts, now: WallClock.now()) }
         guard !(await keys().isEmpty) else { return }
         let nodes = hosts.isEmpty ? [] : await ableNodes()
         let now = WallClock.now()
@@ -229,10 +258,14 @@ package actor SharedCertificates {
         let plan = orders.plan(needy, nodes: nodes, own: store.node, now: now)
         due = due.union(plan.orders).intersection(needy)
         // A client's request for the host name also triggers an order.
-        let waits = await mayOrder() ? plan.waits : plan.waits.union(due)
-        for host in locked.subtracting(waits) { storage.unlock(host) }
-        for host in waits { storage.lock(host, now: now) }
-        locked = waits
+        hold(await mayOrder() ? plan.waits : plan.waits.union(due), now: now)
+    }
+
+    /// Keeps Caddy from ordering certificates for these hosts, and releases the others.
+    private func hold(_ hosts: Set<String>, now: Int64) {
+        for host in locked.subtracting(hosts) { storage.unlock(host) }
+        for host in hosts { storage.lock(host, now: now) }
+        locked = hosts
     }
 
     private func mayOrder() async -> Bool {

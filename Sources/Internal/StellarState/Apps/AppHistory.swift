@@ -82,6 +82,8 @@ package struct AppHistory {
         next.latestRevision = max(previous?.latestRevision ?? 0, revisions.first?.number ?? 0)
         let hash = next.revisionHash
         guard hash != previous?.revisionHash else { return [] }
+        // Only the first step of a restore is a new version. A rollback must not return to one of the others.
+        if let hold = previous?.restore, next.restore?.id ?? hold.id == hold.id { return [] }
         next.latestRevision = min(next.latestRevision, .max - 1) + 1
         var writes: [StoreChange] = []
         var predecessor = previous?.revisionHash

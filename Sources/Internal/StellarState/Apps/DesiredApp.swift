@@ -48,6 +48,8 @@ package struct DesiredApp: StoredValue {
     package var confirmed: AppVersion.Write?
     /// The highest ``Revision/number`` so far. A node can receive this state before the history entries.
     package var latestRevision = 0
+    /// The restore that is in progress or was interrupted.
+    package var restore: RestoreHold?
 
     package init(app: App, assignment: Assignment, createdAt: Int64, images: [String: String] = [:]) {
         self.app = app
@@ -65,18 +67,23 @@ package struct DesiredApp: StoredValue {
     /// ``app`` with a digest in each image name.
     package var pinned: App { app.pinned(to: images) }
 
-    /// The node and the current spec of each replica, except those that a rollout has not let start yet.
+    /// The node and the current spec of each replica, except those that a rollout or restore has not let start yet.
     package var placed: PlacedApp {
         var placed = PlacedApp(pinned, on: assignment)
-        if rollout?.stages.isEmpty == false {
+        if rollout?.stages.isEmpty == false || restore != nil {
             for (id, _) in assignment.entries where isHeld(id) { placed.assignment[id] = nil }
         }
         placed.former = rollout?.services ?? [:]
         return placed
     }
 
-    /// Whether a replica has a node, but must wait for its dependencies or `pre_start` steps before it first starts.
-    package func isHeld(_ id: ContainerID) -> Bool { rollout?.stages[id.service]?.isNew == true }
+    /// Whether a replica has a node, but must wait for its dependencies, its `pre_start` steps or a restore.
+    package func isHeld(_ id: ContainerID) -> Bool {
+        rollout?.stages[id.service]?.isNew == true || isRestoring(id.service)
+    }
+
+    /// Whether a service waits for a restore of its data.
+    package func isRestoring(_ service: String) -> Bool { restore?.services.contains(service) == true }
 
     /// The replicas that a node should run, sorted by id. Jobs are left out, because only their runs have containers.
     package func slots(on node: String) -> [Slot] {

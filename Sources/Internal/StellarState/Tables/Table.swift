@@ -34,9 +34,17 @@ package struct Table<Key: TableKey, Value: Sendable>: Sendable {
         prefix: String = "",
         codec: TableCodec<Value>,
         owner: TableLayout.Owner = .cluster,
-        restore: TableLayout.Restore = .never
+        restore: TableLayout.Restore = .never,
+        rebuild: TableLayout.Rebuild = .never
     ) {
-        layout = TableLayout(contents: contents, bucket: bucket, prefix: prefix, owner: owner, restore: restore) {
+        layout = TableLayout(
+            contents: contents,
+            bucket: bucket,
+            prefix: prefix,
+            owner: owner,
+            restore: restore,
+            rebuild: rebuild
+        ) {
             Key(keyText: $0)?.firstComponent
         }
         self.codec = codec
@@ -82,7 +90,7 @@ package struct TableLayout: Sendable {
         case clients
     }
 
-    /// The table's policy for restoring a backup.
+    /// The table's policy for `Datastore.Restore`.
     enum Restore: Sendable {
         case never
         /// A restore adds the backup's records that the table lacks, and keeps the existing records.
@@ -91,11 +99,21 @@ package struct TableLayout: Sendable {
         case replace
     }
 
+    /// The table's policy for `sctl cluster init --restore`.
+    enum Rebuild: Sendable {
+        /// The records describe the old nodes, or a step of the restore writes them when their data has arrived.
+        case never
+        case fromChosenBackup
+        /// Going back in time must not undo a revocation.
+        case fromLatestBackup
+    }
+
     let contents: String
     package let bucket: String
     let prefix: String
     let owner: Owner
     let restore: Restore
+    let rebuild: Rebuild
     /// Parses a key without the prefix and returns its first component.
     let firstComponent: @Sendable (String) -> String?
 

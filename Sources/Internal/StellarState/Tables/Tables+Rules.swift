@@ -1,3 +1,4 @@
+import StellarAPI
 package import StellarStore
 
 /// Operations that span all tables.
@@ -9,6 +10,29 @@ extension Tables {
     package static func reservedContents(of bucket: String) -> String? {
         if bucket == StoreBucket.store { return "the store's own state" }
         return all.first { $0.bucket == bucket && $0.owner != .clients }?.contents
+    }
+
+    /// Whether a record belongs in an off-site backup. The storage's credentials and the nodes' database keys do not.
+    package static func isBackedUp(_ key: StoreKey) -> Bool {
+        key.bucket != StoreBucket.store && !(key.bucket == StoreBucket.access && key.key.hasPrefix("backup-"))
+    }
+
+    /// The writes that give a new cluster the records of a lost one, following each table's ``TableLayout/Rebuild`` rule.
+    ///
+    /// The keys of the old nodes are revoked. From then on the cluster accepts only listed nodes, which also keeps out those
+    /// that joined after the backup.
+    package static func changes(rebuildingFrom chosen: [StoreEntry], latest: [StoreEntry]) -> [StoreChange] {
+        func rule(_ entry: StoreEntry) -> TableLayout.Rebuild {
+            layout(of: entry.key)?.rebuild
+                ?? (reservedContents(of: entry.key.bucket) == nil ? .fromChosenBackup : .never)
+        }
+        let entries = chosen.filter { rule($0) == .fromChosenBackup } + latest.filter { rule($0) == .fromLatestBackup }
+        return entries.map { entry in
+            guard let node = credentials.row(entry)?.value, node.role == AccessRole.node.rawValue else {
+                return StoreChange(entry.key, entry.value)
+            }
+            return revokedCertificates.put(node.name, at: node.fingerprint)
+        }
     }
 
     /// The writes that restore a backup, following each table's ``TableLayout/Restore`` rule.

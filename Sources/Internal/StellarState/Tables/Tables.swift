@@ -23,9 +23,9 @@ package enum Tables {
         proxyFiles.layout, proxyGeneration.layout,
         admissionWindow.layout, joinTokens.layout, credentials.layout, revokedCertificates.layout,
         removedNodes.layout, gossipKeyTime.layout, retiredGossipKeys.layout, revisionKey.layout,
-        bearerTokens.layout, dashboardHost.layout,
+        bearerTokens.layout, dashboardHost.layout, clusterRestore.layout,
         alertReceivers.layout, sentAlerts.layout, deliveryErrors.layout, lowDiskSpace.layout, crashLoops.layout,
-        backupKeys.layout,
+        backupKeys.layout, backupSettings.layout, backupOutcomes.layout, generatedBackupPassword.layout,
     ]
 
     // MARK: Apps
@@ -62,14 +62,16 @@ package enum Tables {
         "app history",
         bucket: StoreBucket.history,
         codec: .json,
-        restore: .replace
+        restore: .replace,
+        rebuild: .fromChosenBackup
     )
     /// Uploaded files, by app and upload. The digest is in the value, because it would confirm a guess of the content.
     package static let files = Table<NestedKey<String>, StoredFile>(
         "app files",
         bucket: StoreBucket.files,
         codec: StoredFile.codec,
-        restore: .addMissing
+        restore: .addMissing,
+        rebuild: .fromChosenBackup
     )
 
     /// The commands that are still pulling images, by node and app. The value type is a parameter because it is defined in
@@ -84,17 +86,27 @@ package enum Tables {
     /// The current version of each secret, by app and name.
     package static let secrets: Table<NestedKey<String>, String> = secretTable("current/", codec: .text)
     /// The values, by app, name and version.
-    static let secretValues: Table<NestedKey<String>, SecretValue> = secretTable("values/", codec: SecretValue.codec)
+    package static let secretValues: Table<NestedKey<String>, SecretValue> = secretTable(
+        "values/",
+        codec: SecretValue.codec
+    )
     /// A random text for each app that changes when a secret is deleted, so that the secret is not generated again.
-    static let secretSalts: Table<String, String> = secretTable("salts/", codec: .text)
+    package static let secretSalts: Table<String, String> = secretTable("salts/", codec: .text)
 
     private static func secretTable<Key, Value>(_ prefix: String, codec: TableCodec<Value>) -> Table<Key, Value> {
-        Table("secrets", bucket: StoreBucket.secrets, prefix: prefix, codec: codec, restore: .addMissing)
+        Table(
+            "secrets",
+            bucket: StoreBucket.secrets,
+            prefix: prefix,
+            codec: codec,
+            restore: .addMissing,
+            rebuild: .fromChosenBackup
+        )
     }
 
     // MARK: Images
 
-    /// The images that were pushed to the cluster, by their full name and tag. Not restored, because a backup has no layers.
+    /// The images that were pushed to the cluster, by their full name and tag. Restored only together with their layers.
     package static let pushedImages = Table<String, PushedImage>(
         "pushed images",
         bucket: StoreBucket.images,
@@ -107,7 +119,8 @@ package enum Tables {
         bucket: StoreBucket.images,
         prefix: "logins/",
         codec: .json,
-        restore: .addMissing
+        restore: .addMissing,
+        rebuild: .fromChosenBackup
     )
 
     // MARK: Nodes
@@ -179,7 +192,8 @@ package enum Tables {
         bucket: StoreBucket.network,
         prefix: "routes.",
         codec: .route,
-        restore: .addMissing
+        restore: .addMissing,
+        rebuild: .fromChosenBackup
     )
     /// DNS records that users added, by name in lower case.
     package static let dnsRecords = Table<String, [Record]>(
@@ -187,7 +201,8 @@ package enum Tables {
         bucket: StoreBucket.nameserver,
         codec: TableCodec(encode: StoredRecords.encode, decode: StoredRecords.decode),
         owner: .clients,
-        restore: .replace
+        restore: .replace,
+        rebuild: .fromChosenBackup
     )
 
     // MARK: Proxy
@@ -206,7 +221,8 @@ package enum Tables {
         bucket: StoreBucket.proxy,
         prefix: "authority-generation",
         codec: .json,
-        restore: .replace
+        restore: .replace,
+        rebuild: .fromLatestBackup
     )
 
     /// The host name under which the proxies serve the dashboard.
@@ -215,13 +231,18 @@ package enum Tables {
         bucket: StoreBucket.proxy,
         prefix: "dashboard-host",
         codec: .json,
-        restore: .addMissing
+        restore: .addMissing,
+        rebuild: .fromChosenBackup
     )
 
     // MARK: Alerts
 
     /// By name.
-    package static let alertReceivers: Table<String, AlertReceiver> = alertTable("receivers/", restore: .addMissing)
+    package static let alertReceivers: Table<String, AlertReceiver> = alertTable(
+        "receivers/",
+        restore: .addMissing,
+        rebuild: .fromChosenBackup
+    )
     /// The alerts that a receiver has been sent and that have not been resolved yet, by receiver and ``Alert/id``.
     package static let sentAlerts: Table<NestedKey<String>, Alert> = alertTable("sent/")
     /// Why the last delivery failed, by receiver.
@@ -233,12 +254,19 @@ package enum Tables {
 
     private static func alertTable<Key, Value: Codable>(
         _ prefix: String,
-        restore: TableLayout.Restore = .never
+        restore: TableLayout.Restore = .never,
+        rebuild: TableLayout.Rebuild = .never
     ) -> Table<Key, Value> {
-        Table("alerts", bucket: StoreBucket.alerts, prefix: prefix, codec: .json, restore: restore)
+        Table("alerts", bucket: StoreBucket.alerts, prefix: prefix, codec: .json, restore: restore, rebuild: rebuild)
     }
 
     // MARK: Backups
+
+    package static let backupSettings: Table<SingleKey, BackupSettings> = accessTable("backup-settings", codec: .json)
+    /// By ``BackupOutcome/Kind``.
+    package static let backupOutcomes: Table<String, BackupOutcome> = accessTable("backup-outcome/", codec: .json)
+    /// Saved before a repository is created with it, so that a setup that fails later can be repeated.
+    package static let generatedBackupPassword: Table<SingleKey, String> = accessTable("backup-password", codec: .json)
 
     /// The keys that nodes have encrypted a `Datastore.Backup` with, by fingerprint, so that any node can restore it.
     package static let backupKeys = Table<String, [UInt8]>(
@@ -248,6 +276,11 @@ package enum Tables {
         codec: .bytes
     )
 
+    package static let clusterRestore: Table<SingleKey, ClusterRestoreStatus> = accessTable(
+        "backup-rebuild",
+        codec: .json
+    )
+
     // MARK: Access
 
     /// The period in which hosts join without approval, by kind of window.
@@ -255,11 +288,23 @@ package enum Tables {
     /// The tokens with which new hosts join the cluster, by token id.
     package static let joinTokens: Table<String, AccessToken> = accessTable("token/", codec: .json)
     /// The issued credentials, keyed by `ROLE/NAME/PREFIX`, where `PREFIX` is the start of the certificate's fingerprint.
-    package static let credentials: Table<String, AccessCredential> = accessTable("credential/", codec: .json)
+    package static let credentials: Table<String, AccessCredential> = accessTable(
+        "credential/",
+        codec: .json,
+        rebuild: .fromLatestBackup
+    )
     /// The tokens of the HTTP gateway, by their SHA-256 in hexadecimal. The tokens themselves are not stored.
-    package static let bearerTokens: Table<String, BearerToken> = accessTable("bearer/", codec: .json)
+    package static let bearerTokens: Table<String, BearerToken> = accessTable(
+        "bearer/",
+        codec: .json,
+        rebuild: .fromLatestBackup
+    )
     /// The name of each revoked certificate's owner, by fingerprint.
-    package static let revokedCertificates: Table<String, String> = accessTable("revoked/", codec: .json)
+    package static let revokedCertificates: Table<String, String> = accessTable(
+        "revoked/",
+        codec: .json,
+        rebuild: .fromLatestBackup
+    )
     /// Nodes that an operator removed from the cluster. The value is always true.
     package static let removedNodes: Table<String, Bool> = accessTable("removed/", codec: .json)
     /// When the gossip key was last changed, in seconds since 1970.
@@ -267,12 +312,20 @@ package enum Tables {
     /// The fingerprints of the gossip keys that recent rotations replaced, oldest first.
     package static let retiredGossipKeys: Table<SingleKey, [String]> = accessTable("retired-keys", codec: .json)
     /// The secret key of ``RevisionIDs``.
-    static let revisionKey: Table<SingleKey, [UInt8]> = accessTable("revision-key", codec: .bytes)
+    static let revisionKey: Table<SingleKey, [UInt8]> = accessTable(
+        "revision-key",
+        codec: .bytes,
+        rebuild: .fromLatestBackup
+    )
 
-    /// Declares a table of access control records. These tables are never restored from a backup, because that would bring
-    /// back credentials that were revoked after the backup was made.
-    private static func accessTable<Key, Value>(_ prefix: String, codec: TableCodec<Value>) -> Table<Key, Value> {
-        Table("access records", bucket: StoreBucket.access, prefix: prefix, codec: codec)
+    /// Declares a table of access control records. `Datastore.Restore` skips these tables, because it would bring back
+    /// credentials that were revoked after the backup was made.
+    private static func accessTable<Key, Value>(
+        _ prefix: String,
+        codec: TableCodec<Value>,
+        rebuild: TableLayout.Rebuild = .never
+    ) -> Table<Key, Value> {
+        Table("access records", bucket: StoreBucket.access, prefix: prefix, codec: codec, rebuild: rebuild)
     }
 }
 

@@ -28,6 +28,11 @@ extension DesiredApp {
         return StandbyPolicy(copies: copies, every: every)
     }
 
+    /// The shortest `max_freeze` of the services that mount any of `volumes`, because they are frozen together.
+    package func maxFreeze(of volumes: [VolumeID]) -> Duration {
+        volumes.flatMap { app.services(using: $0) }.map(\.maxFreeze).min() ?? Service.defaultMaxFreeze
+    }
+
     /// The existing volumes that must be on the same node as `volume`, including itself. They are moved and copied together.
     package func volumes(tiedTo volume: VolumeID) -> [VolumeID] {
         guard let service = app.services(using: volume).first else { return [volume] }

@@ -23,6 +23,18 @@ package struct VolumeClaim: StoredValue {
     package var snapshot: String?
     /// The volume's new name, if this claim records a rename. The volume then counts as deleted under its old name.
     package var renamedTo: VolumeID?
+    /// After a promotion: the earlier histories that the data continues, oldest first.
+    package var ancestors: [Ancestor]?
+
+    /// The point in a history at which its data was promoted.
+    package struct Ancestor: Sendable, Hashable, Codable {
+        var id: String
+        /// See ``VolumeStatus/sequence``.
+        var sequence: UInt64
+    }
+
+    /// A copy that has missed more promotions than this counts as diverged.
+    private static let maximumAncestors = 4
 
     package init(volume: VolumeID, id: String, epoch: UInt32, generation: UInt32, node: String?) {
         self.volume = volume
@@ -39,7 +51,27 @@ package struct VolumeClaim: StoredValue {
     package func next(on node: String, snapshot: String? = nil) -> VolumeClaim {
         var next = VolumeClaim(volume: volume, id: id, epoch: epoch, generation: generation &+ 1, node: node)
         next.snapshot = snapshot
+        next.ancestors = ancestors
         return next
+    }
+
+    /// This claim, for a primary that is made by promoting `data`.
+    package func continuing(_ data: VolumeStatus) -> VolumeClaim {
+        var claim = self
+        let all = (data.claim.ancestors ?? []) + [Ancestor(id: data.claim.id, sequence: data.sequence)]
+        claim.ancestors = Array(all.suffix(Self.maximumAncestors))
+        return claim
+    }
+
+    /// Whether `data` is a copy from before a promotion, and the promoted data had all of its writes.
+    package func descends(from data: VolumeStatus) -> Bool {
+        data.role == .copy && (ancestors ?? []).contains { $0.id == data.claim.id && $0.sequence >= data.sequence }
+    }
+
+    /// Whether `data` is a former copy that an operator passed over by promoting older data. It may go to the trash to make
+    /// way for a new copy. That never applies to a former primary.
+    package func passedOver(_ data: VolumeStatus) -> Bool {
+        data.role == .diverged && data.snapshot != nil && (ancestors ?? []).contains { $0.id == data.claim.id }
     }
 
     package func supersedes(_ other: VolumeClaim) -> Bool {
@@ -89,6 +121,11 @@ package struct VolumeCatalog: Sendable, Hashable {
         let created = claims(of: volume).filter(\.hasData)
         guard !created.isEmpty else { return claims(of: volume).first { $0.node != nil } }
         return created.count == 1 ? created[0] : nil
+    }
+
+    /// Whether the primary was replaced or deleted since `data` was written, and may lack some of its writes.
+    package func hasDiverged(_ data: VolumeStatus) -> Bool {
+        data.claim.epoch < epoch(of: data.volume) && primary(of: data.volume)?.descends(from: data) != true
     }
 
     /// The node of each volume that has a primary.

@@ -42,7 +42,7 @@ package struct VolumeReport: Sendable {
         // Mark data from an older epoch as diverged here, because a node that is down cannot update its own volume status.
         let own = holders.filter { $0.id == volume }.map { holder in
             var holder = holder
-            if holder.status.claim.epoch < catalog.epoch(of: volume) { holder.status.role = .diverged }
+            if catalog.hasDiverged(holder.status) { holder.status.role = .diverged }
             return holder
         }
         self.holders = own.filter { $0.status.role != .diverged } + own.filter { $0.status.role == .diverged }
@@ -61,9 +61,11 @@ package struct VolumeReport: Sendable {
     /// The volume's data on all nodes, except for the primary itself.
     package var others: [NodeVolume] { holders.filter { $0.node != primary?.node || $0.status.role != .primary } }
 
-    /// The copies made from the current primary, which a standby update may overwrite. Diverged data is excluded.
+    /// The copies of earlier states of the primary, which a standby update may overwrite. Diverged data is excluded.
     package var copies: [NodeVolume] {
-        others.filter { $0.status.role == .copy && $0.status.claim.id == primary?.id }
+        others.filter {
+            $0.status.role == .copy && $0.status.claim.id == primary?.id || primary?.descends(from: $0.status) == true
+        }
     }
 
     /// Says why replicas cannot use the volume, and what an operator can do; nil if they can use it.
@@ -124,7 +126,11 @@ package struct VolumeReport: Sendable {
         guard condition == .ready else { return [] }
         let warnings = others.filter { $0.status.role == .diverged }.map { holder in
             let origin = Self.age(of: holder.status, now: now).map { " (a former standby copy, \($0) old)" } ?? ""
-            let effect = standby == nil ? "" : "Until you delete it, \(holder.node) cannot hold a standby copy. "
+            let rule =
+                primary?.passedOver(holder.status) == true
+                ? "It goes to the trash if \(holder.node) is needed for a standby copy. "
+                : "Until you delete it, \(holder.node) cannot hold a standby copy. "
+            let effect = standby == nil ? "" : rule
             return "\(holder.node) has diverged data for volume \(volume)\(origin), "
                 + "which may contain writes that the primary lacks. \(effect)"
                 + "\(sizeHint). To save the diverged data: sctl volumes backup \(volume) --node \(holder.node). "

@@ -13,6 +13,8 @@ package struct VolumeRequest: StoredValue {
         case rename(to: VolumeID)
         /// Makes the node's copy or diverged data the volume's primary.
         case promote
+        /// Lets containers use the node's primaries although it has not synced with another node since it started.
+        case confirm
         /// Replaces the volume's primary with an empty directory on the node.
         case reset
         /// Restores an item from the node's trash as the volume's primary.
@@ -38,7 +40,7 @@ package struct VolumeRequest: StoredValue {
         package var isInternal: Bool {
             switch self {
             case .prepare, .commit, .discard, .accept, .inspect: true
-            case .create, .delete, .rename, .promote, .reset, .undelete, .copy, .move: false
+            case .create, .delete, .rename, .promote, .confirm, .reset, .undelete, .copy, .move: false
             }
         }
     }
@@ -74,7 +76,7 @@ package struct VolumeRequest: StoredValue {
             isValid =
                 isValid && VolumeTransfer.isToken(transfer.token) && transfer.copies.map(\.volume) == volumes
                 && transfer.copies.allSatisfy { $0.role == .copy && $0.handover.isEmpty }
-        case .create, .delete, .promote, .reset, .copy, .move, .accept, .inspect: break
+        case .create, .delete, .promote, .confirm, .reset, .copy, .move, .accept, .inspect: break
         }
         guard isValid, Set(named.map(\.app)).count == 1 else {
             throw StellarError(.invalidArgument, "invalid volume request")
@@ -95,6 +97,17 @@ package struct VolumeTransfer: Sendable, Hashable, Codable {
         self.copies = copies
     }
 
+    /// Adds the receiving node's name to an error from that node.
+    package static func failure(of volume: String, to node: String, _ error: any Error) -> StellarError {
+        let cause = StellarError(of: error)
+        return StellarError(cause.code, "cannot copy volume \(volume) to \(node): \(cause.message)")
+    }
+
+    /// Whether an error message says that the receiving node, rather than the sending one, has too little disk space.
+    package static func isLackOfRoom(_ message: String, on node: String) -> Bool {
+        message.contains(" to \(node): not enough disk space")
+    }
+
     /// Whether a text is 16 hexadecimal digits, and therefore safe to use in a path.
     package static func isToken(_ text: String) -> Bool {
         text.utf8.count == 16 && text.utf8.allSatisfy { "0123456789abcdef".utf8.contains($0) }
@@ -109,7 +122,7 @@ package struct VolumeProgress: StoredValue {
         /// The data is being copied while the replicas run.
         case copying
         case stopping
-        /// The last changes are being copied while the replicas are stopped or frozen.
+        /// The last changes are being sent. In a move, the replicas are stopped.
         case finishing
         /// All data of ``VolumeProgress/volume`` is on the target.
         case copied

@@ -9,7 +9,8 @@ package struct VolumeStatus: StoredValue {
         case primary
         /// An earlier state of the primary. A newer copy may replace it.
         case copy
-        /// The data may contain writes that the primary lacks. Only an operator can replace or delete it.
+        /// The data may contain writes that the primary lacks. Only an operator can replace or delete it, except as
+        /// described in ``VolumeClaim/passedOver(_:)``.
         case diverged
     }
 
@@ -34,6 +35,8 @@ package struct VolumeStatus: StoredValue {
     package var needsAdmin = false
     /// Whether no container had written to a seeded volume when it was last inspected; nil if it never was.
     package var isUnchanged: Bool?
+    /// For a primary: how long its containers were last frozen for a copy or a backup.
+    package var lastFreezeMilliseconds: UInt32?
 
     package init(claim: VolumeClaim, role: Role, createdAt: Int64) {
         self.claim = claim

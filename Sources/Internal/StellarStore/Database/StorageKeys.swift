@@ -69,7 +69,7 @@ package struct StorageKeys: Sendable {
             .key,
             "cannot decrypt the database: \(path) \(all.isEmpty ? "is missing" : "does not contain the right key"). "
                 + "Restore the key file that belongs to this database; "
-                + "see \"Back up the cluster state\" in Docs/Guides/Nodes.md"
+                + "see Docs/Guides/Troubleshooting.md"
         )
     }
 

@@ -70,10 +70,10 @@ package enum StoreBackupError: Error, Sendable, Hashable, CustomStringConvertibl
         case .unknownFormat: "not a backup file, or a backup in a format that this version cannot read"
         case .cannotDecrypt:
             "cannot decrypt the backup: it is damaged, or it is from another cluster and this node needs its key; "
-                + "see \"Back up the cluster state\" in Docs/Guides/Nodes.md"
+                + "to restore a lost cluster, see Docs/Guides/Backups.md"
         case .damaged: "the backup is damaged"
         case .tooManyEntries:
-            "a backup can have at most \(StoreBackup.maximumEntries) entries; copy the data directory instead"
+            "a backup can have at most \(StoreBackup.maximumEntries) entries; use sctl backups instead"
         }
     }
 }

@@ -1,0 +1,190 @@
+import FoundationEssentials
+import NIOCore
+import StellarAPI
+import StellarCore
+import SwiftProtobuf
+
+/// The backups in a repository. It is built from the tags of the snapshots, so listing them downloads no data.
+struct BackupCatalog: Sendable {
+    struct Backup: Sendable, Hashable {
+        var id: String
+        /// When it started, in seconds since 1970.
+        var time: Int64
+        /// See `BackupSettings.series`.
+        var series: Int64
+        var isComplete: Bool
+        /// The apps whose parts all succeeded, including removed apps that still have volumes.
+        var apps: Set<String>
+        var size: UInt64 = 0
+        /// The short ids of the snapshots that the manifest refers to.
+        var parts: Set<String> = []
+        /// The id of the manifest's snapshot.
+        var manifest = ""
+    }
+
+    private static let day: Int64 = 86_400
+    /// The last backup is kept for each of the latest `count` periods that have one.
+    private static let retention: [(period: Int64, count: Int)] = [(1, 5), (day, 7), (7 * day, 4), (30 * day, 12)]
+
+    /// Oldest first.
+    let backups: [Backup]
+    private let snapshots: [ResticRepository.Snapshot]
+
+    init(_ snapshots: [ResticRepository.Snapshot]) {
+        self.snapshots = snapshots
+        backups = snapshots.compactMap(Backup.init).sorted { ($0.time, $0.id) < ($1.time, $1.id) }
+    }
+
+    /// The tag of every snapshot that belongs to a backup. They are deleted with it.
+    static func tag(of id: String) -> String { "backup=\(id)" }
+    static func shortID(of snapshot: String) -> String { String(snapshot.prefix(8)) }
+
+    /// Whether a cluster was restored from one that still makes backups. The location then remains the original's.
+    func isDuplicate(_ series: Int64) -> Bool {
+        backups.contains { $0.series < series && $0.time > series && $0.isComplete }
+    }
+
+    /// The backups that refer to a snapshot that is gone.
+    var broken: [Backup] {
+        let present = Set(snapshots.map { Self.shortID(of: $0.id) })
+        return backups.filter { !$0.parts.isSubset(of: present) }
+    }
+
+    /// The backup with the id `at`, or the last one up to the time `at` (empty: now). With `app`, it must have all of that app.
+    func backup(at: String, of app: String? = nil) throws -> Backup {
+        var candidates = backups.filter { $0.id == at }
+        var scope = "with the id \(at)"
+        if candidates.isEmpty {
+            guard let limit = at.isEmpty ? .max : Self.endOfPeriod(at) else {
+                let advice =
+                    "use an id from sctl backups list, or a time in UTC such as 2027-01-31 or \"2027-01-31 14:30\""
+                throw StellarError(.notFound, "there is no backup \(quoted(at)); \(advice)")
+            }
+            candidates = backups.filter { $0.time <= limit && !isDuplicate($0.series) }
+            scope = at.isEmpty ? "at this location" : "from \(at) or earlier"
+        }
+        guard let backup = candidates.last(where: { app.map($0.apps.contains) ?? true }) else {
+            let subject = app.map { " of \($0)" } ?? ""
+            throw StellarError(.notFound, "there is no backup\(subject) \(scope) (see: sctl backups list)")
+        }
+        return backup
+    }
+
+    /// The last second of a day, a minute or a time in the format of RFC 3339. The default time zone is UTC.
+    static func endOfPeriod(_ text: String) -> Int64? {
+        guard let match = text.wholeMatch(of: /([0-9-]{10})(?:[T ]([0-9:]{5})(:[0-9]{2})?(Z|[+-][0-9:]{5})?)?/) else {
+            return nil
+        }
+        let time = "\(match.1)T\(match.2 ?? "23:59")\(match.3 ?? ":59")\(match.4 ?? "Z")"
+        return try? Google_Protobuf_Timestamp(jsonString: "\"\(time)\"").seconds
+    }
+
+    /// The snapshots that a cluster no longer needs. Those of other programs and of later clusters are never included.
+    func expired(for series: Int64, now: Int64) -> (manifests: [String], parts: [String]) {
+        let own = backups.filter { $0.series <= series && !isDuplicate($0.series) }
+        // Partial backups never displace complete ones, nor the newest data of an app that has been failing since.
+        var kept = Self.retained(own).union(Self.retained(own.filter(\.isComplete)))
+        var seen = Set<String>()
+        for backup in own.reversed().prefix(while: { !$0.isComplete }) where !backup.apps.isSubset(of: seen) {
+            kept.insert(backup.id)
+            seen.formUnion(backup.apps)
+        }
+        let dropped = Set(own.map(\.id)).subtracting(kept)
+        let needed = Set(backups.filter { !dropped.contains($0.id) }.flatMap(\.parts))
+        let manifests = Set(backups.map(\.manifest))
+        let parts = snapshots.filter { snapshot in
+            guard let id = snapshot.values(of: "backup").first, !manifests.contains(snapshot.id),
+                !needed.contains(Self.shortID(of: snapshot.id))
+            else { return false }
+            // The rest are first passes, on which the next backup builds, or parts of a backup that may still be running.
+            return dropped.contains(id) || snapshot.time < now - 3 * Self.day
+        }
+        return (own.filter { dropped.contains($0.id) }.map(\.manifest), parts.map(\.id))
+    }
+
+    private static func retained(_ backups: [Backup]) -> Set<String> {
+        Set(
+            retention.flatMap { period, count in
+                Dictionary(backups.map { ($0.time / period, $0.id) }) { $1 }.sorted(by: <).suffix(count).map(\.value)
+            }
+        )
+    }
+}
+
+extension BackupCatalog.Backup {
+    /// Returns nil unless the snapshot is a manifest.
+    fileprivate init?(_ snapshot: ResticRepository.Snapshot) {
+        func number(_ name: String) -> Int64? { snapshot.values(of: name).first.flatMap { Int64($0) } }
+        guard let id = snapshot.values(of: "backup").first, let time = number("time"), let series = number("series"),
+            [time, series].allSatisfy({ $0 >> 37 == 0 })
+        else { return nil }
+        self.init(
+            id: id,
+            time: time,
+            series: series,
+            isComplete: snapshot.tags.contains("complete"),
+            apps: Set(snapshot.values(of: "app")),
+            size: UInt64(clamping: number("size") ?? 0),
+            parts: Set(snapshot.values(of: "part")),
+            manifest: snapshot.id
+        )
+    }
+
+    /// The tags of the manifest's snapshot.
+    var tags: [String] {
+        let basics = [
+            BackupCatalog.tag(of: id), "time=\(time)", "series=\(series)", "size=\(size)",
+            isComplete ? "complete" : "partial",
+        ]
+        return basics + apps.sorted().map { "app=\($0)" } + parts.sorted().map { "part=\($0)" }
+    }
+
+    var info: BackupInfo {
+        .with { ($0.id, $0.time.seconds, $0.complete, $0.apps, $0.size) = (id, time, isComplete, apps.sorted(), size) }
+    }
+}
+
+extension ResticRepository.Snapshot {
+    fileprivate func values(of name: String) -> [String] {
+        tags.filter { $0.hasPrefix("\(name)=") }.map { String($0.dropFirst(name.count + 1)) }
+    }
+}
+
+extension ResticRepository {
+    private static let manifestName = "cluster.json"
+    private static let maximumManifestSize = 1 << 30
+
+    func catalog() async throws -> BackupCatalog { BackupCatalog(try await snapshots()) }
+
+    /// Deletes the manifests first, so that an interruption leaves no backup without its parts.
+    func deleteExpired(in catalog: BackupCatalog, series: Int64, now: Int64) async throws {
+        let (manifests, parts) = catalog.expired(for: series, now: now)
+        if !manifests.isEmpty { try await forget(manifests, prune: parts.isEmpty) }
+        if !parts.isEmpty { try await forget(parts, prune: true) }
+    }
+
+    func save(_ manifest: BackupManifest, of backup: BackupCatalog.Backup) async throws {
+        let encoder = JSONEncoder()
+        // A stable order lets restic deduplicate it.
+        encoder.outputFormatting = .sortedKeys
+        let json = ByteBuffer(bytes: try encoder.encode(manifest))
+        guard json.readableBytes <= Self.maximumManifestSize else {
+            throw StellarError(.resourceExhausted, "the cluster state is larger than 1 GiB; remove unused apps")
+        }
+        _ = try await save(file: Self.manifestName, tags: backup.tags, progress: { _, _ in }) { try await $0(json) }
+    }
+
+    func manifest(of backup: BackupCatalog.Backup) async throws -> BackupManifest {
+        let invalid = StellarError(
+            .failedPrecondition,
+            "cannot read backup \(backup.id); use the Stellar version that made it, or a later one"
+        )
+        var json = Data()
+        try await read(file: Self.manifestName, of: backup.manifest) { bytes in
+            bytes.withUnsafeReadableBytes { json.append(contentsOf: $0) }
+            guard json.count <= Self.maximumManifestSize else { throw invalid }
+        }
+        guard let manifest = try? JSONDecoder().decode(BackupManifest.self, from: json) else { throw invalid }
+        return manifest
+    }
+}

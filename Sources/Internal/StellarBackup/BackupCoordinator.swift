@@ -1,0 +1,216 @@
+import Logging
+package import StellarAPI
+import StellarAgent
+import StellarCore
+import StellarPeers
+import StellarState
+import StellarStore
+import StellarSystem
+import SwiftProtobuf
+import Synchronization
+
+/// Runs the cluster's backups, restores and maintenance, one at a time.
+///
+/// Every node has a coordinator, and gossip decides which one acts. During a partition two may act. That is safe, because
+/// backups only add to the repository, and restic locks it for deletions.
+package final class BackupCoordinator: Sendable {
+    /// Each night, one of this many parts of the stored data is read back.
+    private static let readBackParts = 30
+
+    package let context: BackupContext
+    private let lock = KeyedLock<SingleKey>()
+    /// The work that gives way to a restore or a setup.
+    private let interruptible = Mutex<Task<Void, any Error>?>(nil)
+    private let lastScheduled = Mutex<ContinuousClock.Instant?>(nil)
+
+    package init(context: BackupContext) { self.context = context }
+
+    private var store: ReplicatedStore { context.cluster.store }
+    private var now: Int64 { context.cluster.clock.unixSeconds }
+
+    /// The node whose coordinator acts.
+    package func activeNode() async -> String {
+        await context.cluster.nodes().availableIDs.sorted().ranked(for: "backups", by: \.self).first ?? context.own
+    }
+
+    /// Runs the schedule until the task is cancelled.
+    package func run() async {
+        let clock = context.cluster.clock
+        let controller = Controller(failure: "backups failed", clock: clock, logger: context.logger)
+        // A node that has just started does not know yet what the others have done.
+        guard (try? await clock.sleep(for: .seconds(60))) != nil else { return }
+        await controller.run(on: [store.changes(in: Tables.backupSettings)]) {
+            guard let status = BackupStatus(in: store) else { return }
+            controller.wake(after: .seconds(60))
+            // A minority may have outdated apps and volumes, which must not become the latest backup.
+            let isMinority = await context.cluster.nodes().availableIDs.count * 2 < store.machines.count
+            guard !isMinority, !lock.isHeld(.only), await activeNode() == context.own else { return }
+            if status.isBackupDue(now: now) {
+                // Without a record of the attempt, a node with a full disk would start a backup every minute.
+                let last = lastScheduled.withLock { $0 }
+                guard last.map({ clock.now - $0 >= .seconds(900) }) ?? true else { return }
+                lastScheduled.withLock { $0 = clock.now }
+                try await backUp { _ in }
+            } else if status.isMaintenanceDue(now: now) {
+                try await interruptibly { try await self.maintain() }
+            }
+        }
+    }
+
+    // MARK: Commands
+
+    package func setUp(_ storage: BackupStorage) async throws -> BackupSetupResponse {
+        try await urgently { try await context.setUp(storage) }
+    }
+
+    package func list() async throws -> BackupListResponse {
+        let settings = try context.settings()
+        var response = BackupListResponse()
+        response.url = settings.location.url
+        response.backups = try await context.session(at: settings.location).repository.catalog().backups.map(\.info)
+        let errors = [.damage, .backup, .maintenance].flatMap { store.backupOutcome($0)?.errors ?? [] }
+        response.warnings = Set(errors).sorted() + context.notCovered
+        if settings.isOff { response.warnings.append("nightly backups are off (see: sctl backups setup)") }
+        return response
+    }
+
+    package func restore(_ request: BackupRestoreRequest, report: @escaping BackupReporter) async throws {
+        let backup = try await urgently(report) {
+            try await context.session(at: context.settings().location, report: report).restore(request)
+        }
+        report(.with { $0.backup = backup.info })
+    }
+
+    package func verify(report: @escaping BackupReporter) async throws {
+        try await interruptibly(report) { [self] in
+            let session = try context.session(at: context.settings().location, report: report)
+            let catalog = try await session.repository.catalog()
+            try await readBack(part: 1, of: 1, catalog, in: session)
+            await record(.damage, nil)
+            let latest = try catalog.backup(at: "")
+            _ = try await session.repository.manifest(of: latest)
+            report(.with { $0.backup = latest.info })
+        }
+    }
+
+    package func backUp(report: @escaping BackupReporter) async throws {
+        try await interruptibly(report) { [self] in
+            try context.checkMayWrite()
+            let (settings, time) = (try context.settings(), now)
+            let failed = store.backupOutcome(.start).flatMap {
+                $0.time > store.backupOutcome(.success)?.time ?? 0 ? $0.count : nil
+            }
+            await record(.start, BackupOutcome(time: time, count: (failed ?? 0) &+ 1))
+            try await recording(.backup, BackupOutcome(time: time)) {
+                let session = try context.session(at: settings.location, report: report)
+                _ = try await open(session, series: settings.series)
+                var run = try await BackupRun(in: session, series: settings.series, time: time)
+                let backup = try await run.run()
+                guard backup.isComplete else {
+                    let reasons = run.failures.prefix(10).map(\.reason).joined(separator: "; ")
+                    throw StellarError(.unavailable, "backup \(backup.id) is partial: \(reasons)")
+                }
+                await record(.success, BackupOutcome(time: time))
+                report(.with { $0.backup = backup.info })
+            }
+        }
+    }
+
+    // MARK: Steps
+
+    /// Prepares to write to the repository, and returns its backups.
+    private func open(_ session: BackupSession, series: Int64) async throws -> BackupCatalog {
+        let catalog = try await session.repository.catalog()
+        guard !catalog.isDuplicate(series) else {
+            let problem =
+                "the cluster that this one was restored from still backs up to \(session.repository.location.url)"
+            throw StellarError(.failedPrecondition, "\(problem); choose another location with: sctl backups setup URL")
+        }
+        await session.performEverywhere(RemoveStaleLocks())
+        return catalog
+    }
+
+    /// Reads a part of the data back, and deletes the backups that have expired.
+    private func maintain() async throws {
+        let done = max(store.backupOutcome(.maintenance)?.count ?? 0, 0) % Self.readBackParts
+        try await recording(.maintenance, BackupOutcome(time: now, count: done + 1)) {
+            let settings = try context.settings()
+            let session = try context.session(at: settings.location)
+            let catalog = try await open(session, series: settings.series)
+            try await readBack(part: done + 1, of: Self.readBackParts, catalog, in: session)
+            // Old backups may be the only intact ones.
+            guard store.backupOutcome(.damage) == nil else { return }
+            try await session.repository.deleteExpired(in: catalog, series: settings.series, now: now)
+        }
+    }
+
+    private func readBack(part: Int, of count: Int, _ catalog: BackupCatalog, in session: BackupSession) async throws {
+        do {
+            if let backup = catalog.broken.last {
+                let advice = "make new backups in another location, with: sctl backups setup URL"
+                throw StellarError(.dataLoss, "a part of backup \(backup.id) was deleted from the storage; \(advice)")
+            }
+            try await session.repository.check(part: part, of: count, progress: session.step("Reading the stored data"))
+        } catch let error as StellarError where error.code == .dataLoss {
+            await record(.damage, BackupOutcome(time: now, errors: [error.message]))
+            throw error
+        }
+    }
+
+    private func recording(
+        _ kind: BackupOutcome.Kind,
+        _ outcome: BackupOutcome,
+        _ body: () async throws -> Void
+    ) async throws {
+        do {
+            try await body()
+            await record(kind, outcome)
+        } catch  where !Task.isCancelled {
+            await record(
+                kind,
+                BackupOutcome(time: outcome.time, errors: [StellarError(of: error).message], count: outcome.count)
+            )
+            throw error
+        }
+    }
+
+    /// A node whose disk is full cannot record anything, but its data should still be backed up.
+    private func record(_ kind: BackupOutcome.Kind, _ outcome: BackupOutcome?) async {
+        try? await context.publish([Tables.backupOutcomes.put(outcome, at: kind.rawValue)])
+    }
+
+    // MARK: Taking turns
+
+    private func exclusively<Result>(_ report: BackupReporter, _ body: () async throws -> Result) async throws -> Result
+    {
+        if lock.isHeld(.only) { report(.with { $0.step = "Waiting for another backup or restore to end" }) }
+        return try await lock.withLock(.only, body)
+    }
+
+    private func urgently<Result>(
+        _ report: BackupReporter = { _ in },
+        _ body: () async throws -> Result
+    ) async throws -> Result {
+        interruptible.withLock { $0 }?.cancel()
+        return try await exclusively(report, body)
+    }
+
+    private func interruptibly(
+        _ report: BackupReporter = { _ in },
+        _ body: @escaping @Sendable () async throws -> Void
+    ) async throws {
+        try await exclusively(report) {
+            let task = Task { try await body() }
+            interruptible.withLock { $0 = task }
+            do {
+                try await withTaskCancellationHandler {
+                    try await task.value
+                } onCancel: {
+                    task.cancel()
+                }
+            } catch  where task.isCancelled && !Task.isCancelled {
+                throw StellarError(.aborted, "interrupted by a restore or a setup; try again when that has finished")
+            }
+        }
+    }
+}

@@ -1,0 +1,18 @@
+import StellarCore
+
+/// Describes one backup. It is stored last, so a backup that was interrupted has none and does not count.
+struct BackupManifest: Sendable, Codable {
+    /// The cluster when the backup started.
+    var state: ClusterState
+    /// The parts that succeeded.
+    var volumes: [SavedVolume] = []
+    var dumps: [SavedDump] = []
+    var images: [SavedImages] = []
+}
+
+/// A part of a backup that failed.
+struct BackupFailure: Sendable, Hashable, Codable {
+    /// The apps that cannot be restored from this backup as a result.
+    var apps: [String]
+    var reason: String
+}

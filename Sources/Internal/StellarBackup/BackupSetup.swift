@@ -1,0 +1,128 @@
+import StellarAPI
+import StellarAgent
+import StellarCore
+import StellarPeers
+import StellarState
+import StellarStore
+import StellarSystem
+import SwiftProtobuf
+
+/// Checks that a node can write to a particular repository.
+struct TestLocation: BackupTask {
+    var repository: String?
+
+    func run(in session: BackupSession) async throws -> Bool {
+        guard try await session.repository.id() == repository else {
+            let advice = "a directory must be shared storage that every node has mounted. Otherwise use SFTP or S3"
+            throw StellarError(.failedPrecondition, "it sees other files there; \(advice)")
+        }
+        try await session.repository.testWriting()
+        return true
+    }
+}
+
+struct RemoveStaleLocks: BackupTask {
+    func run(in session: BackupSession) async throws -> Bool {
+        try await session.repository.removeStaleLocks()
+        return true
+    }
+}
+
+extension BackupSession {
+    /// Runs a task on all reachable nodes, and returns the errors by node.
+    @discardableResult
+    func performEverywhere(_ task: some BackupTask) async -> [(node: String, error: StellarError)] {
+        await withTaskGroup(of: (node: String, error: StellarError)?.self) { group in
+            for node in await context.cluster.nodes().availableIDs {
+                group.addTask {
+                    do { _ = try await perform(task, on: node) } catch { return (node, StellarError(of: error)) }
+                    return nil
+                }
+            }
+            return await group.reduce(into: []) { if let failure = $1 { $0.append(failure) } }.sorted {
+                $0.node < $1.node
+            }
+        }
+    }
+}
+
+extension BackupContext {
+    func settings() throws -> BackupSettings {
+        guard let settings = cluster.store.backupSettings else {
+            throw StellarError(.failedPrecondition, "backups are not set up; run: sctl backups setup URL")
+        }
+        return settings
+    }
+
+    func checkMayWrite() throws {
+        guard !cluster.store.isRehearsal else {
+            throw StellarError(.failedPrecondition, "this cluster is a rehearsal, so it makes no backups")
+        }
+    }
+
+    /// Implements `Backups.Setup`. The settings change only if every test passes.
+    func setUp(_ storage: BackupStorage) async throws -> BackupSetupResponse {
+        try checkMayWrite()
+        guard storage.url != "off" else {
+            var settings = try settings()
+            settings.isOff = true
+            try await publish([Tables.backupSettings.put(settings, at: .only)])
+            return BackupSetupResponse()
+        }
+        let (current, now) = (cluster.store.backupSettings, cluster.clock.unixSeconds)
+        var settings = BackupSettings(location: BackupLocation(storage), series: current?.series ?? now)
+        if storage.password.isEmpty { settings.location.password = try await defaultPassword() }
+        let backups = try await prepare(settings, isCurrent: current?.location.url == storage.url)
+
+        var outcomes: [BackupOutcome.Kind: BackupOutcome] = [.setup: BackupOutcome(time: now)]
+        outcomes[.success] = backups.last(where: \.isComplete).map { BackupOutcome(time: $0.time) }
+        if !backups.isEmpty { outcomes[.damage] = cluster.store.backupOutcome(.damage) }
+        try await publish(
+            [Tables.backupSettings.put(settings, at: .only)]
+                + BackupOutcome.Kind.allCases.map { Tables.backupOutcomes.put(outcomes[$0], at: $0.rawValue) }
+        )
+        let untested = await cluster.nodes().filter { !$0.isAvailable }.map {
+            "not tested from \($0.id): \($0.standing)"
+        }
+        return .with { ($0.password, $0.warnings) = (settings.location.password, untested + notCovered) }
+    }
+
+    /// Creates the repository if necessary, tests it, and returns the backups that it has.
+    private func prepare(_ settings: BackupSettings, isCurrent: Bool) async throws -> [BackupCatalog.Backup] {
+        let (session, url) = (try session(at: settings.location), settings.location.url)
+        var id = try await session.repository.id()
+        let backups = id == nil ? [] : try await session.repository.catalog().backups
+        let origin = cluster.store.get(.only, from: Tables.clusterRestore)?.backup
+        guard
+            backups.isEmpty || isCurrent || backups.contains(where: { $0.series == settings.series || $0.id == origin })
+        else {
+            let advice = "Choose another path, or restore them with: sctl cluster init USER@HOST --restore \(url)"
+            throw StellarError(.alreadyExists, "\(url) has the backups of another cluster. \(advice)")
+        }
+        if id == nil {
+            try await session.repository.create()
+            id = try await session.repository.id()
+        }
+        if let (node, error) = await session.performEverywhere(TestLocation(repository: id)).first {
+            throw StellarError(error.code, "\(node) cannot use \(url): \(error.message)")
+        }
+        return backups
+    }
+
+    private func defaultPassword() async throws -> String {
+        let store = cluster.store
+        if let known = store.backupSettings?.location.password ?? store.get(.only, from: Tables.generatedBackupPassword)
+        {
+            return known
+        }
+        let password = Base32.text((0..<20).map { _ in .random(in: .min ... .max) })
+        try await publish([Tables.generatedBackupPassword.put(password, at: .only)])
+        return password
+    }
+
+    /// Writes records, and gives the reachable nodes time to receive them.
+    func publish(_ changes: [StoreChange]) async throws {
+        guard let last = try await cluster.store.write(changes).last else { return }
+        _ = await cluster.store.waitConverged(last.stamp, within: .seconds(3))
+    }
+}

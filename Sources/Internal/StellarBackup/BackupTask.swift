@@ -1,0 +1,57 @@
+package import FoundationEssentials
+package import StellarAPI
+import StellarCore
+import StellarPeers
+import StellarState
+import SwiftProtobuf
+
+/// Work that must run on a particular node, because that node has the data.
+protocol BackupTask: Sendable, Codable {
+    associatedtype Output: Sendable, Codable
+
+    /// Runs on the chosen node. The task may come from another node, so this validates its fields.
+    func run(in session: BackupSession) async throws -> Output
+}
+
+extension BackupSession {
+    /// Runs a task here or on another node, and reports its progress. Fails if that node is lost.
+    func perform<Work: BackupTask>(_ task: Work, on node: String) async throws -> Work.Output {
+        guard node != context.own else { return try await task.run(in: self) }
+        var request = PeerBackupTask()
+        let location = repository.location
+        request.storage = .with {
+            ($0.url, $0.password, $0.credentials) = (location.url, location.password, location.credentials)
+        }
+        request.kind = "\(Work.self)"
+        request.json = try JSONEncoder().encode(task)
+        var result = Data()
+        try await context.cluster.client(of: node).peerBackups.perform(request) { event in
+            if event.hasResult { result = event.result } else { report(event.progress) }
+        }
+        return try JSONDecoder().decode(Work.Output.self, from: result)
+    }
+}
+
+extension BackupContext {
+    private static let tasks: [any BackupTask.Type] = [
+        TestLocation.self, RemoveStaleLocks.self, SaveVolumes.self, SaveDump.self, SaveImages.self, RestoreData.self,
+    ]
+
+    /// Runs a task for another node, and returns its output as JSON.
+    package func perform(_ request: PeerBackupTask, report: @escaping BackupReporter) async throws -> Data {
+        guard let type = Self.tasks.first(where: { "\($0)" == request.kind }), request.json.count <= 2 << 20,
+            let task = try? JSONDecoder().decode(type, from: request.json)
+        else {
+            throw StellarError(.invalidArgument, "\(own) does not understand the request; run: sctl cluster upgrade")
+        }
+        return try JSONEncoder().encode(
+            await task.run(in: session(at: BackupLocation(request.storage), report: report))
+        )
+    }
+}
+
+extension BackupLocation {
+    init(_ storage: BackupStorage) {
+        self.init(url: storage.url, password: storage.password, credentials: storage.credentials)
+    }
+}

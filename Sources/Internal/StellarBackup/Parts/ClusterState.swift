@@ -1,0 +1,75 @@
+import FoundationEssentials
+import StellarAPI
+import StellarCore
+import StellarGossip
+import StellarPeers
+import StellarRPC
+import StellarState
+import StellarStore
+
+/// The store's records, and the keys that are needed to use them. It is not encrypted, so never write it to a file.
+struct ClusterState: Sendable, Codable {
+    private struct Entry: Codable {
+        var bucket: String
+        var key: String
+        var value: Data
+        var stamp: StoreStamp
+        var origin: String
+    }
+
+    private var stored: [Entry]
+    /// The cluster's id; nil if access control is off.
+    private(set) var cluster: String?
+    /// The CA's certificate and key, in PEM. Logins and generated secrets depend on it.
+    private var authorityFile: String?
+    private var keys: [Data] = []
+    /// The address of each node's API, by name.
+    private(set) var nodes: [String: String] = [:]
+
+    init(entries: [StoreEntry]) {
+        stored = entries.filter { Tables.isBackedUp($0.key) }.sorted { $0.key < $1.key }.compactMap { entry in
+            entry.value.map {
+                Entry(
+                    bucket: entry.key.bucket,
+                    key: entry.key.key,
+                    value: Data($0),
+                    stamp: entry.stamp,
+                    origin: entry.origin
+                )
+            }
+        }
+    }
+
+    init(of context: BackupContext) async throws {
+        self.init(entries: context.cluster.store.everything)
+        cluster = context.access?.identity.own.cluster
+        authorityFile = try context.access?.identity.authority.file
+        keys = await context.cluster.keyring.keys.map { Data($0.bytes) }
+        for node in await context.cluster.nodes() where node.belongs { nodes[node.id] = node.address }
+    }
+
+    /// The live records, with the stamps that ``AppRecords`` needs to merge them.
+    var entries: [StoreEntry] { stored.map(Self.decoded) }
+
+    /// The live records.
+    var records: [StoreChange] { entries.map { StoreChange($0.key, $0.value) } }
+
+    var authority: CertificateAuthority? { authorityFile.flatMap(CertificateAuthority.init(file:)) }
+
+    /// These decrypt the proxy's certificates. A restored cluster never gossips with them.
+    var gossipKeys: [GossipKey] { keys.compactMap { GossipKey(Array($0)) } }
+
+    func rows<Key, Value>(in table: Table<Key, Value>) -> [Table<Key, Value>.Row] {
+        stored.filter { $0.bucket == table.layout.bucket }.map(Self.decoded).compactMap(table.row)
+    }
+
+    /// The desired state of each app that can be decoded.
+    var desiredApps: [DesiredApp] {
+        let entries = entries
+        return entries.compactMap { try? AppRecords(revision: $0, others: entries)?.merged() }
+    }
+
+    private static func decoded(_ entry: Entry) -> StoreEntry {
+        StoreEntry(StoreKey(entry.bucket, entry.key), Array(entry.value), stamp: entry.stamp, origin: entry.origin)
+    }
+}

@@ -1,0 +1,54 @@
+import StellarCore
+import StellarOrchestrator
+import StellarState
+
+struct SavedDump: Sendable, Codable {
+    var replica: ContainerID
+    var snapshot: String
+    var size: UInt64
+    var commands: BackupPolicy.Commands
+    /// The TCP ports on which the replica accepted connections from other hosts.
+    var ports: Set<UInt16>
+
+    /// The name of the file in the snapshot.
+    var file: String { Self.file(of: replica) }
+
+    static func file(of replica: ContainerID) -> String { "\(replica).dump" }
+}
+
+/// Backs up the output of a service's dump command. Runs on the replica's node.
+struct SaveDump: BackupTask {
+    /// How long a dump may print nothing. Without a limit, a command that hangs would block all later backups.
+    private static let stallLimit = Duration.seconds(3600)
+
+    var backup: String
+    var replica: ContainerID
+
+    func run(in session: BackupSession) async throws -> SavedDump {
+        let container = DumpContainer(replica: replica, context: session.context)
+        let app = session.context.apps.context.cache.current.apps[replica.app]?.app
+        guard let commands = app?.service(named: replica.service)?.backup.commands else {
+            throw StellarError(.aborted, "\(replica) no longer has a dump command; run the backup again")
+        }
+        guard container.runningStatus != nil else {
+            throw StellarError(
+                .failedPrecondition,
+                "cannot dump \(replica), because it is not running (see: sctl why \(replica))"
+            )
+        }
+        let summary = try await session.repository.save(
+            file: SavedDump.file(of: replica),
+            tags: [BackupCatalog.tag(of: backup)],
+            progress: session.step("Backing up a dump of \(replica)")
+        ) { sink in
+            try await container.dump(commands.dump, stallLimit: Self.stallLimit, to: sink)
+        }
+        return SavedDump(
+            replica: replica,
+            snapshot: summary.snapshot,
+            size: summary.size,
+            commands: commands,
+            ports: try await container.openPorts()
+        )
+    }
+}

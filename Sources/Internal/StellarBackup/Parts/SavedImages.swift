@@ -1,0 +1,133 @@
+import FoundationEssentials
+import NIOCore
+import StellarCore
+import StellarNode
+import StellarPeers
+import StellarRuntime
+import StellarState
+import StellarSystem
+
+/// The pushed images that one node backed up. The snapshot has one file with their blobs, one after another.
+///
+/// A blob that several images share is in the file once. restic splits files by content, so a new blob does not make it store
+/// the others again.
+struct SavedImages: Sendable, Codable {
+    struct Image: Sendable, Codable {
+        var mediaType: String
+        /// Indexes into ``SavedImages/blobs``, starting with the manifest or index that the image's name refers to.
+        var blobs: [Int]
+    }
+
+    struct Blob: Sendable, Hashable, Codable {
+        var digest: ContentDigest
+        var size: Int64
+    }
+
+    static let file = "images"
+
+    var snapshot: String
+    var size: UInt64
+    /// In the order of the file.
+    var blobs: [Blob] = []
+    /// By name, with tag and digest.
+    var images: [String: Image] = [:]
+
+    func blobs(of image: String) -> [Blob] {
+        (images[image]?.blobs ?? []).filter(blobs.indices.contains).map { blobs[$0] }
+    }
+}
+
+/// Backs up those of the images that this node has. The result is empty if it has none.
+struct SaveImages: BackupTask {
+    var backup: String
+    var images: [String]
+
+    func run(in session: BackupSession) async throws -> [SavedImages] {
+        let keeper = session.context.images
+        let wanted = images.compactMap { ImageReference($0) }.filter(\.isPushed)
+        return try await keeper.protecting(wanted) {
+            let runtime = keeper.exchange.runtime
+            var parts: [String: [Descriptor]] = [:]
+            for image in wanted { parts[image.description] = try await runtime.blobs(ofImage: image.description) }
+            guard !parts.isEmpty else { return [] }
+            let blobs = Set(parts.values.joined().map { SavedImages.Blob(digest: $0.digest, size: $0.size) })
+                .sorted { $0.digest.hexadecimal < $1.digest.hexadecimal }
+            let summary = try await session.repository.save(
+                file: SavedImages.file,
+                tags: [BackupCatalog.tag(of: backup)],
+                progress: session.step("Backing up pushed images")
+            ) { sink in
+                for blob in blobs { try await Self.copy(blob, from: runtime, to: sink) }
+            }
+            let positions = Dictionary(zip(blobs.map(\.digest), 0...)) { first, _ in first }
+            let saved = parts.mapValues {
+                SavedImages.Image(mediaType: $0.first?.mediaType ?? "", blobs: $0.compactMap { positions[$0.digest] })
+            }
+            return [SavedImages(snapshot: summary.snapshot, size: summary.size, blobs: blobs, images: saved)]
+        }
+    }
+
+    private static func copy(
+        _ blob: SavedImages.Blob,
+        from runtime: ContainerRuntime,
+        to sink: ResticRepository.Sink
+    ) async throws {
+        var hasher: ContentHasher? = ContentHasher(blob.digest.algorithm)
+        try await runtime.readBlob(blob.digest, from: 0) { bytes in
+            hasher?.update(bytes)
+            try await sink(bytes.withUnsafeBytes { ByteBuffer(bytes: $0) })
+        }
+        guard hasher.take()?.finish() == blob.digest else {
+            throw StellarError(.dataLoss, "blob \(blob.digest) is corrupt; delete its image and push it again")
+        }
+    }
+}
+
+extension ClusterState {
+    /// The pushed images that the apps need in order to run.
+    var neededImages: ImageUsage {
+        var usage = ImageUsage()
+        for desired in desiredApps {
+            let specs = [desired.pinned] + (desired.rollout?.former ?? []).map { $0.app.pinned(to: $0.images) }
+            for service in specs.flatMap(\.services) { usage.add(service.image, app: desired.app.name) }
+        }
+        return usage
+    }
+
+    /// The pushed images that a tag or an earlier revision of an app refers to.
+    fileprivate var retainedImages: [ImageReference] {
+        let history = rows(in: Tables.history).flatMap { $0.value.app.pinned(to: $0.value.images).services }
+        return history.compactMap { ImageReference($0.image) }.filter { $0.isPushed && $0.digest != nil }
+            + rows(in: Tables.pushedImages).compactMap { ImageReference($0.key)?.pinned(to: $0.value.digest) }
+    }
+}
+
+extension BackupSession {
+    /// Backs up the pushed images, from whichever nodes have them.
+    func saveImages(of state: ClusterState, backup: String) async -> (saved: [SavedImages], failures: [BackupFailure]) {
+        let needed = state.neededImages
+        var missing = Set(needed.pushed + state.retainedImages).sorted { $0.description < $1.description }
+        var saved: [SavedImages] = []
+        var problems: [String] = []
+        // A fixed order gives each node the same file as in the last backup.
+        for node in await context.cluster.nodes().sorted(by: { $0.id < $1.id }) where node.belongs && !missing.isEmpty {
+            guard node.isSelf || node.isReachable else {
+                problems.append(node.standing)
+                continue
+            }
+            do {
+                saved += try await perform(SaveImages(backup: backup, images: missing.map(\.description)), on: node.id)
+                missing.removeAll { saved.last?.images[$0.description] != nil }
+            } catch {
+                problems.append("\(node.id): \(StellarError(of: error).message)")
+            }
+        }
+        // An unused image that no node has is already lost, and must not keep every backup from completing.
+        if problems.isEmpty { missing.removeAll { needed.users(of: $0).isEmpty } }
+        guard let first = missing.first else { return (saved, []) }
+        let images = "\(first.unpinned)" + (missing.count > 1 ? " and \(missing.count - 1) more" : "")
+        let cause = problems.isEmpty ? "no node has it; push it again" : problems.joined(separator: "; ")
+        let apps = Set(missing.flatMap(needed.users)).sorted()
+        return (saved, [BackupFailure(apps: apps, reason: "cannot back up the image \(images): \(cause)")])
+    }
+}

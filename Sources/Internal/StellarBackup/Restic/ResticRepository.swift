@@ -1,0 +1,271 @@
+import FoundationEssentials
+import NIOCore
+import StellarCore
+import StellarRuntime
+import StellarState
+import StellarSystem
+import SwiftProtobuf
+
+/// Runs restic in the sandbox. All methods throw `StellarError` with a remedy, end restic when cancelled, and give up on
+/// storage that stalls. Reading takes no lock, and writes nothing to the location.
+struct ResticRepository: Sendable {
+    /// Gets the bytes done and the total, which is 0 if unknown.
+    typealias Progress = @Sendable (UInt64, UInt64) -> Void
+    typealias Sink = @Sendable (ByteBuffer) async throws -> Void
+
+    struct Snapshot: Sendable, Hashable {
+        var id: String
+        /// In seconds since 1970.
+        var time: Int64
+        var paths: [String]
+        var tags: [String]
+    }
+
+    struct Summary: Sendable {
+        /// The id, or with old versions of restic its first 8 digits.
+        var snapshot: String
+        /// The size of the content, and the bytes that were new to the repository.
+        var size, added: UInt64
+        var filesNew, filesChanged, filesUnmodified: Int
+        /// Why some files could not be read (exit status 3); nil if all were.
+        var unreadable: String?
+    }
+
+    /// The fields that Stellar uses in restic's JSON output.
+    private struct Message: Decodable, Equatable {
+        var messageType, id, time, snapshotId: String?
+        var paths, tags: [String]?
+        var bytesDone, totalBytes, totalBytesProcessed, dataAdded: UInt64?
+        var filesDone, totalFiles, filesNew, filesChanged, filesUnmodified: Int?
+    }
+
+    /// The host of all snapshots, so that a volume's history continues when it moves.
+    private static let host = "stellar"
+    /// Enough to list about 50,000 snapshots.
+    private static let maximumOutput = 64 << 20
+    /// Keeps the command line well below the kernel's limit.
+    private static let snapshotsPerCommand = 10_000
+
+    var runner: ResticRunner
+    var location: BackupLocation { runner.location }
+
+    /// Validates the location. `directory` is for restic's cache, and its parent is the node's data directory.
+    init(_ location: BackupLocation, node: String, directory: String) throws {
+        let url = try StorageURL(location.url)
+        runner = ResticRunner(location: location, url: url, node: node, workspace: .init(directory: directory))
+        let secrets = ([location.password] + location.credentials.values).joined().utf8
+        guard !location.password.isEmpty, secrets.count <= StorageURL.maximumSecretsSize, !secrets.contains(0) else {
+            let limit = "must be text of at most \(StorageURL.maximumSecretsSize) bytes"
+            throw StellarError(.invalidArgument, "backups need a password; together with the credentials, it \(limit)")
+        }
+        let known = StorageURL.Credential.allCases.map(\.rawValue)
+        guard location.credentials.keys.allSatisfy(known.contains) else {
+            throw StellarError(.invalidArgument, "unknown credential; use only \(known.joined(separator: ", "))")
+        }
+        let required: [StorageURL.Credential] =
+            switch url {
+            case .s3: [.accessKey, .secretKey]
+            case .sftp: [.sshKey, .sshHostKeys]
+            case .directory: []
+            }
+        for key in required where runner.credential(key)?.isEmpty != false {
+            throw StellarError(.invalidArgument, "this backup location needs the credential \(key.rawValue)")
+        }
+    }
+
+    /// The repository's id; nil if the location is reachable but has no repository.
+    func id() async throws -> String? {
+        do {
+            let command = ResticCommand(arguments: ["cat", "config"], stallLimit: ResticMonitor.openingLimit)
+            return try Self.decode(Message.self, from: try await run(command).output).id
+        } catch let error as StellarError where error.code == .notFound {
+            return nil
+        }
+    }
+
+    func create() async throws { try await run(ResticCommand(arguments: ["init"], access: .create)) }
+
+    /// Checks that this node can write and delete, by taking a lock.
+    func testWriting() async throws {
+        let end = try await retryingStaleLocks {
+            try await run(ResticCommand(arguments: ["list", "keys"], access: .write)).end
+        }
+        if end.hasLeftLock { throw end.monitor.failure }
+    }
+
+    /// Lists the snapshots. A damaged one is left out, so that the others can still be restored.
+    func snapshots() async throws -> [Snapshot] {
+        let (output, end) = try await run(ResticCommand(arguments: ["snapshots", "--json"]))
+        if end.monitor.hasIgnoredErrors, end.monitor.failure.code != .dataLoss { throw end.monitor.failure }
+        return try (Self.decode([Message]?.self, from: output) ?? []).map { message in
+            let time = try? Google_Protobuf_Timestamp(jsonString: "\"\(message.time ?? "")\"")
+            guard let id = message.id, let time else { throw Self.unexpectedOutput }
+            return Snapshot(id: id, time: time.seconds, paths: message.paths ?? [], tags: message.tags ?? [])
+        }
+    }
+
+    /// Backs up directories. Without `--parent` in `options`, the parent is the latest snapshot with the same paths.
+    ///
+    /// - Parameter directories: the host's directory for each absolute path in the snapshot.
+    func save(
+        directories: [String: String],
+        tags: [String],
+        options: [String] = [],
+        progress: @escaping Progress
+    ) async throws -> Summary {
+        let arguments = options + ["--"] + directories.keys.sorted()
+        let command = ResticCommand(arguments: arguments, readable: directories, isBackground: true)
+        return try await retryingStaleLocks { try await save(command, tags: tags, progress: progress) }
+    }
+
+    /// Backs up a stream as the file `name`. If `body` throws, so does this method, and no snapshot is made.
+    func save(
+        file name: String,
+        tags: [String],
+        progress: @escaping Progress,
+        _ body: @escaping @Sendable (@escaping Sink) async throws -> Void
+    ) async throws -> Summary {
+        // A stream cannot be repeated, so this cannot wait for a lock to get in the way.
+        try await removeOwnLocks()
+        let command = ResticCommand(arguments: ["--stdin", "--stdin-filename=\(name)"], input: body)
+        do {
+            return try await save(command, tags: tags, progress: progress)
+        } catch let error as StellarError where error.code == .aborted {
+            try await removeStaleLocks()
+            throw error
+        }
+    }
+
+    /// Restores a snapshot's paths below `directory`: `/a/b` becomes `directory/a/b`. `size` is for progress.
+    func restore(_ snapshot: String, into directory: String, size: UInt64, progress: @escaping Progress) async throws {
+        let target = "\(ResticRunner.home)/target"
+        var command = ResticCommand(arguments: ["restore", try Self.validated(snapshot), "--quiet", "--target", target])
+        if try await runner.restoresSparseFiles() { command.arguments.append("--sparse") }
+        try Disk.makeDirectory(directory, mode: 0o700)
+        command.writable = [target: directory]
+        command.traffic = { _, written in progress(min(written, size), size) }
+        let monitor = try await run(command).end.monitor
+        if monitor.hasIgnoredErrors { throw monitor.failure }
+        progress(size, size)
+    }
+
+    /// Passes a file to `body` in pieces. The file was complete only if this method returns.
+    func read(file name: String, of snapshot: String, _ body: (ByteBuffer) async throws -> Void) async throws {
+        let command = ResticCommand(arguments: ["dump", "--quiet", "--", try Self.validated(snapshot), name])
+        let end = try await runner.run(command) { bytes in
+            try await body(bytes)
+            return true
+        }
+        guard end.status == 0 else { throw end.monitor.failure }
+    }
+
+    /// Deletes snapshots, and with `prune` the data that no other snapshot needs. Throws `.aborted` if the repository is locked.
+    func forget(_ snapshots: [String], prune: Bool) async throws {
+        let ids = try snapshots.map(Self.validated)
+        var commands = stride(from: 0, to: ids.count, by: Self.snapshotsPerCommand).map {
+            ["forget"] + ids[$0...].prefix(Self.snapshotsPerCommand)
+        }
+        if prune { commands.append(commands.popLast().map { $0 + ["--prune"] } ?? ["prune"]) }
+        for arguments in commands {
+            let command = ResticCommand(arguments: arguments + ["--quiet"], access: .write, isBackground: true)
+            _ = try await retryingStaleLocks { try await run(command) }
+        }
+    }
+
+    /// Reads one of `count` parts of the data back, counting from 1. Throws `.dataLoss` if it is damaged.
+    ///
+    /// A prune at the same time can look like damage.
+    func check(part: Int, of count: Int, progress: @escaping Progress) async throws {
+        let options = ["--read-data-subset=\(part)/\(count)", "--cache-dir=\(ResticRunner.home)/tmp"]
+        var command = ResticCommand(arguments: ["check", "--quiet"] + options, isBackground: true)
+        command.traffic = { read, _ in progress(read, 0) }
+        try await run(command)
+    }
+
+    /// Removes the locks of this node's processes that have died, and any that have expired.
+    func removeStaleLocks() async throws {
+        if try await !removeOwnLocks() {
+            try await run(ResticCommand(arguments: ["unlock"], access: .unlock(owner: "none")))
+        }
+    }
+
+    /// Returns whether restic had to run.
+    @discardableResult
+    private func removeOwnLocks() async throws -> Bool {
+        var done: Set<String> = []
+        while let owner = runner.workspace.claimDeadOwner() {
+            var mayHaveLock = true
+            defer { runner.workspace.release(owner, mayHaveLock: mayHaveLock) }
+            guard done.insert(owner).inserted else { break }
+            try await run(ResticCommand(arguments: ["unlock"], access: .unlock(owner: owner)))
+            mayHaveLock = false
+        }
+        return !done.isEmpty
+    }
+
+    private func retryingStaleLocks<Value>(_ body: () async throws -> Value) async throws -> Value {
+        do {
+            return try await body()
+        } catch let error as StellarError where error.code == .aborted {
+            try await removeStaleLocks()
+            return try await body()
+        }
+    }
+
+    private func save(_ source: ResticCommand, tags: [String], progress: Progress) async throws -> Summary {
+        var command = source
+        command.arguments = ["backup", "--json", "--host", Self.host] + tags.map { "--tag=\($0)" } + source.arguments
+        command.access = .write
+        var lines = OutputLines()
+        var status, summary: Message?
+        let end = try await runner.run(command) { bytes in
+            let before = status
+            for line in lines.add(bytes) {
+                // Old versions put terminal codes before a message.
+                let message = try? Self.decode(Message.self, from: Data(line.utf8.drop { $0 != UInt8(ascii: "{") }))
+                if message?.messageType == "summary" { summary = message }
+                if message?.messageType == "status" { status = message }
+            }
+            if status != before { progress(status?.bytesDone ?? 0, status?.totalBytes ?? 0) }
+            return status != before
+        }
+        guard end.status == 0 || end.status == 3 && command.input == nil else { throw end.monitor.failure }
+        guard let summary, let snapshot = summary.snapshotId else { throw Self.unexpectedOutput }
+        return Summary(
+            snapshot: snapshot,
+            size: summary.totalBytesProcessed ?? 0,
+            added: summary.dataAdded ?? 0,
+            filesNew: summary.filesNew ?? 0,
+            filesChanged: summary.filesChanged ?? 0,
+            filesUnmodified: summary.filesUnmodified ?? 0,
+            unreadable: end.status == 3 ? end.monitor.detail : nil
+        )
+    }
+
+    /// Runs a command that must succeed.
+    @discardableResult
+    private func run(_ command: ResticCommand) async throws -> (output: Data, end: ResticRunner.End) {
+        var output = Data()
+        let end = try await runner.run(command) { bytes in
+            if output.count < Self.maximumOutput { output.append(contentsOf: bytes.readableBytesView) }
+            return false
+        }
+        guard end.status == 0 else { throw end.monitor.failure }
+        return (output, end)
+    }
+
+    private static let unexpectedOutput = StellarError(.internalError, "cannot read restic's output; check its version")
+
+    private static func decode<Value: Decodable>(_ type: Value.Type, from data: Data) throws -> Value {
+        let decoder = JSONDecoder()
+        decoder.keyDecodingStrategy = .convertFromSnakeCase
+        do { return try decoder.decode(type, from: data) } catch { throw unexpectedOutput }
+    }
+
+    private static func validated(_ snapshot: String) throws -> String {
+        guard (8...64).contains(snapshot.utf8.count), snapshot.allSatisfy({ $0.isASCII && $0.isHexDigit }) else {
+            throw StellarError(.invalidArgument, "invalid snapshot id: expected 8 to 64 hexadecimal digits")
+        }
+        return snapshot
+    }
+}

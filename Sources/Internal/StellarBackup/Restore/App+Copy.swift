@@ -1,0 +1,91 @@
+import StellarCore
+
+extension ContainerID {
+    func moved(to app: String) -> ContainerID { ContainerID(app: app, service: service, replica: replica) }
+}
+
+extension VolumeID {
+    func moved(to app: String) -> VolumeID {
+        replica.map { VolumeID(replica: $0.moved(to: app), name: name) } ?? VolumeID(app: app, name: name)
+    }
+}
+
+/// A setting that a restore may have to remove from a service.
+struct DroppedSetting: Sendable {
+    var name: String
+    var remove: @Sendable (inout Service) -> Void
+
+    static let schedule = Self(name: "schedule") { service in
+        guard service.job?.schedule != nil else { return }
+        service.job?.schedule = nil
+        service.job?.timeZone = nil
+        service.job?.isManual = true
+    }
+    static let hostNames = Self(name: "host names") { $0.endpoints.removeAll { $0.protocol == .http } }
+    static let ports = Self(name: "published ports") { $0.ports = [] }
+    static let constraints = Self(name: "placement constraints") { service in
+        service.node = nil
+        service.placementPreference?.nodeIDs = []
+        service.placementPreference?.labels = [:]
+    }
+
+    /// The settings that can keep a service from fitting on fewer nodes, least important first.
+    static let limits = [
+        Self(name: "limit of replicas per node") { $0.placementPreference?.maxReplicasPerNode = nil },
+        constraints,
+        Self(name: "memory limit") { $0.resources.memory = nil },
+        Self(name: "additional replicas") { $0.replicas = min($0.replicas, 1) },
+        ports,
+    ]
+
+    /// The settings with which a copy could take the original's traffic or change its data.
+    static let shared = [
+        hostNames, ports, schedule,
+        Self(name: "writable host paths") { service in
+            let paths = service.writableFolders
+            service.mounts.removeAll { paths.contains($0.source) && !$0.isReadOnly }
+        },
+        Self(name: "API access") { $0.api = nil },
+        Self(name: "host network") { if $0.networkMode == .host { $0.networkMode = .cluster } },
+        Self(name: "connections to other apps") { service in
+            var networks: [ServiceNetwork] = []
+            for var network in service.joinedNetworks where !networks.contains(where: { $0.name == network.name }) {
+                network.isExternal = false
+                networks.append(network)
+            }
+            service.networks = networks
+        },
+    ]
+}
+
+extension App {
+    /// The app under another name. Its commands and variables refer to its own services.
+    func renamed(to newName: String) -> App {
+        func rename(_ texts: inout [String]) { texts = texts.map { replacingServiceNames(in: $0, app: newName) } }
+        var copy = self
+        copy.name = newName
+        for index in services.indices {
+            rename(&copy.services[index].process.env)
+            rename(&copy.services[index].process.args)
+            rename(&copy.services[index].process.command)
+            guard var commands = services[index].backup.commands else { continue }
+            rename(&commands.dump)
+            rename(&commands.restore)
+            copy.services[index].backup = .dump(commands)
+        }
+        return copy
+    }
+
+    /// Replaces the app's name in DNS names such as `shop.db.stellar`.
+    private func replacingServiceNames(in text: String, app newName: String) -> String {
+        var (result, rest) = ("", text[...])
+        while !rest.isEmpty {
+            let word = rest.prefix { $0.isLetter || $0.isNumber || $0 == "-" || $0 == "." }
+            let isOwn = word.hasPrefix("\(name).") && (word.hasSuffix(".stellar") || word.hasSuffix(".stellar."))
+            result += isOwn ? newName + word.dropFirst(name.count) : String(word)
+            result += rest[word.endIndex...].prefix(1)
+            rest = rest[word.endIndex...].dropFirst()
+        }
+        return result
+    }
+}

@@ -1,0 +1,255 @@
+import StellarCore
+import StellarState
+
+/// Decides what a restore puts on which node, and adapts the app to the nodes that the cluster has now.
+struct RestorePlan: Sendable {
+    /// The app that gets the data.
+    let name: String
+    let attempt: UInt64
+    private let input: PlacementInput
+    /// The app's state after the restore; nil if only volumes are restored.
+    private(set) var definition: DesiredApp?
+    /// The work of each node.
+    private(set) var parts: [String: RestoreData] = [:]
+    /// The services whose jobs and `pre_start` steps must run.
+    private(set) var reruns: Set<String> = []
+    /// The differences from the backup.
+    private(set) var warnings: [String] = []
+
+    /// - Parameter input: has only the nodes that respond, and the volumes that are on them.
+    init(for name: String, attempt: UInt64, input: PlacementInput) {
+        self.name = name
+        self.attempt = attempt
+        self.input = input
+    }
+
+    var volumes: [VolumeID] { parts.values.flatMap(\.volumes).map(\.id).sorted() }
+
+    /// The services that get dumps, after those that they depend on.
+    var dumpedServices: [String] {
+        func rank(_ service: String) -> (Int, String) {
+            (definition?.app.requirements(of: service).count ?? 0, service)
+        }
+        return Set(parts.values.flatMap(\.dumps).map(\.replica.service)).sorted { rank($0) < rank($1) }
+    }
+
+    private subscript(node: String) -> RestoreData {
+        get { parts[node] ?? RestoreData(app: name, attempt: attempt) }
+        set { parts[node] = newValue }
+    }
+
+    // MARK: Data
+
+    /// Restores a volume on the node of the replicas and volumes that it is tied to.
+    mutating func add(_ saved: SavedVolume, as id: VolumeID, in desired: DesiredApp?) throws {
+        let app = desired?.app ?? App(name: name)
+        let users = app.services(using: id)
+        let replica = id.replica ?? ContainerID(app: name, service: users.first?.name ?? "", replica: 0)
+        let assigned = definition?.assignment.entries.first { app.isVolume(id, tiedTo: $0.slot) }?.node
+        let home = input.homes[id] ?? input.homes.filter { app.isVolume($0.key, tiedTo: replica) }.values.min()
+        let allowed = (users + users.flatMap(app.servicesSharingNode)).reduce(input.nodes) {
+            Placement.candidates(for: $1, among: $0)
+        }.map(\.id)
+        let former = allowed.first { $0 == saved.status.claim.node }
+        guard let node = assigned ?? home ?? former ?? allowed.min() ?? input.nodes.map(\.id).min() else {
+            throw StellarError(.unavailable, "no node can take volume \(id) (see: sctl cluster health)")
+        }
+        self[node].volumes.append(.init(id: id, saved: saved))
+    }
+
+    private mutating func add(_ dump: SavedDump, in desired: DesiredApp) {
+        let replica = dump.replica.moved(to: name)
+        guard let node = desired.assignment[replica], let service = desired.app.service(named: replica.service) else {
+            return warnings.append(
+                "the dump of \(dump.replica) is not loaded, because the app no longer has that replica"
+            )
+        }
+        var dump = dump
+        dump.commands = service.backup.commands ?? dump.commands
+        self[node].dumps.append(dump)
+        for id in Set(service.writtenVolumes(of: replica)).subtracting(volumes).sorted() {
+            self[node].volumes.append(.init(id: id))
+        }
+    }
+
+    // MARK: The app
+
+    /// Restores a whole app.
+    ///
+    /// - Parameter intact: the app's volumes that have a usable primary now.
+    mutating func add(
+        _ saved: SavedApp,
+        replacing current: DesiredApp?,
+        intact: Set<VolumeID>,
+        isRehearsal: Bool
+    ) throws {
+        guard let old = saved.desired else {
+            for volume in saved.volumes { try add(volume, as: volume.status.volume.moved(to: name), in: current) }
+            return
+        }
+        var desired = copy(of: old, replacing: current)
+        let covered = Set(saved.volumes.map { $0.status.volume.moved(to: name) }).union(intact)
+        let dumped = saved.dumps.map(\.replica.service)
+        for (index, service) in desired.app.services.enumerated() {
+            if name != old.app.name {
+                drop(DroppedSetting.shared, from: &desired.app.services[index], because: "it is a copy")
+            }
+            if isRehearsal { drop([.schedule], from: &desired.app.services[index], because: "this is a rehearsal") }
+            let written = desired.assignment.entries.filter { $0.slot.service == service.name }.flatMap {
+                service.writtenVolumes(of: $0.slot)
+            }
+            let startsEmpty = written.contains { id in
+                !covered.contains(id) && !desired.app.services(using: id).contains { dumped.contains($0.name) }
+            }
+            if startsEmpty
+                || old.rollout?.isFirstDeploy == true && old.rollout?.stages[service.name]?.steps.isEmpty == false
+            {
+                reruns.insert(service.name)
+            } else if saved.finished.contains(service.name), !service.isGlobal {
+                desired.app.services[index].replicas = 0
+                desired.scaled.remove(service.name)
+                warnings.append("\(name).\(service.name) had finished, so it does not run until the next deploy")
+            }
+        }
+        try place(&desired)
+        definition = desired
+        for volume in saved.volumes { try add(volume, as: volume.status.volume.moved(to: name), in: desired) }
+        for dump in saved.dumps { add(dump, in: desired) }
+        for (replica, ids) in desired.volumeUsers {
+            guard let node = desired.assignment[replica] else { continue }
+            for id in Set(ids).subtracting(volumes).sorted() {
+                warnings.append(
+                    "volume \(id) is not in the backup, so it \(intact.contains(id) ? "keeps its current data" : "starts empty")"
+                )
+                if !intact.contains(id) { self[node].volumes.append(.init(id: id)) }
+            }
+        }
+    }
+
+    /// The settings of an app, without its rollout and its volume claims.
+    private func copy(of old: DesiredApp, replacing current: DesiredApp?) -> DesiredApp {
+        var revision = Rollout.OldRevision(app: old.app, images: old.images)
+        // A version that was failing, or whose migrations had not run, does not fit the data.
+        if let rollout = old.rollout, !rollout.isFirstDeploy, old.rollbackReason.isEmpty,
+            rollout.state == .paused || rollout.stages.values.contains(where: { !$0.steps.isEmpty })
+        {
+            revision = rollout.former[0]
+        }
+        var desired = DesiredApp(
+            app: revision.app.renamed(to: name),
+            assignment: Assignment(),
+            createdAt: old.createdAt,
+            images: revision.images
+        )
+        desired.isRestricted = old.isRestricted
+        desired.imageVolumes = old.imageVolumes
+        desired.stopped = old.stopped
+        desired.scaled = old.scaled
+        let remaining = Set(old.assignment.entries.map(\.slot.service))
+        for (index, service) in desired.app.services.enumerated() {
+            if old.rollout == nil, !remaining.contains(service.name) { desired.app.services[index].replicas = 0 }
+            // A mistake in a restore command shows only now, so the user must be able to correct it.
+            if let deployed = current?.app.service(named: service.name)?.backup.commands,
+                deployed.dump == service.backup.commands?.dump
+            {
+                desired.app.services[index].backup = .dump(deployed)
+            }
+        }
+        for (id, node) in old.assignment.entries {
+            desired.assignment[id.moved(to: name)] = current?.assignment[id.moved(to: name)] ?? node
+        }
+        return desired
+    }
+
+    private mutating func drop(_ settings: [DroppedSetting], from service: inout Service, because reason: String) {
+        let names = settings.filter { setting in
+            let before = service
+            setting.remove(&service)
+            return service != before
+        }.map(\.name)
+        guard !names.isEmpty else { return }
+        warnings.append(
+            "\(name).\(service.name) is restored without its \(names.joined(separator: ", ")), because \(reason)"
+        )
+    }
+
+    // MARK: Placement
+
+    private mutating func place(_ desired: inout DesiredApp) throws {
+        let nodes = input.nodes + input.unavailable
+        for (index, service) in desired.app.services.enumerated() {
+            if Placement.candidates(for: service, among: nodes).isEmpty {
+                drop([.constraints], from: &desired.app.services[index], because: "no available node matches them")
+            }
+            if let copies = service.standby?.copies, copies >= nodes.count {
+                warnings.append(
+                    "\(name).\(service.name) lacks standby copies until the cluster has \(copies + 1) nodes"
+                )
+            }
+            replaceMissingHostPaths(of: &desired.app.services[index])
+        }
+        desired.addImageVolumes([:])
+        for index in desired.app.services.indices {
+            drop(
+                obstacles(toServiceAt: index, of: desired),
+                from: &desired.app.services[index],
+                because: "it would not fit on the available nodes"
+            )
+        }
+        desired.app = try desired.app.validated()
+        desired.assignment = try assign(desired.app, keeping: desired.assignment)
+        desired.countGlobalReplicas()
+    }
+
+    private func assign(_ app: App, keeping previous: Assignment) throws(PlacementErrors) -> Assignment {
+        var input = input
+        // Replicas follow their volumes, even to a node that the app file does not allow.
+        input.before = app
+        return try Placement.assign(app, to: input, keeping: previous)
+    }
+
+    /// The least important settings without which a service can be placed.
+    private func obstacles(toServiceAt index: Int, of desired: DesiredApp) -> [DroppedSetting] {
+        for subset in 0..<1 << DroppedSetting.limits.count {
+            let settings = DroppedSetting.limits.enumerated().filter { subset >> $0.offset & 1 == 1 }.map(\.element)
+            var app = desired.app
+            for setting in settings { setting.remove(&app.services[index]) }
+            do {
+                _ = try assign(app, keeping: desired.assignment)
+            } catch {
+                if error.errors.contains(where: { $0.service == app.services[index].name }) { continue }
+            }
+            return settings
+        }
+        return []
+    }
+
+    private mutating func replaceMissingHostPaths(of service: inout Service) {
+        let contents = input.hostPaths.contents.values
+        var replicated = service
+        replicated.isGlobal = false
+        for mount in replicated.dataMounts
+        where !contents.isEmpty && contents.allSatisfy({ $0[mount.normalSource] == nil }) {
+            guard let index = service.mounts.firstIndex(of: mount) else { continue }
+            // A read-only path is often a file, which a new directory cannot stand in for.
+            if mount.isReadOnly { service.mounts.remove(at: index) } else { service.mounts[index].createsSource = true }
+            warnings.append(
+                "host path \(mount.normalSource) is not in the backup or on any available node, so \(name).\(service.name) "
+                    + (mount.isReadOnly ? "runs without it" : "gets an empty directory")
+            )
+        }
+    }
+}
+
+extension App {
+    /// A service, and the services without which it cannot start.
+    func requirements(of name: String) -> Set<String> {
+        var found: Set<String> = []
+        var queue = [name]
+        while let next = queue.popLast() {
+            guard found.insert(next).inserted, let service = service(named: next) else { continue }
+            queue += service.dependsOn.keys + [service.networkOwner].compactMap { $0 }
+        }
+        return found
+    }
+}

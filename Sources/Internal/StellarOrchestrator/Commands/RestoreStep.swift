@@ -1,0 +1,79 @@
+package import StellarCore
+package import StellarState
+
+/// A change that a restore makes to an app. Unlike a deploy it never rolls back, because the data changes with it.
+package struct RestoreStep: Sendable, Hashable, Codable {
+    /// The app's new state, with its replicas placed; nil keeps the current one.
+    var definition: DesiredApp?
+    /// The services that must not run after this step; nil ends the restore.
+    var hold: RestoreHold?
+    /// The ``RestoreHold/id`` that the app must have; nil in the first step.
+    var attempt: UInt64?
+    /// The services whose jobs or `pre_start` steps run. The results of the others are in the restored data.
+    var reruns: Set<String>
+
+    package init(definition: DesiredApp?, hold: RestoreHold?, continuing attempt: UInt64?, reruns: Set<String> = []) {
+        self.definition = definition
+        self.hold = hold
+        self.attempt = attempt
+        self.reruns = reruns
+    }
+
+    func apply(to current: DesiredApp?, named name: String, now: Int64) throws -> DesiredApp {
+        guard attempt == nil || attempt == current?.restore?.id, var next = definition ?? current else {
+            throw AppError(.aborted, "app \(name) was removed, or a newer restore has taken over")
+        }
+        if definition == nil, attempt == nil { try next.checkNoRollout() }
+        next.createdAt = current?.createdAt ?? (hold?.source == name ? next.createdAt : now)
+        next.restore = hold
+        next.rollout = nil
+        next.rollbackReason = ""
+        next.moves = next.moves.filter { !next.isHeld($0.key) }
+        next.volumes = current?.volumes ?? VolumeCatalog()
+        next.followVolumes()
+        guard attempt != nil, definition != nil else { return next }
+        // Services start in the order of their dependencies, as in a first deploy.
+        var rollout = Rollout(former: [.init(app: App(name: name), images: [:])])
+        for service in next.services where current?.isRestoring(service.name) == true && !next.isRestoring(service.name)
+        {
+            let steps = reruns.contains(service.name) ? Array(service.deployRuns.indices) : []
+            guard service.replicas > 0, !steps.isEmpty || !service.dependsOn.isEmpty else { continue }
+            rollout.stages[service.name] = .init(isNew: true, steps: steps)
+        }
+        if !rollout.stages.isEmpty { next.rollout = rollout }
+        return next
+    }
+}
+
+extension Orchestrator {
+    /// The nodes that respond, with their volumes of an app.
+    package func placementInput(restoring app: App) async -> PlacementInput {
+        var app = app
+        // Look up the host paths of global services too.
+        for index in app.services.indices { app.services[index].isGlobal = false }
+        var input = await context.scheduler.input(for: app.name, spec: app)
+        let usable = input.cordoned.union(input.nodes.map(\.id))
+        input.unavailable.removeAll { !usable.contains($0.id) }
+        input.homes = input.homes.filter { usable.contains($0.value) }
+        return input
+    }
+
+    /// Checks an app's host names and ports, and pulls its images. Nothing is written.
+    package func prepareRestore(of desired: DesiredApp) async throws {
+        let name = desired.app.name
+        try await CommandChecks(context: context).checkConflicts(of: desired.app)
+        _ = try await context.scheduler.schedule(name, from: context.cache.current.apps[name], to: desired.app) { _ in
+        } place: { input in
+            let usable = input.cordoned.union(input.nodes.map(\.id))
+            if let lost = desired.assignment.entries.first(where: { !usable.contains($0.node) })?.node {
+                throw AppError(.unavailable, input.reasons[lost] ?? "\(lost) is unavailable")
+            }
+            return desired
+        }
+    }
+
+    /// Runs `body` to its end even if the caller leaves. Only the daemon's shutdown cancels it.
+    package func withoutInterruption(_ body: @escaping @Sendable () async throws -> Void) async throws {
+        try await context.jobs.perform(body)
+    }
+}

@@ -1,0 +1,100 @@
+import StellarCore
+
+/// How the most recent attempt at one kind of backup work ended.
+package struct BackupOutcome: Sendable, Hashable, Codable {
+    package enum Kind: String, Sendable, CaseIterable {
+        /// The location was set up.
+        case setup
+        /// A backup started. Its record remains after it has ended.
+        case start
+        case backup
+        /// A backup was complete.
+        case success
+        /// Old backups were deleted, and a part of the data was read back.
+        case maintenance
+        /// Stored data was found to be damaged.
+        case damage
+    }
+
+    /// When the work started, in seconds since 1970.
+    package var time: Int64
+    package var errors: [String]
+    /// For `start`, the attempts since the last success. For `maintenance`, the parts that have been read back.
+    package var count: Int
+
+    package init(time: Int64, errors: [String] = [], count: Int = 0) {
+        self.time = time
+        self.errors = errors.prefix(20).map { String($0.prefix(1000)) }
+        self.count = count
+    }
+}
+
+/// The state of a cluster's nightly backups, and their schedule. Times are in seconds since 1970.
+package struct BackupStatus: Sendable {
+    private static let hour: Int64 = 3600
+    private static let day = 24 * hour
+
+    package var outcomes: [BackupOutcome.Kind: BackupOutcome]
+
+    package init(outcomes: [BackupOutcome.Kind: BackupOutcome]) { self.outcomes = outcomes }
+
+    /// Returns nil if the cluster makes no nightly backups.
+    package init?(in store: any StorePort) {
+        guard let settings = store.backupSettings, !settings.isOff, !settings.isRehearsal else { return nil }
+        outcomes = [.setup: BackupOutcome(time: settings.series)]
+        for kind in BackupOutcome.Kind.allCases { outcomes[kind] = store.backupOutcome(kind) ?? outcomes[kind] }
+    }
+
+    package var lastSuccess: Int64? { outcomes[.success]?.time }
+
+    /// Ignores a time that a node with a wrong clock recorded, which would otherwise stop the schedule.
+    private func time(of kind: BackupOutcome.Kind, now: Int64) -> Int64? {
+        outcomes[kind].flatMap { (0...now + Self.hour).contains($0.time) ? $0.time : nil }
+    }
+
+    /// The first 03:00 UTC after a time.
+    private static func night(after time: Int64) -> Int64 { (time + 21 * hour) / day * day + 3 * hour }
+
+    /// The first backup starts 10 minutes after setup. Retries wait 15 minutes at first, and up to 8 hours.
+    package func isBackupDue(now: Int64) -> Bool {
+        let success = time(of: .success, now: now)
+        if let start = time(of: .start, now: now), start > success ?? 0 {
+            let attempts = min(max(outcomes[.start]?.count ?? 1, 1), 6)
+            return now >= min(start + Self.hour / 4 * (1 << (attempts - 1)), Self.night(after: start))
+        }
+        return now >= success.map(Self.night(after:)) ?? (time(of: .setup, now: now) ?? 0) + 600
+    }
+
+    /// Maintenance follows the night's backup even if that failed, because it may free the space that was missing.
+    package func isMaintenanceDue(now: Int64) -> Bool {
+        now >= Self.night(after: time(of: .maintenance, now: now) ?? time(of: .setup, now: now) ?? 0)
+    }
+
+    package func isOverdue(now: Int64) -> Bool {
+        now - (time(of: .success, now: now) ?? time(of: .setup, now: now) ?? 0) > 36 * Self.hour
+    }
+
+    /// One sentence with the age of the last success.
+    package func summary(now: Int64) -> String {
+        guard let lastSuccess else { return "No backup has completed yet." }
+        return
+            "The last complete backup is \(RelativeTime.format(.seconds(min(max(now &- lastSuccess, 1), 1 << 32)))) old."
+    }
+
+    /// One sentence about the most serious failure. It has no details, because errors can quote an app's output.
+    package func problem(now: Int64) -> String? {
+        if outcomes[.damage] != nil { return "The stored backups are damaged." }
+        if outcomes[.backup]?.errors.isEmpty == false { return "The last backup failed." }
+        if isOverdue(now: now) { return "The nightly backup is overdue." }
+        if outcomes[.maintenance]?.errors.isEmpty == false { return "Old backups could not be deleted or read back." }
+        return nil
+    }
+}
+
+extension StorePort {
+    package var backupSettings: BackupSettings? { self.get(.only, from: Tables.backupSettings) }
+
+    package func backupOutcome(_ kind: BackupOutcome.Kind) -> BackupOutcome? {
+        self.get(kind.rawValue, from: Tables.backupOutcomes)
+    }
+}

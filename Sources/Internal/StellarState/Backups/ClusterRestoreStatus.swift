@@ -1,0 +1,31 @@
+/// How far `sctl cluster init --restore` has come, so that running it again continues from there.
+package struct ClusterRestoreStatus: Sendable, Hashable, Codable {
+    /// The id of the backup.
+    package var backup: String
+    /// The id of the original cluster; nil if it had no access control.
+    package var cluster: String?
+    /// The apps that are back.
+    package var restored: Set<String> = []
+    package var isFinished = false
+
+    package init(backup: String, cluster: String?) {
+        self.backup = backup
+        self.cluster = cluster
+    }
+}
+
+extension StorePort {
+    /// Whether this cluster is a rehearsal of a restore. It then sends no alerts, orders no certificates and runs no schedules.
+    package var isRehearsal: Bool { backupSettings?.isRehearsal == true }
+
+    /// The health problem of a cluster that is only partly restored.
+    package var restoreProblems: [String] {
+        guard get(.only, from: Tables.clusterRestore)?.isFinished == false,
+            isRehearsal || entry(.only, in: Tables.backupSettings) == nil
+        else { return [] }
+        return [
+            "the restore of this cluster has not finished, so it makes no backups; if the restore has stopped, run "
+                + "sctl cluster init --restore again"
+        ]
+    }
+}

@@ -1,0 +1,67 @@
+extension FieldFormat<BackupPolicy> {
+    /// `true`, `false`, or an object with two commands.
+    static var backup: Self {
+        Self(schema: .anyOf(.boolean, AppSchema.backup), decode: { $0.backup($1.fields, of: $1.service) }) { policy in
+            guard let commands = policy.commands else { return .bool(policy == .files) }
+            var members = ObjectBuilder()
+            members.add("dump", .strings(commands.dump))
+            members.add("restore", .strings(commands.restore))
+            return members.node.value
+        }
+    }
+}
+
+extension AppSchema {
+    static let backup = JSONSchema.object(
+        required: ["dump", "restore"],
+        [
+            (
+                "dump",
+                .anyOf(.string, .strings).described(
+                    "The command that writes a dump to standard output. A string runs in a shell."
+                )
+            ),
+            (
+                "restore",
+                .anyOf(.string, .strings).described(
+                    "The command that reads the dump from standard input, after the service has started on empty volumes."
+                )
+            ),
+        ]
+    )
+}
+
+extension AppDecoder {
+    fileprivate mutating func backup(_ fields: DocumentReader.Fields, of service: Service) -> BackupPolicy? {
+        guard let node = fields.node("backup") else { return nil }
+        if case .bool(let isOn) = node.value { return isOn ? .files : .disabled }
+        let path = fields.path("backup")
+        guard let inner = reader.object(node, path, of: "a backup setting", known: AppSchema.backup.names) else {
+            return nil
+        }
+        guard service.job == nil else {
+            reader.report(
+                path,
+                at: node.offset,
+                "a job has no running replica to dump; set this on the database's service"
+            )
+            return nil
+        }
+        let dump = backupCommand(inner, "dump", purpose: "writes the dump to standard output")
+        let restore = backupCommand(inner, "restore", purpose: "reads the dump from standard input")
+        return .dump(.init(dump: dump, restore: restore))
+    }
+
+    private mutating func backupCommand(_ fields: DocumentReader.Fields, _ name: String, purpose: String) -> [String] {
+        if case .string? = fields.node(name)?.value {
+            if let text = reader.string(fields, name), !text.allSatisfy(\.isWhitespace) {
+                return ["/bin/sh", "-c", text]
+            }
+        } else {
+            let command = limitedStrings(fields, name).map(\.text)
+            if command.first?.isEmpty == false { return command }
+        }
+        reader.report(fields.path(name), at: fields.offset(name), "is required; set the command that \(purpose)")
+        return []
+    }
+}

@@ -1,0 +1,193 @@
+import CStellarLinux
+import Dispatch
+import Glibc
+package import StellarCore
+import SystemPackage
+
+/// Captures a group of volumes as they were at one instant, for a standby copy or a backup.
+///
+///     baseline ─▶ first pass ─▶ converge ─▶ freeze ─▶ complete ─▶ thaw ─▶ second pass
+///
+/// The first pass, by rsync or restic, reads the live volumes. The second reads a local tree with the same shape, in which only
+/// the files that have changed since the baseline are copies. The others are placeholders: holes with the right size and
+/// attributes, which both programs skip. The kernel reports if one is read after all, and the second pass then fails.
+package actor VolumeCapture {
+    /// The captured state of one volume.
+    package struct Tree: Sendable {
+        /// Contains `data`, and `seeds` if the volume has any.
+        package var directory: String
+        /// The files that are not placeholders, by ``FileList/Entry/pathHash``.
+        var changed: Set<Int>
+        /// The disk space that the volume uses, in bytes.
+        var size: UInt64
+    }
+
+    /// A busy volume never stops changing, and further rounds gain little.
+    private static let maximumRounds = 5
+    private static let roomCheckInterval = Duration.seconds(1)
+
+    private let folders: VolumeFolders
+    private let token = VolumeFolders.localToken()
+    private let cancellation = CancellationFlag()
+    private var mirrors: [VolumeID: VolumeMirror] = [:]
+    private var copier: FileCopier?
+    /// A walk can block for minutes, so it must not take a thread from a shared pool.
+    private let executor = QueueExecutor()
+
+    package nonisolated var unownedExecutor: UnownedSerialExecutor { executor.asUnownedSerialExecutor() }
+    private nonisolated var directory: String { "\(folders.staging)/\(token)" }
+
+    private init(folders: VolumeFolders) {
+        self.folders = folders
+    }
+
+    /// Records the baseline, runs `body`, and deletes the local trees.
+    ///
+    /// - Parameter isForBackup: restic cannot be told which files to read, and the first pass may have stored a half-written
+    ///   file under its final times. So each copy gets the next modification time, usually 1 ns later, for the second pass.
+    ///   Its original gets a new change time, for the next backup.
+    package static func with<Result>(
+        _ volumes: [VolumeID],
+        in folders: VolumeFolders,
+        isForBackup: Bool = false,
+        _ body: (VolumeCapture) async throws -> Result
+    ) async throws -> Result {
+        let capture = VolumeCapture(folders: folders)
+        try await capture.recordBaseline(of: volumes, isForBackup: isForBackup)
+        let result: Swift.Result<Result, any Error>
+        do { result = .success(try await body(capture)) } catch { result = .failure(error) }
+        // The daemon also empties the staging area when it starts.
+        try? await VolumeFolders.remove([capture.directory])
+        return try result.get()
+    }
+
+    private func recordBaseline(of volumes: [VolumeID], isForBackup: Bool) async throws {
+        var wait = Duration.zero
+        for volume in volumes {
+            mirrors[volume] = VolumeMirror(
+                of: folders.home(volume),
+                in: "\(directory)/\(volume)",
+                isForBackup: isForBackup,
+                cancellation: cancellation
+            )
+            wait = max(wait, try await withMirror(of: volume) { try $0.recordBaseline() })
+        }
+        // After these two steps, every write gives its file a new change time, even a write through mmap(2).
+        try await Task.sleep(for: wait)
+        try VolumeFolders.flush(folders.directory)
+    }
+
+    /// The volumes in which a change has been found so far.
+    package var changedVolumes: [VolumeID] { mirrors.filter(\.value.hasChanged).map(\.key) }
+
+    /// Whether any volume has changed since the baseline. If not, the first pass is consistent. Writes nothing.
+    package func findChanges() async throws -> Bool {
+        for volume in mirrors.keys { try await withMirror(of: volume) { try $0.findChanges() } }
+        return !changedVolumes.isEmpty
+    }
+
+    /// Builds the trees while the writers run, until little is left for ``complete()``.
+    ///
+    /// - Returns: false if nothing has changed, so that the trees are complete already.
+    package func converge() async throws -> Bool {
+        var previous: Duration?
+        for round in 1...Self.maximumRounds {
+            let start = ContinuousClock.now
+            try await update(isFrozen: false)
+            let time = ContinuousClock.now - start
+            if let previous, changedVolumes.isEmpty || round > 2 && time > previous * 0.75 { break }
+            previous = time
+        }
+        return !changedVolumes.isEmpty
+    }
+
+    /// Makes the trees exact. Nothing may write to the volumes meanwhile.
+    package func complete() async throws { try await update(isFrozen: true) }
+
+    private func update(isFrozen: Bool) async throws {
+        try folders.create(".staging", token)
+        let copier = try copier ?? FileCopier(directory: directory, cancellation: cancellation)
+        self.copier = copier
+        for volume in mirrors.keys {
+            try await withMirror(of: volume) { try $0.update(with: copier, isFrozen: isFrozen) }
+        }
+    }
+
+    /// Runs the second pass of a volume.
+    ///
+    /// - Throws: if `body` has read a placeholder. The caller must then discard what `body` wrote.
+    package func read<Result: Sendable>(
+        _ volume: VolumeID,
+        _ body: @escaping @Sendable (Tree) async throws -> Result
+    ) async throws -> Result {
+        // The extra names would make every copy look like a hard link.
+        try await VolumeFolders.remove(["\(directory)/\(volume)/inodes"])
+        let watcher = CStellar_read_watcher()
+        guard watcher >= 0 else {
+            throw SpecError(description: "capturing volume \(volume) needs fanotify(7): \(Errno(rawValue: -watcher))")
+        }
+        defer { close(watcher) }
+        let tree = try await withMirror(of: volume) {
+            Tree(directory: $0.tree, changed: try $0.watchPlaceholders(with: watcher), size: $0.size)
+        }
+        let result = try await withThrowingTaskGroup(of: Result.self) { group in
+            group.addTask { try await body(tree) }
+            group.addTask {
+                while true { try await self.checkRoomLater(for: volume) }
+            }
+            defer { group.cancelAll() }
+            guard let result = try await group.next() else { throw CancellationError() }
+            return result
+        }
+        var events = pollfd(fd: watcher, events: Int16(POLLIN), revents: 0)
+        guard poll(&events, 1, 0) == 0 else {
+            throw StellarError(
+                .aborted,
+                "a file of volume \(volume) was missed, because it could not be copied or its directory was renamed; try again"
+            )
+        }
+        return result
+    }
+
+    /// A reflink takes more and more space as the service overwrites the original.
+    private func checkRoomLater(for volume: VolumeID) async throws {
+        try await Task.sleep(for: Self.roomCheckInterval)
+        do { try copier?.checkRoom() } catch Errno.noSpace { throw noRoom(for: volume) }
+    }
+
+    private func noRoom(for volume: VolumeID) -> StellarError {
+        StellarError(
+            .resourceExhausted,
+            "\(folders.directory) has no room for a temporary copy of the changing files of volume \(volume). "
+                + "Free some disk space. On XFS and btrfs, only the blocks that change need room"
+        )
+    }
+
+    private func withMirror<Result: Sendable>(
+        of volume: VolumeID,
+        _ body: (VolumeMirror) throws -> Result
+    ) async throws -> Result {
+        guard let mirror = mirrors[volume] else { throw SpecError(description: "volume \(volume) was not captured") }
+        do {
+            return try await withTaskCancellationHandler {
+                try body(mirror)
+            } onCancel: { [cancellation] in
+                cancellation.set()
+            }
+        } catch Errno.noSpace {
+            throw noRoom(for: volume)
+        } catch  where !(error is CancellationError) {
+            throw SpecError(description: "cannot capture volume \(volume): \(error)")
+        }
+    }
+}
+
+/// Runs an actor on a dispatch queue of its own, where it may block.
+private final class QueueExecutor: SerialExecutor {
+    private let queue = DispatchQueue(label: "capture")
+
+    func enqueue(_ job: consuming ExecutorJob) {
+        let job = UnownedJob(job)
+        queue.async { job.runSynchronously(on: self.asUnownedSerialExecutor()) }
+    }
+}

@@ -1,0 +1,259 @@
+import CStellarLinux
+import Glibc
+import SystemPackage
+
+/// Builds the tree of one volume for a ``VolumeCapture``. All methods block.
+///
+///     tree/data, tree/seeds   every file of the volume, as a copy or as a placeholder
+///     inodes/                 another name for each copy and each file with hard links, so that a rename copies nothing
+final class VolumeMirror {
+    /// A position in the tree.
+    private struct Place {
+        /// See ``FileList/Entry/pathHash``.
+        var hash = 1
+        var depth = 0
+        /// The length of the path, in bytes.
+        var length = 0
+        /// Whether the directory's entries or attributes have changed.
+        var isChanged = false
+        /// Whether the first pass may have missed it, because it or a directory above it was renamed.
+        var isMoved = false
+
+        /// Returns nil for the files beside `data` and `seeds`.
+        func child(_ name: InodeHandle.Name) -> Place? {
+            if depth == 0, strcmp(name, "data") == 0 { return Place(hash: 0, depth: 1) }
+            if depth == 0, strcmp(name, "seeds") != 0 { return nil }
+            let hash = name.dropLast().withUnsafeBytes { FileList.hash(self.hash, ArraySlice($0)) }
+            return Place(hash: hash, depth: depth + 1, length: length + name.count, isMoved: isMoved)
+        }
+    }
+
+    private struct Record {
+        /// The version of the source that the mirror matches; nil if that is uncertain.
+        var version: Int?
+        /// The last round that saw the source.
+        var round: UInt8
+        var isDirectory = false
+    }
+
+    /// Each level takes stack space and three descriptors.
+    private static let maximumDepth = 300
+    /// At about 128 bytes of memory for each.
+    private static let maximumFiles = Sandbox.memoryLimit / 128
+
+    private let home: String
+    private let directory: String
+    private let isForBackup: Bool
+    private let cancellation: CancellationFlag
+    /// The versions of all files and directories before the first pass.
+    private var baseline: Set<Int> = []
+    /// The entries of `tree`, by the hash of their path.
+    private var entries: [Int: Record] = [:]
+    /// The entries of `inodes`.
+    private var inodes: [InodeHandle.Name: Record] = [:]
+    /// The inode numbers of the mirror's files that are not placeholders.
+    private var copies: Set<ino_t> = []
+    private var round: UInt8 = 0
+    private var isFrozen = false
+    /// Whether any walk has found a difference from the baseline.
+    private(set) var hasChanged = false
+    /// The disk space that the volume used in the last round, in bytes.
+    private(set) var size: UInt64 = 0
+
+    var tree: String { "\(directory)/tree" }
+
+    init(of home: String, in directory: String, isForBackup: Bool, cancellation: CancellationFlag) {
+        self.home = home
+        self.directory = directory
+        self.isForBackup = isForBackup
+        self.cancellation = cancellation
+    }
+
+    // MARK: Reading
+
+    /// Returns the time until every file is settled.
+    func recordBaseline() throws -> Duration {
+        var wait = Duration.zero
+        try walk(InodeHandle(home)) { _, _, status, place in
+            baseline.insert(status.version(at: place.hash))
+            if !status.isSettled { wait = max(wait, status.timeResolution) }
+        }
+        return wait
+    }
+
+    /// Updates ``hasChanged``.
+    func findChanges() throws {
+        try walk(InodeHandle(home)) { _, _, status, place in
+            if !baseline.contains(status.version(at: place.hash)) { hasChanged = true }
+        } missed: {
+            hasChanged = true
+        }
+    }
+
+    /// Makes `watcher` report reads of placeholders. Returns the path hashes of the other files.
+    func watchPlaceholders(with watcher: Int32) throws -> Set<Int> {
+        var changed: Set<Int> = []
+        try walk(InodeHandle(tree)) { parent, name, status, place in
+            if status.kind == S_IFDIR {
+                try Errno.check(negated: CStellar_watch_reads(watcher, parent.descriptor, name))
+            } else if copies.contains(status.st_ino) {
+                changed.insert(place.hash)
+                guard status.kind == S_IFREG else { return }
+                try Errno.check(negated: CStellar_ignore_reads(watcher, parent.descriptor, name))
+            }
+        }
+        return changed
+    }
+
+    private func walk(
+        _ parent: InodeHandle,
+        at place: Place = Place(),
+        visit: (InodeHandle, InodeHandle.Name, stat, Place) throws -> Void,
+        missed: () -> Void = {}
+    ) throws {
+        try parent.forEachEntry { name, status in
+            guard let place = place.child(name) else { return }
+            try checkLimits(at: place)
+            try visit(parent, name, status, place)
+            guard status.kind == S_IFDIR else { return }
+            guard let child = try parent.entry(name, listedAs: status) else { return missed() }
+            try walk(child, at: place, visit: visit, missed: missed)
+        }
+    }
+
+    private func checkLimits(at place: Place) throws {
+        try cancellation.check()
+        guard place.length < PATH_MAX, place.depth <= Self.maximumDepth else {
+            throw SpecError(
+                description:
+                    "a path is longer than \(PATH_MAX) bytes or \(Self.maximumDepth) directories; shorten or delete it"
+            )
+        }
+        guard max(baseline.count, entries.count + inodes.count) <= Self.maximumFiles else {
+            throw SpecError(description: "this node has too little memory for more than \(Self.maximumFiles) files")
+        }
+    }
+
+    // MARK: Writing
+
+    /// Runs one round, which only reads what may have changed since the previous one. If `isFrozen`, the result is exact.
+    func update(with copier: FileCopier, isFrozen: Bool) throws {
+        if round == 0 {
+            for path in [directory, tree, "\(directory)/inodes"] { try Errno.check(mkdir(path, 0o700)) }
+        }
+        round += 1
+        size = 0
+        self.isFrozen = isFrozen
+        try update(InodeHandle(tree), from: InodeHandle(home), at: Place(), with: copier)
+    }
+
+    private func update(
+        _ target: InodeHandle,
+        from source: InodeHandle,
+        at place: Place,
+        with copier: FileCopier
+    ) throws {
+        let version = source.status.version(at: place.hash)
+        var isExact = source.status.isSettled
+        var isStale = entries[place.hash]?.version != version
+        try source.forEachEntry { name, status in
+            guard var child = place.child(name) else { return }
+            try checkLimits(at: child)
+            let isDirectory = status.kind == S_IFDIR
+            let version = status.version(at: child.hash)
+            size &+= UInt64(clamping: status.st_blocks) &* 512 / UInt64(isDirectory ? 1 : max(status.st_nlink, 1))
+            child.isChanged = child.isMoved || !baseline.contains(version)
+            if child.isChanged { hasChanged = true }
+            let known = entries[child.hash]
+            if !isDirectory, known?.version == version {
+                entries[child.hash]?.round = round
+                return
+            }
+            guard let file = try source.entry(name, listedAs: status) else {
+                if isFrozen { throw SpecError(description: "a process outside its containers is changing it") }
+                hasChanged = true
+                isStale = true
+                isExact = false
+                return
+            }
+            if !isDirectory || known?.isDirectory != true {
+                isStale = true
+                try copier.checkRoom()
+                if known != nil { try remove(name, from: target, at: child) }
+                if isDirectory { _ = try target.create(name, like: file) }
+            }
+            if isDirectory {
+                // A rename changes the parent, and sets the change time alone. New entries would set both times.
+                if place.isChanged, child.isChanged, Duration(status.st_ctim) != Duration(status.st_mtim) {
+                    child.isMoved = true
+                }
+                try update(InodeHandle(name, in: target), from: file, at: child, with: copier)
+            } else {
+                let isExact = try add(file, as: name, to: target, isChanged: child.isChanged, with: copier)
+                entries[child.hash] = Record(version: isExact ? version : nil, round: round)
+            }
+        }
+        if isStale {
+            try target.forEachEntry { name, _ in
+                guard let child = place.child(name), entries[child.hash]?.round != round else { return }
+                try remove(name, from: target, at: child)
+            }
+            try target.copyAttributes(of: source)
+        }
+        entries[place.hash] = Record(version: isExact ? version : nil, round: round, isDirectory: true)
+    }
+
+    /// Adds anything but a directory. Returns whether it is exact for as long as the source keeps its change time.
+    private func add(
+        _ source: InodeHandle,
+        as name: InodeHandle.Name,
+        to parent: InodeHandle,
+        isChanged: Bool,
+        with copier: FileCopier
+    ) throws -> Bool {
+        let status = source.status
+        guard isChanged || status.st_nlink > 1 else {
+            try parent.create(name, like: source).copyAttributes(of: source)
+            return true
+        }
+        // Inode numbers are reused, and only a regular file can be updated to match its successor.
+        let isRegular = status.kind == S_IFREG
+        let generation = isRegular ? "" : "\(status.kind)-\(status.version())-\(status.isSettled ? 0 : round)"
+        let key = Array("\(status.st_dev)-\(status.st_ino)-\(generation)".utf8CString)
+        let store = try InodeHandle("\(directory)/inodes")
+        let known = inodes[key]
+        let file = try known == nil ? store.create(key, like: source) : InodeHandle(key, in: store)
+        try Errno.check(linkat(store.descriptor, key, parent.descriptor, name, 0))
+        let isFirstCopy = isChanged && copies.insert(file.status.st_ino).inserted
+        if let known, !isFirstCopy, known.version == status.version() || known.round == round {
+            return known.version == status.version()
+        }
+        var isExact = status.isSettled
+        var modified = status.st_mtim
+        if isRegular, copies.contains(file.status.st_ino) {
+            do {
+                isExact = try copier.update(file, from: source, isFrozen: isFrozen)
+            } catch Errno.wouldBlock where !isFrozen {
+                // The attempt has asked the holder of a lease to give it up.
+                isExact = false
+            }
+            if isForBackup { modified = status.nextModificationTime }
+            if isForBackup, isFirstCopy { source.advanceChangeTime() }
+        }
+        try file.copyAttributes(of: source, modified: modified)
+        inodes[key] = Record(version: isExact ? status.version() : nil, round: round)
+        return isExact
+    }
+
+    private func remove(_ name: InodeHandle.Name, from parent: InodeHandle, at place: Place) throws {
+        try cancellation.check()
+        let isDirectory = entries.removeValue(forKey: place.hash)?.isDirectory == true
+        if isDirectory {
+            let directory = try InodeHandle(name, in: parent)
+            try directory.forEachEntry { name, _ in
+                if let child = place.child(name) { try remove(name, from: directory, at: child) }
+            }
+        }
+        try Errno.check(unlinkat(parent.descriptor, name, isDirectory ? AT_REMOVEDIR : 0))
+    }
+}

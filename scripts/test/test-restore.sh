@@ -1,0 +1,87 @@
+#!/usr/bin/env bash
+# test-restore.sh [BINARIES]: runs the tutorial's app on three servers of servers.sh, and backs it up to S3. It then destroys the
+# servers and the laptop, and restores the site on a new server from a new laptop (`make soak`).
+#
+# BINARIES (default: bin) has release builds of stellar and sctl. KEEP=1 leaves the machines running.
+set -euo pipefail
+source "$(dirname "$0")/../lib.sh"
+help_if_requested "$@"
+cd "$(dirname "$0")/../.."
+bin=$(realpath "${1:-bin}")
+checkout=$PWD
+export SERVERS_DIR=/var/tmp/stellar-restore-$$
+machines=$PWD/scripts/lab/servers.sh
+host=server
+work=$SERVERS_DIR/work
+source scripts/test/journey-lib.sh
+trap 'if [ -z "${KEEP:-}" ]; then "$machines" down; else echo "kept: SERVERS_DIR=$SERVERS_DIR"; fi' EXIT
+
+location=s3:http://server5:9100/backups/guestbook
+
+sctl() { laptop sctl "$@"; }
+
+# guestbook N OPTION...: requests the site from server N, and verifies its certificate.
+guestbook() { laptop curl -fsS -m 30 --connect-to "::server$1:" https://guestbook.example.com "${@:2}"; }
+sign() { guestbook "$1" -d "name=$2" > /dev/null && echo "$2" >> "$SERVERS_DIR/acknowledged"; }
+has_every_guest() { guestbook "$1" | sed 's/^Guests: //; s/, /\n/g' | sort | diff <(sort "$SERVERS_DIR/acknowledged") -; }
+
+tutorial_file() { awk -v title="title=\"$1\"" 'inside && /^```/ {exit} inside; $2 == title {inside = 1}' "$checkout/Docs/GettingStarted.md"; }
+
+starts_the_storage() { start_s3 5; }
+
+runs_the_tutorials_app() {
+    push debian:12-slim postgres:17
+    install_sctl buildah
+    sctl cluster init root@server1 --name node-0
+    for number in 1 2; do sctl node add root@server$((number + 1)) --name node-$number; done
+    for file in app.py Dockerfile compose.yaml; do tutorial_file $file > "$work/$file"; done
+    sctl volumes create guestbook.data --node node-1
+    sctl deploy
+    for number in 1 2 3; do
+        eventually guestbook $number
+        for guest in {1..10}; do sign $number "guest-$number-$guest"; done
+    done
+    has_every_guest 1
+    sctl cluster access grant alice --role deploy > "$SERVERS_DIR/alice.login"
+}
+
+backs_up_twice() {
+    with_credentials sctl backups setup $location
+    sctl backups run
+    # This row is in neither the first backup nor the standby copy.
+    sctl volumes copy guestbook.data --to node-2
+    sign 1 Ada
+    sctl backups run
+}
+
+loses_every_machine() {
+    for number in 1 2 3; do "$machines" destroy $number; done
+    find "$work" -mindepth 1 ! -name output -delete
+    "$machines" new-laptop
+    install_sctl
+    on 4 '! command -v stellar && ! command -v restic'
+}
+
+restores_with_one_command() { with_credentials sctl cluster init root@server4 --restore $location; }
+
+# DNS still points to server1, so server4 cannot order a certificate and has to use the restored one.
+serves_every_row() {
+    eventually guestbook 4
+    has_every_guest 4
+}
+
+accepts_new_rows() {
+    sign 4 Grace
+    has_every_guest 4
+}
+
+accepts_an_old_login() {
+    "$machines" run sctl login --name alice --addr 203.0.113.10 - < "$SERVERS_DIR/alice.login"
+    has Grace sctl --context alice exec guestbook.db -- psql -U postgres -c 'TABLE guests'
+    refused admin sctl --context alice cluster access grant bob --role view
+}
+
+"$machines" up 5
+steps starts_the_storage runs_the_tutorials_app backs_up_twice
+logged_servers=4
+steps loses_every_machine restores_with_one_command serves_every_row accepts_new_rows accepts_an_old_login
