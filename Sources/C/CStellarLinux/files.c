@@ -46,8 +46,9 @@ off_t CStellar_next_data(int one, int other, off_t start, off_t end) {
 
 int CStellar_update_range(int source, int target, off_t start, off_t end) {
     _Alignas(64) char wanted[buffer_bytes], present[buffer_bytes];
-    for (; start < end; start += buffer_bytes) {
-        off_t count = smaller(buffer_bytes, end - start);
+    // Never step past `end`, which can be the largest offset.
+    for (off_t count; start < end; start += count) {
+        count = smaller(buffer_bytes, end - start);
         if (read_fully(source, wanted, count, start) < 0 || read_fully(target, present, count, start) < 0) return -errno;
         for (off_t from = 0; from < count; from += block_bytes) {
             off_t to = from;
