@@ -148,6 +148,14 @@ struct ResticRepositoryTests {
         }
     }
 
+    @Test func linksInADirectoryAreRefused() async throws {
+        try await ResticBench.with { bench in
+            try await bench.prepare()
+            try await bench.shell("ln -s ../source storage/data")
+            await expectResticError(.failedPrecondition, "symbolic link") { try await bench.repository().id() }
+        }
+    }
+
     @Test(.requires(.s3)) func s3WorksWithPrivateCAAndRecentRestic() async throws {
         try await ResticBench.with { bench in
             let server = try await S3Server(in: bench.directory, tls: true)

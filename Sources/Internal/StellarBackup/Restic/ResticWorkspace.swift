@@ -100,12 +100,21 @@ struct RepositoryDirectory {
         guard try HostMounts.run({ Self.identity(of: existing) }) == Self.identity(of: existing) else {
             throw StellarError(.invalidArgument, "the daemon sees only a temporary, private \(existing); \(remedy)")
         }
+        // The storage server could otherwise have any of this node's directories mounted in the sandbox.
+        for name in Self.entries where Self.isLink("\(path)/\(name)") {
+            throw StellarError(.failedPrecondition, "\(path)/\(name) is a symbolic link; move the real files there")
+        }
         guard isWritten else { return }
         guard access(existing, W_OK) == 0 else {
             throw StellarError(.permissionDenied, "\(existing) is read-only for the daemon; \(remedy)")
         }
         // Copying a repository can lose its empty directories.
         if parts.contains("config") { for name in Self.entries.dropFirst() { mkdir("\(path)/\(name)", 0o700) } }
+    }
+
+    private static func isLink(_ path: String) -> Bool {
+        var status = stat()
+        return lstat(path, &status) == 0 && status.st_mode & S_IFMT == S_IFLNK
     }
 
     private static func identity(of path: String) -> [UInt]? {
