@@ -9,7 +9,9 @@ import Testing
 
     /// The app `shop` on the nodes a and b, with data in all volumes. Its services are named s0, s1 and so on.
     private func shop(_ services: String...) throws -> DesiredApp {
-        let list = services.enumerated().map { #"{"name": "s\#($0)", "image": "i\#($0)", \#($1)}"# }.joined(separator: ",")
+        let list = services.enumerated().map { #"{"name": "s\#($0)", "image": "i\#($0)", \#($1)}"# }.joined(
+            separator: ","
+        )
         let app = try AppFile.parse(#"{"name": "shop", "services": [\#(list)]}"#)
         var desired = DesiredApp(
             app: app,
@@ -97,6 +99,22 @@ import Testing
         )
         #expect(plan.dumpedServices == ["s0"] && plan.reruns == ["s4"])
         #expect(plan.warnings.count == 5, "\(plan.warnings)")
+    }
+
+    @Test(arguments: [false, true], [false, true])
+    func onlyAdminsCorrectTheRestoreCommandOfAPrivilegedApp(wasPrivileged: Bool, isPrivileged: Bool) throws {
+        let old = try shop(#""privileged": \#(wasPrivileged), \#(Self.dump)"#)
+        let current = try shop(#""privileged": \#(isPrivileged), "backup": {"dump": "save", "restore": ["new"]}"#)
+        var plan = RestorePlan(for: "shop", attempt: 1, input: PlacementInput(nodes: [Node(id: "new")]))
+        try plan.add(SavedApp(desired: old), replacing: current, intact: [], isRehearsal: false)
+        let expected = wasPrivileged && !isPrivileged ? "load" : "new"
+        #expect(plan.definition?.app.services[0].backup.commands?.restore == [expected])
+    }
+
+    @Test func aCopyThatLosesItsPrivilegesGetsAWarning() throws {
+        let desired = try shop(#""mounts": [{"type": "bind", "source": "/etc/x", "destination": "/x"}]"#)
+        let warnings = try restore(desired, as: "copy").warnings.joined()
+        #expect(warnings.contains("the deploy role can read"))
     }
 
     @Test func aCopyCannotTouchTheOriginal() throws {

@@ -112,6 +112,9 @@ struct RestorePlan: Sendable {
             }
         }
         try place(&desired)
+        if old.isAdminOnly, !desired.isAdminOnly {
+            warnings.append("\(name) no longer needs the admin role, so the deploy role can read its secrets and data")
+        }
         definition = desired
         for volume in saved.volumes { try add(volume, as: volume.status.volume.moved(to: name), in: desired) }
         for dump in saved.dumps { add(dump, in: desired) }
@@ -145,11 +148,13 @@ struct RestorePlan: Sendable {
         desired.imageVolumes = old.imageVolumes
         desired.stopped = old.stopped
         desired.scaled = old.scaled
+        // A command from the deploy role must not run in an app that only admins control.
+        let acceptsCommands = !desired.isAdminOnly || current?.isAdminOnly == true
         let remaining = Set(old.assignment.entries.map(\.slot.service))
         for (index, service) in desired.app.services.enumerated() {
             if old.rollout == nil, !remaining.contains(service.name) { desired.app.services[index].replicas = 0 }
             // A mistake in a restore command shows only now, so the user must be able to correct it.
-            if let deployed = current?.app.service(named: service.name)?.backup.commands,
+            if acceptsCommands, let deployed = current?.app.service(named: service.name)?.backup.commands,
                 deployed.dump == service.backup.commands?.dump
             {
                 desired.app.services[index].backup = .dump(deployed)
@@ -238,6 +243,14 @@ struct RestorePlan: Sendable {
                     + (mount.isReadOnly ? "runs without it" : "gets an empty directory")
             )
         }
+    }
+}
+
+extension DesiredApp {
+    /// Whether the app has settings that keep the deploy role from changing it.
+    fileprivate var isAdminOnly: Bool {
+        let policy = Requester.current.policy
+        return !isRestricted && app.services.contains { !policy.privileges(of: $0).isEmpty }
     }
 }
 
