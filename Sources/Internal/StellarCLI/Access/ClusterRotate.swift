@@ -10,7 +10,8 @@ struct ClusterRotate: Verb {
             Run this after removing a node, or if someone may have copied a node's keys. All nodes must be reachable. All \
             logins and tokens stop working, and the admission window closes. The proxies restart, and clients that trust \
             the proxy's CA for private names need its new root certificate. Each node encrypts its database with a new \
-            key. If you use backups, run 'sctl backups run' afterwards, because earlier backups have the old keys.
+            key. If you use backups, run 'sctl backups run' afterwards, because earlier backups have the old keys. \
+            If a node was compromised, first move the backups to a new location with a new password.
             """
     )
 
