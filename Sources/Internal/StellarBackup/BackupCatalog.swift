@@ -20,6 +20,8 @@ struct BackupCatalog: Sendable {
         var parts: Set<String> = []
         /// The id of the manifest's snapshot.
         var manifest = ""
+        /// Higher than that of all backups that existed when it started. Unlike `time`, it does not depend on a clock.
+        var sequence: Int64 = 0
     }
 
     private static let day: Int64 = 86_400
@@ -32,12 +34,19 @@ struct BackupCatalog: Sendable {
 
     init(_ snapshots: [ResticRepository.Snapshot]) {
         self.snapshots = snapshots
-        backups = snapshots.compactMap(Backup.init).sorted { ($0.time, $0.id) < ($1.time, $1.id) }
+        backups = snapshots.compactMap(Backup.init).sorted {
+            ($0.sequence, $0.time, $0.id) < ($1.sequence, $1.time, $1.id)
+        }
     }
 
     /// The tag of every snapshot that belongs to a backup. They are deleted with it.
     static func tag(of id: String) -> String { "backup=\(id)" }
     static func shortID(of snapshot: String) -> String { String(snapshot.prefix(8)) }
+
+    var nextSequence: Int64 { min(backups.last?.sequence ?? 0, .max - 1) + 1 }
+
+    /// The series of a cluster that takes over the location. No existing backup makes it a duplicate.
+    func nextSeries(now: Int64) -> Int64 { backups.reduce(now) { max($0, $1.series + 1, $1.time) } }
 
     /// Whether a cluster was restored from one that still makes backups. The location then remains the original's.
     func isDuplicate(_ series: Int64) -> Bool {
@@ -61,6 +70,7 @@ struct BackupCatalog: Sendable {
                 throw StellarError(.notFound, "there is no backup \(quoted(at)); \(advice)")
             }
             candidates = backups.filter { $0.time <= limit && !isDuplicate($0.series) }
+            if !at.isEmpty { candidates.sort { $0.time < $1.time } }
             scope = at.isEmpty ? "at this location" : "from \(at) or earlier"
         }
         guard let backup = candidates.last(where: { app.map($0.apps.contains) ?? true }) else {
@@ -103,11 +113,14 @@ struct BackupCatalog: Sendable {
     }
 
     private static func retained(_ backups: [Backup]) -> Set<String> {
-        Set(
-            retention.flatMap { period, count in
-                Dictionary(backups.map { ($0.time / period, $0.id) }) { $1 }.sorted(by: <).suffix(count).map(\.value)
+        var kept = Set<String>()
+        for (period, count) in retention {
+            var periods = Set<Int64>()
+            for backup in backups.reversed() where periods.count < count {
+                if periods.insert(backup.time / period).inserted { kept.insert(backup.id) }
             }
-        )
+        }
+        return kept
     }
 }
 
@@ -126,7 +139,8 @@ extension BackupCatalog.Backup {
             apps: Set(snapshot.values(of: "app")),
             size: UInt64(clamping: number("size") ?? 0),
             parts: Set(snapshot.values(of: "part")),
-            manifest: snapshot.id
+            manifest: snapshot.id,
+            sequence: number("sequence") ?? 0
         )
     }
 
@@ -134,7 +148,7 @@ extension BackupCatalog.Backup {
     var tags: [String] {
         let basics = [
             BackupCatalog.tag(of: id), "time=\(time)", "series=\(series)", "size=\(size)",
-            isComplete ? "complete" : "partial",
+            "sequence=\(sequence)", isComplete ? "complete" : "partial",
         ]
         return basics + apps.sorted().map { "app=\($0)" } + parts.sorted().map { "part=\($0)" }
     }

@@ -103,8 +103,8 @@ package final class BackupCoordinator: Sendable {
             await record(.start, BackupOutcome(time: time, count: (failed ?? 0) &+ 1))
             try await recording(.backup, BackupOutcome(time: time)) {
                 let session = try context.session(at: settings.location, report: report)
-                _ = try await open(session, series: settings.series)
-                var run = try await BackupRun(in: session, series: settings.series, time: time)
+                let sequence = try await open(session, series: settings.series).nextSequence
+                var run = try await BackupRun(in: session, series: settings.series, sequence: sequence, time: time)
                 let backup = try await run.run()
                 guard backup.isComplete else {
                     let reasons = run.failures.prefix(10).map(\.reason).joined(separator: "; ")

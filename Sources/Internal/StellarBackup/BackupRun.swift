@@ -16,10 +16,11 @@ struct BackupRun {
 
     private var context: BackupContext { session.context }
 
-    init(in session: BackupSession, series: Int64, time: Int64) async throws {
+    init(in session: BackupSession, series: Int64, sequence: Int64, time: Int64) async throws {
         self.session = session
         let id = Base32.text((0..<5).map { _ in .random(in: .min ... .max) })
         backup = BackupCatalog.Backup(id: id, time: time, series: series, isComplete: false, apps: [])
+        backup.sequence = sequence
         manifest = BackupManifest(state: try await ClusterState(of: session.context))
     }
 

@@ -72,7 +72,9 @@ extension BackupContext {
         let (current, now) = (cluster.store.backupSettings, cluster.clock.unixSeconds)
         var settings = BackupSettings(location: BackupLocation(storage), series: current?.series ?? now)
         if storage.password.isEmpty { settings.location.password = try await defaultPassword() }
-        let backups = try await prepare(settings, isCurrent: current?.location.url == storage.url)
+        let catalog = try await prepare(settings, isCurrent: current?.location.url == storage.url)
+        let backups = catalog.backups
+        if current == nil { settings.series = catalog.nextSeries(now: now) }
 
         var outcomes: [BackupOutcome.Kind: BackupOutcome] = [.setup: BackupOutcome(time: now)]
         outcomes[.success] = backups.last(where: \.isComplete).map { BackupOutcome(time: $0.time) }
@@ -88,10 +90,11 @@ extension BackupContext {
     }
 
     /// Creates the repository if necessary, tests it, and returns the backups that it has.
-    private func prepare(_ settings: BackupSettings, isCurrent: Bool) async throws -> [BackupCatalog.Backup] {
+    private func prepare(_ settings: BackupSettings, isCurrent: Bool) async throws -> BackupCatalog {
         let (session, url) = (try session(at: settings.location), settings.location.url)
         var id = try await session.repository.id()
-        let backups = id == nil ? [] : try await session.repository.catalog().backups
+        let catalog = id == nil ? BackupCatalog([]) : try await session.repository.catalog()
+        let backups = catalog.backups
         let origin = cluster.store.get(.only, from: Tables.clusterRestore)?.backup
         guard
             backups.isEmpty || isCurrent || backups.contains(where: { $0.series == settings.series || $0.id == origin })
@@ -106,7 +109,7 @@ extension BackupContext {
         if let (node, error) = await session.performEverywhere(TestLocation(repository: id)).first {
             throw StellarError(error.code, "\(node) cannot use \(url): \(error.message)")
         }
-        return backups
+        return catalog
     }
 
     private func defaultPassword() async throws -> String {

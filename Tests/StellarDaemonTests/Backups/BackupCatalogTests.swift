@@ -13,6 +13,7 @@ struct BackupCatalogTests {
     private func snapshots(
         on number: Int64,
         series: Int64 = 1,
+        sequence: Int64 = 0,
         apps: Set<String> = ["a", "b"]
     ) -> [ResticRepository.Snapshot] {
         let (id, time) = ("n\(number)", night + number * day)
@@ -22,7 +23,8 @@ struct BackupCatalogTests {
             series: series,
             isComplete: apps == ["a", "b"],
             apps: apps,
-            parts: ["p\(id)"]
+            parts: ["p\(id)"],
+            sequence: sequence
         )
         return [
             .init(id: "m\(id)", time: time, paths: [], tags: backup.tags),
@@ -56,6 +58,16 @@ struct BackupCatalogTests {
         #expect(try catalog.backup(at: "", of: "b").id == "n400")
         #expect(catalog.backups.last(where: \.isComplete)?.id == "n399")
         #expect(catalog.backups[0].time < night + 100 * day)
+    }
+
+    @Test func backupsFromAWrongClockDoNotDisplaceLaterOnes() throws {
+        var stored: [ResticRepository.Snapshot] = []
+        for month in Int64(1)...12 { stored += snapshots(on: month * 30, sequence: month) }
+        stored += snapshots(on: 0, sequence: BackupCatalog(stored).nextSequence)
+        let catalog = BackupCatalog(stored)
+        #expect(try catalog.backup(at: "").id == "n0")
+        #expect(catalog.expired(for: 1, now: night).manifests == ["mn30"])
+        #expect(!catalog.isDuplicate(catalog.nextSeries(now: night)))
     }
 
     @Test func anInterruptedBackupDoesNotCount() {

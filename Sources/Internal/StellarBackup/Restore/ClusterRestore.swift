@@ -137,8 +137,9 @@ private struct ClusterRestore {
         of cluster: String?
     ) async throws -> ClusterState? {
         var otherSeries: Set<Int64> = []
-        let newest = try catalog.backup(at: "").time
-        let candidates = catalog.backups.filter { $0.time > backup.time && $0.time <= newest }
+        let candidates = catalog.backups.drop(while: { $0.id != backup.id }).dropFirst().filter {
+            $0.series == backup.series || !catalog.isDuplicate($0.series)
+        }
         for later in candidates.reversed() where !otherSeries.contains(later.series) {
             do {
                 let state = try await session.repository.manifest(of: later).state
@@ -190,10 +191,9 @@ private struct ClusterRestore {
     }
 
     private func settings(after catalog: BackupCatalog) -> StoreChange {
-        let last = min(catalog.backups.map(\.series).max() ?? 0, .max - 1)
         var settings = BackupSettings(
             location: session.repository.location,
-            series: max(context.cluster.clock.unixSeconds, last + 1)
+            series: catalog.nextSeries(now: context.cluster.clock.unixSeconds)
         )
         settings.isRehearsal = request.rehearsal
         return Tables.backupSettings.put(settings, at: .only)
