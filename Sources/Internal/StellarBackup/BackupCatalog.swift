@@ -53,6 +53,14 @@ struct BackupCatalog: Sendable {
         backups.contains { $0.series < series && $0.time > series && $0.isComplete }
     }
 
+    /// A cluster's own backups, and those that its predecessors made before it was restored. Oldest first.
+    func history(of series: Int64) -> [Backup] {
+        backups.filter { (backup: Backup) -> Bool in
+            guard backup.series < series else { return backup.series == series }
+            return backup.time <= series && !isDuplicate(backup.series)
+        }
+    }
+
     /// The backups that refer to a snapshot that is gone.
     var broken: [Backup] {
         let present = Set(snapshots.map { Self.shortID(of: $0.id) })
@@ -60,7 +68,9 @@ struct BackupCatalog: Sendable {
     }
 
     /// The backup with the id `at`, or the last one up to the time `at` (empty: now). With `app`, it must have all of that app.
-    func backup(at: String, of app: String? = nil) throws -> Backup {
+    ///
+    /// - Parameter series: the cluster that asks. Only an id selects a backup from outside its history.
+    func backup(at: String, of app: String? = nil, for series: Int64? = nil) throws -> Backup {
         var candidates = backups.filter { $0.id == at }
         var scope = "with the id \(at)"
         if candidates.isEmpty {
@@ -69,7 +79,7 @@ struct BackupCatalog: Sendable {
                     "use an id from sctl backups list, or a time in UTC such as 2027-01-31 or \"2027-01-31 14:30\""
                 throw StellarError(.notFound, "there is no backup \(quoted(at)); \(advice)")
             }
-            candidates = backups.filter { $0.time <= limit && !isDuplicate($0.series) }
+            candidates = history(of: series ?? .max).filter { $0.time <= limit }
             if !at.isEmpty { candidates.sort { $0.time < $1.time } }
             scope = at.isEmpty ? "at this location" : "from \(at) or earlier"
         }

@@ -84,6 +84,14 @@ struct BackupCatalogTests {
         #expect(try catalog.isDuplicate(night + 1) && catalog.backup(at: "").id == "n1")
         #expect(catalog.expired(for: 1, now: night + 30 * day) == ([], []))
     }
+
+    @Test func eachClusterRestoresAppsFromItsOwnHistory() throws {
+        let stored = snapshots(on: 0) + snapshots(on: 1, series: night + 1, apps: ["a"])
+        #expect(try BackupCatalog(stored).backup(at: "", of: "a", for: 1).id == "n0")
+        let revived = BackupCatalog(stored + snapshots(on: 2))
+        #expect(try revived.backup(at: "", of: "a", for: night + 1).id == "n1")
+        #expect(try revived.backup(at: "", of: "b", for: night + 1).id == "n0")
+    }
 }
 
 struct BackupScheduleTests {

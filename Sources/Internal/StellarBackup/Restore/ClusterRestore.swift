@@ -57,6 +57,12 @@ private struct ClusterRestore {
             session.warn("this server was already restored, so nothing was changed")
             return .with { $0.backup = backup.info }
         }
+        if earlier == nil, request.at.isEmpty, let other = catalog.backups.last(where: { $0.series > backup.series }) {
+            session.warn(
+                "two clusters have used this location, and backup \(backup.id) is of the original. To get the one that was "
+                    + "restored from it, use --at \(other.id) (\(WallClock.rfc3339(other.time)))"
+            )
+        }
         let manifest = try await session.repository.manifest(of: backup)
         var status = earlier ?? ClusterRestoreStatus(backup: backup.id, cluster: manifest.state.cluster)
         guard status.cluster == manifest.state.cluster else { throw occupied("has a part of another cluster") }
@@ -266,7 +272,10 @@ private struct ClusterRestore {
         before backup: BackupCatalog.Backup,
         in catalog: BackupCatalog
     ) async throws -> BackupManifest {
-        let older = try catalog.backup(at: WallClock.rfc3339(backup.time), of: app)
+        let earlier = catalog.history(of: backup.series).prefix(while: { $0.id != backup.id })
+        guard let older = earlier.last(where: { $0.apps.contains(app) }) else {
+            throw StellarError(.notFound, "neither backup \(backup.id) nor an earlier one has all of its data")
+        }
         session.warn(
             "backup \(backup.id) does not have all of \(app), so it comes from backup \(older.id) of \(WallClock.rfc3339(older.time))"
         )
