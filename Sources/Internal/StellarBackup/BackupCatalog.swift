@@ -2,6 +2,7 @@ import FoundationEssentials
 import NIOCore
 import StellarAPI
 import StellarCore
+import StellarState
 import SwiftProtobuf
 
 /// The backups in a repository. It is built from the tags of the snapshots, so listing them downloads no data.
@@ -31,8 +32,11 @@ struct BackupCatalog: Sendable {
     /// Oldest first.
     let backups: [Backup]
     private let snapshots: [ResticRepository.Snapshot]
+    /// Whether a snapshot could not be read. It may be the manifest of any backup.
+    private let hasDamage: Bool
 
-    init(_ snapshots: [ResticRepository.Snapshot]) {
+    init(_ snapshots: [ResticRepository.Snapshot], hasDamage: Bool = false) {
+        self.hasDamage = hasDamage
         self.snapshots = snapshots
         backups = snapshots.compactMap(Backup.init).sorted {
             ($0.sequence, $0.time, $0.id) < ($1.sequence, $1.time, $1.id)
@@ -87,6 +91,13 @@ struct BackupCatalog: Sendable {
             let subject = app.map { " of \($0)" } ?? ""
             throw StellarError(.notFound, "there is no backup\(subject) \(scope) (see: sctl backups list)")
         }
+        guard !hasDamage || backup.id == at else {
+            throw StellarError(
+                .dataLoss,
+                "a stored snapshot is damaged, so a later backup may be missing; to use the backup of "
+                    + "\(WallClock.rfc3339(backup.time)), run this command with --at \(backup.id)"
+            )
+        }
         return backup
     }
 
@@ -101,6 +112,7 @@ struct BackupCatalog: Sendable {
 
     /// The snapshots that a cluster no longer needs. Those of other programs and of later clusters are never included.
     func expired(for series: Int64, now: Int64) -> (manifests: [String], parts: [String]) {
+        guard !hasDamage else { return ([], []) }
         let own = backups.filter { $0.series <= series && !isDuplicate($0.series) }
         // Partial backups never displace complete ones, nor the newest data of an app that has been failing since.
         var kept = Self.retained(own).union(Self.retained(own.filter(\.isComplete)))
@@ -178,7 +190,10 @@ extension ResticRepository {
     private static let manifestName = "cluster.json"
     private static let maximumManifestSize = 1 << 30
 
-    func catalog() async throws -> BackupCatalog { BackupCatalog(try await snapshots()) }
+    func catalog() async throws -> BackupCatalog {
+        let found = try await listing()
+        return BackupCatalog(found.snapshots, hasDamage: found.hasDamage)
+    }
 
     /// Deletes the manifests first, so that an interruption leaves no backup without its parts.
     func deleteExpired(in catalog: BackupCatalog, series: Int64, now: Int64) async throws {

@@ -70,6 +70,14 @@ struct BackupCatalogTests {
         #expect(!catalog.isDuplicate(catalog.nextSeries(now: night)))
     }
 
+    @Test func aDamagedManifestIsNotSilentlySkipped() throws {
+        let catalog = BackupCatalog(snapshots(on: 0) + [snapshots(on: 1)[1]], hasDamage: true)
+        let error = #expect(throws: StellarError.self) { try catalog.backup(at: "") }
+        #expect(error?.message.hasSuffix("--at n0") == true)
+        #expect(try catalog.backup(at: "n0").id == "n0")
+        #expect(catalog.expired(for: 1, now: night + 9 * day).parts.isEmpty)
+    }
+
     @Test func anInterruptedBackupDoesNotCount() {
         let catalog = BackupCatalog([snapshots(on: 0)[1]])
         #expect(catalog.backups.isEmpty && catalog.expired(for: 1, now: night + day).parts.isEmpty)

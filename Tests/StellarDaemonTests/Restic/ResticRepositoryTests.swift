@@ -39,6 +39,9 @@ struct ResticRepositoryTests {
                 try await bench.shell("\(damage) storage/data/*/*")
                 await expectResticError(.dataLoss, "damaged") { try await repository.check(part: 1, of: 1) { _, _ in } }
             }
+            try await bench.shell("echo damaged | dd of=$(ls storage/snapshots/* | head -1) conv=notrunc")
+            let listing = try await bench.repository(node: "uncached").listing()
+            #expect(listing.snapshots.count == 1 && listing.hasDamage)
         }
     }
 

@@ -114,7 +114,9 @@ struct ResticMonitor: Sendable {
         guard ["Save(", "Load(", "Stat(", "List(", "Remove("].contains(where: { line.starts(with: $0) }) else {
             if lines.count == Self.maximumLines { lines.remove(at: Self.maximumLines / 2) }
             lines.append(line)
-            if line.lowercased().starts(with: "ignoring ") { hasIgnoredErrors = true }
+            if line.lowercased().starts(with: "ignoring ") || line.starts(with: "could not load snapshot") {
+                hasIgnoredErrors = true
+            }
             return
         }
         guard line.contains("retrying after") else { return firstFailures[request] = nil }

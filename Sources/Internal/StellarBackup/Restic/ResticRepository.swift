@@ -94,14 +94,18 @@ struct ResticRepository: Sendable {
     }
 
     /// Lists the snapshots. A damaged one is left out, so that the others can still be restored.
-    func snapshots() async throws -> [Snapshot] {
+    func snapshots() async throws -> [Snapshot] { try await listing().snapshots }
+
+    /// Lists the snapshots, and says whether a damaged one was left out.
+    func listing() async throws -> (snapshots: [Snapshot], hasDamage: Bool) {
         let (output, end) = try await run(ResticCommand(arguments: ["snapshots", "--json"]))
         if end.monitor.hasIgnoredErrors, end.monitor.failure.code != .dataLoss { throw end.monitor.failure }
-        return try (Self.decode([Message]?.self, from: output) ?? []).map { message in
+        let snapshots: [Snapshot] = try (Self.decode([Message]?.self, from: output) ?? []).map { message in
             let time = try? Google_Protobuf_Timestamp(jsonString: "\"\(message.time ?? "")\"")
             guard let id = message.id, let time else { throw Self.unexpectedOutput }
             return Snapshot(id: id, time: time.seconds, paths: message.paths ?? [], tags: message.tags ?? [])
         }
+        return (snapshots, end.monitor.hasIgnoredErrors)
     }
 
     /// Backs up directories. Without `--parent` in `options`, the parent is the latest snapshot with the same paths.
