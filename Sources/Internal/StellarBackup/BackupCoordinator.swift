@@ -101,7 +101,7 @@ package final class BackupCoordinator: Sendable {
                 $0.time > store.backupOutcome(.success)?.time ?? 0 ? $0.count : nil
             }
             await record(.start, BackupOutcome(time: time, count: (failed ?? 0) &+ 1))
-            try await recording(.backup, BackupOutcome(time: time)) {
+            try await recording(.backup, BackupOutcome(time: time)) { _ in
                 let session = try context.session(at: settings.location, report: report)
                 let sequence = try await open(session, series: settings.series).nextSequence
                 var run = try await BackupRun(in: session, series: settings.series, sequence: sequence, time: time)
@@ -133,11 +133,12 @@ package final class BackupCoordinator: Sendable {
     /// Reads a part of the data back, and deletes the backups that have expired.
     private func maintain() async throws {
         let done = max(store.backupOutcome(.maintenance)?.count ?? 0, 0) % Self.readBackParts
-        try await recording(.maintenance, BackupOutcome(time: now, count: done + 1)) {
+        try await recording(.maintenance, BackupOutcome(time: now, count: done)) { outcome in
             let settings = try context.settings()
             let session = try context.session(at: settings.location)
             let catalog = try await open(session, series: settings.series)
             try await readBack(part: done + 1, of: Self.readBackParts, catalog, in: session)
+            outcome.count = done + 1
             // Old backups may be the only intact ones.
             guard store.backupOutcome(.damage) == nil else { return }
             try await session.repository.deleteExpired(in: catalog, series: settings.series, now: now)
@@ -160,10 +161,11 @@ package final class BackupCoordinator: Sendable {
     private func recording(
         _ kind: BackupOutcome.Kind,
         _ outcome: BackupOutcome,
-        _ body: () async throws -> Void
+        _ body: (inout BackupOutcome) async throws -> Void
     ) async throws {
+        var outcome = outcome
         do {
-            try await body()
+            try await body(&outcome)
             await record(kind, outcome)
         } catch  where !Task.isCancelled {
             await record(
