@@ -105,7 +105,12 @@ package final class BackupCoordinator: Sendable {
                 let session = try context.session(at: settings.location, report: report)
                 let sequence = try await open(session, series: settings.series).nextSequence
                 var run = try await BackupRun(in: session, series: settings.series, sequence: sequence, time: time)
-                let backup = try await run.run()
+                var backup = try await run.run()
+                if run.isOutdated {
+                    session.step("Backing up again, because an app was deployed meanwhile")
+                    run = try await BackupRun(in: session, series: settings.series, sequence: sequence &+ 1, time: now)
+                    backup = try await run.run()
+                }
                 guard backup.isComplete else {
                     let reasons = run.failures.prefix(10).map(\.reason).joined(separator: "; ")
                     throw StellarError(.unavailable, "backup \(backup.id) is partial: \(reasons)")

@@ -13,11 +13,16 @@ struct BackupRun {
     private var backup: BackupCatalog.Backup
     private var manifest: BackupManifest
     private(set) var failures: [BackupFailure] = []
+    /// Whether an app failed because it was deployed during the backup.
+    private(set) var isOutdated = false
+    /// The apps as the manifest has them.
+    private let initialApps: [String: DesiredApp]
 
     private var context: BackupContext { session.context }
 
     init(in session: BackupSession, series: Int64, sequence: Int64, time: Int64) async throws {
         self.session = session
+        initialApps = session.context.reconciler.cache.current.apps
         let id = Base32.text((0..<5).map { _ in .random(in: .min ... .max) })
         backup = BackupCatalog.Backup(id: id, time: time, series: series, isComplete: false, apps: [])
         backup.sequence = sequence
@@ -39,6 +44,7 @@ struct BackupRun {
                     try fail("\(replica)", of: app, error)
                 }
             }
+            if !plan.volumeGroups.isEmpty || !plan.dumps.isEmpty { try checkUnchanged(app) }
         }
         // restic does not upload data again that the repository seems to have.
         if let damage = context.cluster.store.backupOutcome(.damage) {
@@ -78,11 +84,32 @@ struct BackupRun {
         }
     }
 
+    /// Fails an app whose saved data may have been migrated for a newer version than the manifest has.
+    private mutating func checkUnchanged(_ app: String) throws {
+        guard let current = context.reconciler.cache.current.apps[app],
+            initialApps[app]?.hasSameVersion(as: current) != true
+        else { return }
+        isOutdated = true
+        try fail(app, of: app, StellarError(.aborted, "it was deployed during the backup"))
+    }
+
     private mutating func fail(_ part: String, of app: String, _ error: any Error) throws {
         try Task.checkCancellation()
         failures.append(
             BackupFailure(apps: [app], reason: "cannot back up \(part): \(StellarError(of: error).message)")
         )
+    }
+}
+
+extension DesiredApp {
+    /// Whether the rollout has jobs or `pre_start` steps, such as migrations, that have not run yet.
+    var hasPendingSteps: Bool { rollout?.stages.values.contains(where: { !$0.steps.isEmpty }) ?? false }
+
+    /// Ignores replica counts and placement.
+    fileprivate func hasSameVersion(as other: DesiredApp) -> Bool {
+        var scaled = pinned
+        for service in other.app.services { scaled.setReplicas(of: service.name, to: service.replicas) }
+        return scaled == other.pinned && hasPendingSteps == other.hasPendingSteps
     }
 }
 

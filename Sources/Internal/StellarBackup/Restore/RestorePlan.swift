@@ -134,7 +134,7 @@ struct RestorePlan: Sendable {
         var revision = Rollout.OldRevision(app: old.app, images: old.images)
         // A version that was failing, or whose migrations had not run, does not fit the data.
         if let rollout = old.rollout, !rollout.isFirstDeploy, old.rollbackReason.isEmpty,
-            rollout.state == .paused || rollout.stages.values.contains(where: { !$0.steps.isEmpty })
+            rollout.state == .paused || old.hasPendingSteps
         {
             revision = rollout.former[0]
         }
