@@ -1,5 +1,6 @@
 import StellarCore
 import StellarState
+import StellarTestKit
 import Testing
 
 @testable import StellarBackup
@@ -64,6 +65,15 @@ import Testing
             Self.dump + #", "job": {}"#,
         ] {
             #expect(throws: AppFileErrors.self) { try shop(invalid) }
+        }
+    }
+
+    @Test(arguments: ["/bin/sh", "/bin/bash"], ["PATH=/bin", "PATH=/nonexistent"])
+    func aPipeCannotHideAFailedDump(shell: String, path: String) async throws {
+        for (script, succeeds) in [("false | echo data", false), ("false || echo 'a|b'", true)] {
+            let command = DumpContainer.strict([shell, "-c", script], refusesUncheckedPipes: true)
+            let result = try await ChildProcess.run("env", [path] + command)
+            #expect((result.status == 0) == succeeds, "\(script): \(result)")
         }
     }
 

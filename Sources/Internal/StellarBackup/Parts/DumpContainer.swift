@@ -37,7 +37,7 @@ struct DumpContainer: Sendable {
     /// Passes a command's output to `sink`. Throws unless the command prints something and exits with status 0.
     func dump(_ arguments: [String], stallLimit: Duration, to sink: @escaping ResticRepository.Sink) async throws {
         let bytes = Atomic(0)
-        try await run(ContainerCommand(Self.strict(arguments)), named: "dump") { command in
+        try await run(ContainerCommand(Self.strict(arguments, refusesUncheckedPipes: true)), named: "dump") { command in
             while let buffer = try await command.nextOutput() {
                 bytes.add(buffer.readableBytes, ordering: .relaxed)
                 try await sink(buffer)
@@ -118,12 +118,18 @@ struct DumpContainer: Sendable {
     }
 
     /// Makes a shell command fail if any part fails, as in `pg_dump | gzip`. Older versions of dash lack `pipefail`.
-    static func strict(_ arguments: [String]) -> [String] {
-        guard arguments.count == 3, arguments.starts(with: ["/bin/sh", "-c"]) else { return arguments }
+    ///
+    /// - Parameter refusesUncheckedPipes: whether a command with a pipe fails if no shell has `pipefail`.
+    static func strict(_ arguments: [String], refusesUncheckedPipes: Bool = false) -> [String] {
+        guard arguments.count == 3, ["sh", "/bin/sh", "bash", "/bin/bash"].contains(arguments[0]), arguments[1] == "-c"
+        else { return arguments }
+        let unquoted: String = arguments[2].replacing(#/'[^']*'|"[^"]*"|\|\|/#, with: "")
+        let refusal = "echo 'no shell in the image has pipefail, so a pipe would hide failures; remove it' >&2; exit 2"
+        let fallback = refusesUncheckedPipes && unquoted.contains("|") ? refusal : #"exec $0 -e -c "$1""#
         let script = """
-            for s in /bin/sh bash; do $s -o pipefail -c : 2>/dev/null && exec $s -e -o pipefail -c "$1"; done
-            exec /bin/sh -e -c "$1"
+            for s in $0 bash; do $s -o pipefail -c : 2>/dev/null && exec $s -e -o pipefail -c "$1"; done
+            \(fallback)
             """
-        return ["/bin/sh", "-c", script, "sh", arguments[2]]
+        return [arguments[0], "-c", script, arguments[0], arguments[2]]
     }
 }
