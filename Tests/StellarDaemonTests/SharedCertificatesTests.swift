@@ -170,6 +170,27 @@ import Testing
         }
     }
 
+    @Test func aRehearsalKeepsCaddyFromOrdering() async throws {
+        let key = try #require(GossipKey(Array(0..<16)))
+        try await TemporaryDirectory.with { directory in
+            let database = try await Database.open(path: "\(directory)/db")
+            let store = try await ReplicatedStore.alone(database, node: "n")
+            var settings = BackupSettings(location: BackupLocation(url: "/backups", password: "x"), series: 1)
+            settings.isRehearsal = true
+            try await store.write([Tables.backupSettings.put(settings, at: .only)])
+            let certificates = SharedCertificates(
+                storage: CaddyStorage(directory: directory),
+                store: store,
+                keys: { [key] },
+                nodes: { ["n"] },
+                logger: Logger(label: "test")
+            )
+            await certificates.plan(["shop.org"], authority: "ca")
+            #expect(ProcFile.read("\(directory)/locks/issue_cert_shop.org.lock") != nil)
+            await database.close()
+        }
+    }
+
     /// Caddy reads its lock as JSON, and waits while it is fresh.
     @Test func lockOfAnotherHolderIsLeftAlone() async throws {
         try await TemporaryDirectory.with { directory in

@@ -114,6 +114,17 @@ import Testing
         }
     }
 
+    @Test func aRehearsalDoesNotSend() async throws {
+        try await withStore { (store) async throws in
+            var settings = BackupSettings(location: BackupLocation(url: "/backups", password: "x"), series: 1)
+            settings.isRehearsal = true
+            try await store.write([Tables.backupSettings.put(settings, at: .only)])
+            let own = ClusterMember(name: "a", address: "", state: .alive, isSelf: true)
+            let members = NodeView.all([own], own: Node(id: "a", address: "10.0.0.1:9000"))
+            #expect(!AlertSender.isSender(among: members, store: store))
+        }
+    }
+
     @Test func receiversAreNamedAfterTheirHost() async throws {
         try await withStore { (store) async throws in
             let receivers = AlertReceivers(store: store, transport: inbox)
