@@ -7,7 +7,7 @@ import Testing
 /// Makes the calls of `sctl cluster init --restore`, whose installer needs systemd.
 @Suite(.requires(.root, .netns, .containerd, .cni, .registry, .busybox, .caddy), .timeLimit(.minutes(15)))
 struct ClusterRestoreTests {
-    private static let password = "correct-horse-battery-staple"
+    static let password = "correct-horse-battery-staple"
 
     private func app(host: String) -> String {
         """
@@ -21,7 +21,7 @@ struct ClusterRestoreTests {
     }
 
     /// - Returns: The error message; empty on success.
-    private func restore(
+    func restore(
         _ url: String,
         on node: StellarCluster.Node,
         rehearsal: Bool = false,
