@@ -107,6 +107,19 @@ struct ClusterRestoreTests {
             try await eventually("a node that joins gets the app") {
                 try await laptop.sctl("apps", "list").contains("shop") ? true : nil
             }
+
+            // The old nodes must not be able to read the new keys from a backup.
+            try await new.sctl("cluster", "rotate")
+            #expect(try await new.run("backups", "run").errors.contains("paused"))
+            #expect(try await new.run("cluster", "health").status != 0)
+            try await new.sctl("backups", "setup", url + "-new")
+            try await new.sctl("backups", "run")
+            for (location, opens) in [(url, true), (url + "-new", false)] {
+                let restic = [
+                    "env", "RESTIC_PASSWORD=\(Self.password)", "restic", "--no-cache", "-r", location, "snapshots",
+                ]
+                #expect(try await (new.inside(restic).status == 0) == opens)
+            }
         }
     }
 }

@@ -16,6 +16,10 @@ import Synchronization
 package final class BackupCoordinator: Sendable {
     /// Each night, one of this many parts of the stored data is read back.
     private static let readBackParts = 30
+    private static let pausedByRotation = """
+        backups are paused after the key rotation, because removed nodes still know the backup password. Run \
+        'sctl backups setup URL' with a new location to get a new password, or with the current one to keep both
+        """
 
     package let context: BackupContext
     private let lock = KeyedLock<SingleKey>()
@@ -71,6 +75,7 @@ package final class BackupCoordinator: Sendable {
         let errors = [.damage, .backup, .maintenance].flatMap { store.backupOutcome($0)?.errors ?? [] }
         response.warnings = Set(errors).sorted() + context.notCovered
         if settings.isOff { response.warnings.append("nightly backups are off (see: sctl backups setup)") }
+        if settings.predatesRotation { response.warnings.append(Self.pausedByRotation) }
         return response
     }
 
@@ -97,6 +102,7 @@ package final class BackupCoordinator: Sendable {
         try await interruptibly(report) { [self] in
             try context.checkMayWrite()
             let (settings, time) = (try context.settings(), now)
+            guard !settings.predatesRotation else { throw StellarError(.failedPrecondition, Self.pausedByRotation) }
             let failed = store.backupOutcome(.start).flatMap {
                 $0.time > store.backupOutcome(.success)?.time ?? 0 ? $0.count : nil
             }

@@ -71,7 +71,7 @@ extension BackupContext {
         }
         let (current, now) = (cluster.store.backupSettings, cluster.clock.unixSeconds)
         var settings = BackupSettings(location: BackupLocation(storage), series: current?.series ?? now)
-        if storage.password.isEmpty { settings.location.password = try await defaultPassword() }
+        if storage.password.isEmpty { settings.location.password = try await defaultPassword(for: storage.url) }
         let catalog = try await prepare(settings, isCurrent: current?.location.url == storage.url)
         let backups = catalog.backups
         if current == nil { settings.series = catalog.nextSeries(now: now) }
@@ -112,12 +112,11 @@ extension BackupContext {
         return catalog
     }
 
-    private func defaultPassword() async throws -> String {
-        let store = cluster.store
-        if let known = store.backupSettings?.location.password ?? store.get(.only, from: Tables.generatedBackupPassword)
-        {
-            return known
+    private func defaultPassword(for url: String) async throws -> String {
+        if let current = cluster.store.backupSettings, !current.predatesRotation || current.location.url == url {
+            return current.location.password
         }
+        if let generated = cluster.store.get(.only, from: Tables.generatedBackupPassword) { return generated }
         let password = Base32.text((0..<20).map { _ in .random(in: .min ... .max) })
         try await publish([Tables.generatedBackupPassword.put(password, at: .only)])
         return password

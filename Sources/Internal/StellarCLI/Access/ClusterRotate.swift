@@ -10,12 +10,12 @@ struct ClusterRotate: Verb {
             Run this after removing a node, or if someone may have copied a node's keys. All nodes must be reachable. All \
             logins and tokens stop working, and the admission window closes. The proxies restart, and clients that trust \
             the proxy's CA for private names need its new root certificate. Each node encrypts its database with a new \
-            key. If you use backups, run 'sctl backups run' afterwards, because earlier backups have the old keys. \
-            If a node was compromised, first move the backups to a new location with a new password.
+            key. Backups are paused until you run 'sctl backups setup' again, because removed nodes know their password.
             """
     )
 
     static let summary = "the cluster has a new CA, gossip key, proxy CA and database keys"
+    static let backupAdvice = "if you use backups, they are paused until you run: sctl backups setup URL"
 
     @OptionGroup(title: "Global options") var globals: GlobalOptions
 
@@ -29,5 +29,6 @@ struct ClusterRotate: Verb {
         }
         try await withClient { try await $0.access.changeAuthority() }
         report("", "rotated", Self.summary)
+        console.note(Self.backupAdvice)
     }
 }

@@ -245,6 +245,7 @@ struct NodeRemove: Verb {
         if rotate || isRevoked && confirmRotation(after: node) {
             try await withClient { try await $0.access.changeAuthority() }
             console.note(ClusterRotate.summary)
+            console.note(ClusterRotate.backupAdvice)
         }
         if let moveFailure { throw moveFailure }
         // Nodes that have not noticed the departure yet learn of it from the store.

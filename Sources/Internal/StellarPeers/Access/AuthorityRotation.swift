@@ -42,6 +42,7 @@ package struct AuthorityRotation: Sendable {
                     + "or remove the unavailable nodes first"
             )
         }
+        try await pauseBackups()
         let identity = credentials.identity
         let new = try CertificateAuthority.make(cluster: identity.own.cluster)
         // A login granted after this point may come from the new CA, so it must stay listed to be revocable.
@@ -65,6 +66,14 @@ package struct AuthorityRotation: Sendable {
         }
         for token in credentials.records.allTokens() { try await credentials.records.setToken(token.id, nil) }
         for login in logins { try await credentials.records.remove(login) }
+    }
+
+    private func pauseBackups() async throws {
+        var settings = cluster.store.backupSettings
+        settings?.predatesRotation = true
+        _ = try await cluster.store.write([
+            Tables.backupSettings.put(settings, at: .only), Tables.generatedBackupPassword.put(nil, at: .only),
+        ])
     }
 
     /// Returns the nodes that need the new CA. Removed nodes are skipped, although gossip lists them until they are

@@ -22,6 +22,9 @@ package struct BackupSettings: Sendable, Hashable, Codable {
     package var isRehearsal = false
     /// Whether nightly backups were turned off. Existing backups can still be restored.
     package var isOff = false
+    /// Whether the cluster's keys were rotated after setup. No backup is made then, because a removed node knows the
+    /// password and could read the new keys from it.
+    package var predatesRotation = false
 
     package init(location: BackupLocation, series: Int64) {
         self.location = location

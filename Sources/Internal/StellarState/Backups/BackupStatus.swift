@@ -35,6 +35,7 @@ package struct BackupStatus: Sendable {
     private static let day = 24 * hour
 
     package var outcomes: [BackupOutcome.Kind: BackupOutcome]
+    private var predatesRotation = false
 
     package init(outcomes: [BackupOutcome.Kind: BackupOutcome]) { self.outcomes = outcomes }
 
@@ -42,6 +43,7 @@ package struct BackupStatus: Sendable {
     package init?(in store: any StorePort) {
         guard let settings = store.backupSettings, !settings.isOff, !settings.isRehearsal else { return nil }
         outcomes = [.setup: BackupOutcome(time: settings.series)]
+        predatesRotation = settings.predatesRotation
         for kind in BackupOutcome.Kind.allCases { outcomes[kind] = store.backupOutcome(kind) ?? outcomes[kind] }
     }
 
@@ -57,6 +59,7 @@ package struct BackupStatus: Sendable {
 
     /// The first backup starts 10 minutes after setup. Retries wait 15 minutes at first, and up to 8 hours.
     package func isBackupDue(now: Int64) -> Bool {
+        guard !predatesRotation else { return false }
         let success = time(of: .success, now: now)
         if let start = time(of: .start, now: now), start > success ?? 0 {
             let attempts = min(max(outcomes[.start]?.count ?? 1, 1), 6)
@@ -83,6 +86,7 @@ package struct BackupStatus: Sendable {
 
     /// One sentence about the most serious failure. It has no details, because errors can quote an app's output.
     package func problem(now: Int64) -> String? {
+        if predatesRotation { return "Backups are paused, because the cluster's keys were rotated." }
         if outcomes[.damage] != nil { return "The stored backups are damaged." }
         if outcomes[.backup]?.errors.isEmpty == false { return "The last backup failed." }
         if isOverdue(now: now) { return "The nightly backup is overdue." }
