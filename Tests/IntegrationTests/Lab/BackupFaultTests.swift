@@ -27,7 +27,7 @@ struct BackupFaultTests {
     private func deploy(version: Int, of image: String, on node: StellarCluster.Node) async throws {
         let text = """
             {"name": "shop", "services": [
-              {"name": "db", "image": "\(image)", "volumes": ["data:/data"], "stop_grace_period": "1ms",
+              {"name": "db", "image": "\(image)", "volumes": ["data:/db"], "stop_grace_period": "1ms",
                "update": {"min_healthy_time": "0s"},
                "process": {"args": ["sleep", "1000"], "env": ["VERSION=\(version)"]}}]}
             """
@@ -38,12 +38,12 @@ struct BackupFaultTests {
         try await StellarCluster.with(3, containerd: .each) { cluster in
             let (first, second, new) = (cluster.nodes[0], cluster.nodes[1], cluster.nodes[2])
             let (url, image) = ("\(cluster.directory)/backups", "shop.pushed.stellar/build/db:1")
-            let read = "echo $VERSION $(cat /data/row)"
+            let read = "echo $VERSION $(cat /db/row)"
             try await first.start()
             let built = try await cluster.randomImage("shop", bytes: 1000)
             let plain = try await cluster.push("busybox", .busybox())
             try await deploy(version: 1, of: plain, on: first)
-            try await first.sctl("exec", "shop.db", "--", "sh", "-c", "echo saved > /data/row")
+            try await first.sctl("exec", "shop.db", "--", "sh", "-c", "echo saved > /db/row")
             let password = try first.file("password", ClusterRestoreTests.password)
             try await first.sctl("backups", "setup", url, "--password-file", password)
 
@@ -59,7 +59,7 @@ struct BackupFaultTests {
             for node in [first, second] { _ = try await node.sees([(first, "alive"), (second, "alive")]) }
             let moved = try await backUp(from: first, to: url) {
                 try await first.sctl("volumes", "move", "shop.data", "--to", second.name)
-                try await first.sctl("exec", "shop.db", "--", "sh", "-c", "echo moved > /data/row")
+                try await first.sctl("exec", "shop.db", "--", "sh", "-c", "echo moved > /db/row")
             }
             #expect(moved.status == 0, "\(moved)")
             try await first.sctl("backups", "restore", "shop", "--yes")
