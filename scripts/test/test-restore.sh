@@ -35,6 +35,8 @@ runs_the_tutorials_app() {
     sctl cluster init root@server1 --name node-0
     for number in 1 2; do sctl node add root@server$((number + 1)) --name node-$number; done
     for file in app.py Dockerfile compose.yaml; do tutorial_file $file > "$work/$file"; done
+    # The laptop has no internet access, so the base image already has the packages.
+    sed -i "/^RUN apt-get /d" "$work/Dockerfile"
     sctl volumes create guestbook.data --node node-1
     sctl deploy
     for number in 1 2 3; do
