@@ -127,6 +127,7 @@ private struct Shop {
         try await node.start()
         try await cluster.seeEachOther()
         try await node.refuses("apps", "start", "shop", saying: "has not finished")
+        try await node.refuses("cluster", "health", saying: "has not finished")
         #expect(try await spare.running().isEmpty)
         try FileManager.default.removeItem(atPath: "\(gate)/wait")
         try await node.sctl("backups", "restore", "shop", "--yes")

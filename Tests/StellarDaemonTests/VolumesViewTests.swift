@@ -67,7 +67,8 @@ struct VolumesViewTests {
             nodes.takeDown("n2")
             let problem =
                 "volume demo.data is on n2, which is unreachable. Wait for n2. Or use the copy on n3 (5 minutes old): "
-                + "sctl volumes promote demo.data --node n3. Or start with an empty volume: sctl volumes reset demo.data"
+                + "sctl volumes promote demo.data --node n3. If you have backups: sctl backups restore demo.data. "
+                + "Or start with an empty volume: sctl volumes reset demo.data"
             #expect(try await rows(nodes) == ["demo.data n2 unreachable used", "demo.data n3 copy used"])
             #expect(try await view(nodes).health.problems == [problem])
             #expect(try await view(nodes).list(.with { $0.node = "n2" }).problems == [problem])

@@ -56,6 +56,11 @@ backs_up_twice() {
     sctl backups run
 }
 
+keeps_the_context_after_a_refused_restore() {
+    refused 'still runs' with_credentials sctl cluster init root@server5 --restore $location
+    has guestbook sctl apps list
+}
+
 loses_every_machine() {
     for number in 1 2 3; do "$machines" destroy $number; done
     find "$work" -mindepth 1 ! -name output -delete
@@ -84,6 +89,6 @@ accepts_an_old_login() {
 }
 
 "$machines" up 5
-steps starts_the_storage runs_the_tutorials_app backs_up_twice
+steps starts_the_storage runs_the_tutorials_app backs_up_twice keeps_the_context_after_a_refused_restore
 logged_servers=4
 steps loses_every_machine restores_with_one_command serves_every_row accepts_new_rows accepts_an_old_login

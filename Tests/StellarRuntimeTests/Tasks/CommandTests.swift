@@ -46,7 +46,8 @@ struct CommandTests {
 
             // Only the end of the output is kept.
             let loud = try await run("yes 0123456789 | head -c 10000000; echo; echo the end", in: shop)
-            #expect(loud.status == 0 && loud.output.utf8.count <= 4096 && loud.output.hasSuffix("\nthe end\n"))
+            #expect(loud.status == 0)
+            #expect(loud.output.utf8.count <= 4096 && loud.output.hasSuffix("\nthe end\n"))
 
             // A command that hangs is killed along with its children.
             let hung = try await run("echo so far; sleep 4321 & sleep 4321", in: shop, timeout: .milliseconds(500))

@@ -33,7 +33,7 @@ struct ResticMonitor: Sendable {
             code: .permissionDenied,
             signs: ["fatal: wrong password"],
             problem: "wrong password for the backups",
-            remedy: "use the password that `sctl backups setup` printed"
+            remedy: "use the password from `sctl backups setup`"
         ),
         Cause(
             code: .aborted,

@@ -43,6 +43,9 @@ struct BackupsSetup: Verb {
         for warning in response.warnings { console.warn(warning) }
         let isDirectory = storage.url.hasPrefix("/")
         if isDirectory { console.note("Unless this directory is on another machine, it is lost with the server.") }
+        let files = [("--sftp-key", options.sftpKey), ("--s3-ca", options.certificateAuthority)]
+        let flags = files.compactMap { flag, path in path.map { " \(flag) \($0.singleLine)" } }.joined()
+        let credentials = options.sftpKey.map { "SSH key: \($0.singleLine)" } ?? "Your credentials for the storage"
         render(response) {
             """
             Backups run every night at 03:00 UTC. To make one now: sctl backups run
@@ -51,8 +54,8 @@ struct BackupsSetup: Verb {
 
               Location: \(storage.url.singleLine)
               Password: \(storage.password.isEmpty ? response.password.singleLine : "the one that you supplied")
-            \(isDirectory ? "" : "  Your credentials for the storage\n")
-            To rebuild the cluster: sctl cluster init USER@HOST --restore \(storage.url.singleLine)
+            \(isDirectory ? "" : "  \(credentials)\n")
+            To rebuild the cluster: sctl cluster init USER@HOST --restore \(storage.url.singleLine)\(flags)
 
             """
         }

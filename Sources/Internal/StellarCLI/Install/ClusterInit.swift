@@ -70,13 +70,16 @@ struct ClusterInit: Verb {
         try SavedContext.check(name)
         try installer.install()
         try installer.start()
+        let previous = SavedContext.current()?.name
         if existing == nil || installer.isNew { try SavedContext.save(name, address: "\(target)") }
         try SavedContext.named(name).setHost(target, of: node)
-        try SavedContext.use(name)
+        // The next deploy must not go to a rehearsal, or to a server whose restore failed.
+        try SavedContext.use(previous ?? name)
         let backup =
             if let storage { try await restore(from: storage, on: installer.host, context: name) } else {
                 BackupInfo?.none
             }
+        if !rehearsal { try SavedContext.use(name) }
         let health = try await withClient(.context(name)) { try await $0.health.health() }
         for problem in health.problems { console.note("Warning: \(problem)".singleLine) }
         if let backup { return reportRestore(of: backup, on: installer, context: name) }
@@ -119,13 +122,13 @@ struct ClusterInit: Verb {
     }
 
     private func reportRestore(of backup: BackupInfo, on installer: NodeInstaller, context: String) {
-        let outcome = "Restored backup \(backup.id) on \(installer.name). You are logged in (context \(context))."
+        let outcome = "Restored backup \(backup.id) on \(installer.name) (context \(context))."
         report(installer.name, "restored", outcome.singleLine)
         guard !rehearsal else {
             console.note(
                 "This rehearsal makes no backups, sends no alerts, orders no certificates and runs no schedules."
             )
-            return console.note("To return to the real cluster: sctl context use NAME")
+            return console.note("To inspect it: sctl --context \(context) apps list".singleLine)
         }
         console.note("Nightly backups are on. Next, point your DNS records at this server.")
         console.note("To use an existing login: sctl login --addr \(installer.address) ~/.config/stellar/login")

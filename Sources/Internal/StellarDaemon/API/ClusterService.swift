@@ -59,6 +59,10 @@ struct ClusterService: Sendable {
                         .health
                     response.problems = volumes.problems
                     response.warnings = volumes.warnings
+                    response.problems += cache.current.apps.values.compactMap { $0.restore?.explanation }.sorted()
+                    if cluster.store.isRehearsal {
+                        response.backups = "This cluster is a rehearsal, and makes no backups."
+                    }
                     if let backups = BackupStatus(in: cluster.store) {
                         let now = cluster.clock.unixSeconds
                         response.backups = backups.summary(now: now)

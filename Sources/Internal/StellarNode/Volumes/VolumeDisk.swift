@@ -110,7 +110,7 @@ struct VolumeDisk: Sendable {
         case .volume(let old): new = folders.home(old)
         }
         guard VolumeFolders.isDirectory("\(new)/data") else {
-            throw StellarError(.aborted, "the new data of volume \(id) is no longer on the disk; try again")
+            throw StellarError(.aborted, "the transfer to volume \(id) was interrupted; try again")
         }
         try write(status.encoded, to: "\(new)/volume.json")
 

@@ -25,7 +25,7 @@ extension StorePort {
         else { return [] }
         return [
             "the restore of this cluster has not finished, so it makes no backups; if the restore has stopped, run "
-                + "sctl cluster init --restore again"
+                + "the same sctl cluster init command again"
         ]
     }
 }

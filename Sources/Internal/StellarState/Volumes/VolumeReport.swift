@@ -104,7 +104,11 @@ package struct VolumeReport: Sendable {
             "Or use \(Self.describe(holder, now: now)): sctl volumes promote \(volume) --node \(holder.node)"
         }
         let hint = others.contains { $0.status.role == .diverged } ? [sizeHint] : []
-        return ([first] + promotions + hint + ["Or start with an empty volume: sctl volumes reset \(volume)"])
+        let lastResorts = [
+            "If you have backups: sctl backups restore \(volume)",
+            "Or start with an empty volume: sctl volumes reset \(volume)",
+        ]
+        return ([first] + promotions + hint + lastResorts)
             .joined(separator: ". ")
     }
 
