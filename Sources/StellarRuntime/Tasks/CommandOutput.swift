@@ -75,7 +75,9 @@ private final class LastBytes: ChannelInboundHandler {
     }
 
     func channelRead(context: ChannelHandlerContext, data: NIOAny) {
-        bytes += unwrapInboundIn(data).readableBytesView.suffix(limit)
+        var buffer = unwrapInboundIn(data)
+        buffer.moveReaderIndex(forwardBy: max(buffer.readableBytes - limit, 0))
+        bytes += Array(buffer: buffer)
         if bytes.count > limit { bytes.removeFirst(bytes.count - limit) }
     }
 
