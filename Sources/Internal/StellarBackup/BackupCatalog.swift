@@ -110,7 +110,7 @@ struct BackupCatalog: Sendable {
         return try? Google_Protobuf_Timestamp(jsonString: "\"\(time)\"").seconds
     }
 
-    /// The snapshots that a cluster no longer needs. Those of other programs and of later clusters are never included.
+    /// Returns the snapshots to delete. Never includes snapshots made by other programs or by a later cluster.
     func expired(for series: Int64, now: Int64) -> (manifests: [String], parts: [String]) {
         guard !hasDamage else { return ([], []) }
         let own = backups.filter { $0.series <= series && !isDuplicate($0.series) }

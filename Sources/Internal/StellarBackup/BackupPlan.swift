@@ -1,9 +1,9 @@
 import StellarCore
 import StellarState
 
-/// What a backup of one app consists of.
+/// The volumes and dumps to back up for one app.
 struct BackupPlan: Sendable {
-    /// The volumes that have data. Those of one group share a container, so they are captured together.
+    /// The volumes that have data. Volumes that share a container form a group, and are captured together.
     var volumeGroups: [[VolumeID]] = []
     var dumps: [(replica: ContainerID, node: String)] = []
     /// Describes each place with data that is left out, such as a bind mount.

@@ -11,7 +11,7 @@ struct Sandbox {
     var writable: [String] = []
     /// The paths that it may only read. They can be inside writable ones.
     var readable: [String] = []
-    /// What a backup program needs in addition.
+    /// Additional sandbox settings for a backup program; nil for other programs.
     var client: StorageClient.Launch?
 
     /// The address space of each process, in bytes: a quarter of the node's memory, and at least 256 MiB.

@@ -60,7 +60,7 @@ struct ResticRunner: Sendable {
     let url: StorageURL
     let node: String
     let workspace: ResticWorkspace
-    /// Where to look for restic. An operator can put a newer one into the first directory.
+    /// The search path for restic. A version in /usr/local/bin overrides the distribution's.
     var searchPath = "/usr/local/bin:/usr/bin:/bin"
 
     func credential(_ key: StorageURL.Credential) -> String? { location.credentials[key.rawValue] }

@@ -150,7 +150,7 @@ package actor SharedCertificates {
 
     /// The writes that store another cluster's certificates under this cluster's gossip key.
     ///
-    /// - Parameter entries: The other cluster's records. Those that none of `oldKeys` decrypts are skipped.
+    /// - Parameter entries: The other cluster's records. A record is skipped if no key in `oldKeys` decrypts it.
     package static func changes(
         importing entries: [StoreEntry],
         oldKeys: [GossipKey],

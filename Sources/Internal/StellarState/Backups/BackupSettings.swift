@@ -1,4 +1,4 @@
-/// Where backups are stored, and how to open them.
+/// A backup location's URL, password and credentials.
 package struct BackupLocation: Sendable, Hashable, Codable {
     /// Never contains a secret.
     package var url: String
