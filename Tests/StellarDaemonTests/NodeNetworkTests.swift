@@ -398,16 +398,9 @@ private final class FakeSubnetHost: SubnetPort {
 
     func set(_ link: HostLink?) { state.withLock { $0.link = link } }
 
-    static let key = WireGuardKey("p/PuASo80AVhy+3rty8cWR0XUaXu0v+RBvYSUej/7k0=")
-
-    func overlayKey() async throws -> WireGuardKey {
-        guard let key = Self.key else { throw StellarError(.internalError, "no key") }
-        return key
-    }
-
     func overlayLosses() -> AsyncStream<Void> { AsyncStream { $0.finish() } }
 
-    func apply(_ plan: OverlayPlan, after earlier: OverlayPlan?) async throws -> Overlay.Outcome {
+    func apply(_ plan: OverlayPlan) async throws -> Overlay.Outcome {
         state.withLock { $0.plan = plan }
         return Overlay.Outcome()
     }

@@ -98,7 +98,10 @@ extension NodeFirewall {
 
     var sourceGuard: FirewallChain {
         // `wg-+` also matches the tunnel of another daemon on this host.
-        let trusted = ["wg-+", bridge, "lo"].map { "-i \($0) -j RETURN" } + exceptions
+        let fromNodes = ["wg-+", "lo"].map { "-i \($0) -j RETURN" }
+        // Only nodes may use tunnel addresses, because the host's own firewall does not apply to them.
+        let tunnels = ["-s", "-d"].map { "\($0) \(IPv4Subnet.tunnels) -j DROP" }
+        let trusted = fromNodes + tunnels + ["-i \(bridge) -j RETURN"] + exceptions
         let forged = IPv4Subnet.merged(guards.otherSubnets + [subnet]).map { "-s \($0) -j DROP" }
         return FirewallChain(
             name: "\(chain)-wg",

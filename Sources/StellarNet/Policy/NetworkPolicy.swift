@@ -32,6 +32,8 @@ struct NetworkPolicy: Sendable, Hashable {
         ]
     }
 
+    private static let fromTunnel = #"iifname "wg-*""#
+
     private var gateway: IPv4Address { subnet.gateway ?? subnet.network }
 
     private var groups: String { "\(subnet.network.rawValue)-\(subnet.broadcast.rawValue)" }
@@ -101,6 +103,11 @@ struct NetworkPolicy: Sendable, Hashable {
 
         // After iptables, which refuses connections to dead nodes and holds those to services that are starting.
         table.chains[Self.mainChain] = .init(hook: "forward priority 10", rules: forwardRules)
+        // A relay may see only part of a connection, so it cannot track it. The nodes at both ends enforce the policy.
+        table.chains["relayed"] = .init(
+            hook: "prerouting priority -300",
+            rules: IPv4Subnet.merged(otherSubnets).map { "\(Self.fromTunnel) ip daddr \($0) notrack" }
+        )
         table.chains["to-node"] = .init(
             hook: "input priority 10",
             rules: [
@@ -119,6 +126,7 @@ struct NetworkPolicy: Sendable, Hashable {
         let others = IPv4Subnet.merged(otherSubnets).map(\.description)
         let cluster = "{ \(IPv4Subnet.merged(otherSubnets + [subnet]).map(\.description).joined(separator: ", ")) }"
         let rules = [
+            "ct state untracked \(Self.fromTunnel) ip daddr != \(subnet) accept",
             "ip saddr vmap @peers",
             "ip daddr vmap @peers",
             "ip saddr @internal-only ct state invalid,untracked drop",

@@ -42,6 +42,14 @@ struct APIArea: Sendable {
         return APIArea(service: APIService(servers: [server, local], health: health))
     }
 
+    /// Also listens on the node's tunnel address, if it has one and the API does not listen on every address.
+    func bindInsideTunnel(_ configuration: DaemonConfiguration) async throws {
+        guard HostPort(configuration.grpcAddress)?.isEveryAddress == false,
+            let address = configuration.insideTunnel(configuration.grpcAddress).flatMap({ HostPort($0) })
+        else { return }
+        _ = try await Self.bind(service.servers[0], .tcp(host: address.host, port: address.port), explain: \.message)
+    }
+
     /// Returns a factory for the servers of app sockets. Their roles are enforced in an open cluster too.
     static func forApps(_ services: [RPCService], events: EventLog, _ context: DaemonContext) -> AppSockets.Listen {
         let rule = ClusterAuthorizer(rolesOnlyWith: events, logger: context.logger("api"))

@@ -3,6 +3,7 @@ package import Logging
 import ServiceLifecycle
 import StellarAgent
 import StellarCore
+import StellarNode
 import StellarPeers
 import StellarRuntime
 import StellarSystem
@@ -84,7 +85,9 @@ package struct Daemon: Sendable {
         await parts.runtime.guards.sockets.serve(
             with: APIArea.forApps(services, events: parts.runtime.reconciler.events, context)
         )
-        // Bind the gossip port last, because it makes this node visible to others. Only then change the host.
+        try await parts.tunnels?.prepare()
+        try await api.bindInsideTunnel(context.configuration)
+        // Bind the gossip port last, because it makes this node visible to others. Only then set up the rest of the host.
         try await parts.cluster.bind(context)
         try await parts.prepareHost()
         try await api.accept(context)

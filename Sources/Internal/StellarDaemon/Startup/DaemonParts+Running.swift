@@ -55,6 +55,7 @@ extension DaemonParts {
         return [
             // The store stops last, because other services may write until they stop.
             loop { await store.run() },
+            loop { [tunnels] in await tunnels?.run() },
             AccessKeeper(context: context, parts: control.access, server: api.servers[0]),
             ReconcileService(controlPlane: runtime.controlPlane, runtime: runtime.runtime),
             StatusService(

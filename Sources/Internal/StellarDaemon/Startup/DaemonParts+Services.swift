@@ -123,6 +123,7 @@ extension DaemonParts {
                 holder: network.portHolder,
                 lease: { await reconciler.grant($0, to: $1, sent: $2) },
                 eviction: Eviction(dataDirectory: context.configuration.dataDirectory),
+                tunnels: tunnels,
                 meter: meter,
                 history: monitor.meter,
                 volumes: volumes,

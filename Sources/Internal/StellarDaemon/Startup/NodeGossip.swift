@@ -14,6 +14,8 @@ final class NodeGossip: GossipPort {
 
     private let node: GossipNode
     private let own: ClusterMember
+    /// The configured peers, if gossip runs inside WireGuard and so cannot contact them itself.
+    private let tunnelSeeds: [String]
     private let announced: NodeAnnouncement
     private let metadata: @Sendable (NodeAnnouncement) throws -> [UInt8]
     private let isUnfit = Mutex(false)
@@ -37,6 +39,7 @@ final class NodeGossip: GossipPort {
         (leaving, leave) = AsyncStream.makeStream()
         self.logger = logger
         announced = announcement
+        tunnelSeeds = configuration.overlay == .wireguard ? configuration.peers : []
         var gossip = try configuration.gossip(keyring: keyring)
         metadata = { [host = (gossip.advertise ?? gossip.bind).address] in try encode($0, host) }
         (gossip.metadata, gossip.accepts) = (try metadata(announcement), accepts)
@@ -113,7 +116,9 @@ final class NodeGossip: GossipPort {
     func peers() async -> [JoinAddress] {
         guard !isOut else { return [] }
         let members = await node.members()
-        return await node.peers().map { peer in
+        let peers = await node.peers()
+        if peers.isEmpty { return tunnelSeeds.map { JoinAddress(address: $0, isDeclared: true) } }
+        return peers.map { peer in
             // A configured peer is only an address. Its node name is known once it has been reached.
             let there = members.first { peer.isReached && peer.endpoints.contains($0.endpoint) }
             return JoinAddress(peer, node: peer.name ?? there?.name)
@@ -144,6 +149,11 @@ final class NodeGossip: GossipPort {
         var announcement = announced
         announcement.isUnfit = new
         try? await node.updateMetadata(metadata(announcement))
+    }
+
+    /// Tries once to join through a `host:port`.
+    func join(_ address: String) async {
+        if !isOut { _ = try? await node.join(address) }
     }
 
     func doubt(_ name: String) async {
@@ -238,6 +248,10 @@ extension DaemonConfiguration {
             case .wan: .wan
             }
         (gossip.label, gossip.keyring, gossip.peers) = (self.clusterName, keyring, self.peers)
+        if let inside = insideTunnel(self.clusterAddress).flatMap({ GossipEndpoint($0) }) {
+            // `NodeTunnels` contacts the configured peers, and then joins through their tunnel addresses.
+            (gossip.bind, gossip.advertise, gossip.peers) = (inside, inside, [])
+        }
         gossip.knownPeersPath = knownPeersPath
         return gossip
     }

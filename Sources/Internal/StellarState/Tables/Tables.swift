@@ -17,7 +17,7 @@ package enum Tables {
         pendingCommands(of: Never.self).layout,
         secrets.layout, secretValues.layout, secretSalts.layout, pushedImages.layout, registryLogins.layout,
         nodeInfo.layout, nodeNetwork.layout, nodeProxy.layout, nodeSchedule.layout, nodeTrouble.layout,
-        nodeAddresses.layout,
+        nodeAddresses.layout, nodeTunnels.layout,
         replicas.layout, networkMembers.layout, jobRuns.layout,
         volumeClaims.layout, volumes.layout, volumeTrash.layout, volumeDisks.layout, hostPaths.layout,
         subnets.layout, routes.layout, dnsRecords.layout,
@@ -128,6 +128,7 @@ package enum Tables {
 
     /// Each node's hardware. A tombstone here means that the node was forgotten.
     package static let nodeInfo: Table<String, NodeCapacity> = nodeTable("info/")
+    package static let nodeTunnels: Table<String, TunnelStatus> = nodeTable("tunnel/")
     package static let nodeNetwork: Table<String, NetworkStatus> = nodeTable("network/")
     package static let nodeAddresses: Table<String, NodeAddresses> = nodeTable("addresses/")
     /// The state of each node's HTTP proxy. A node has a record only while its proxy is running or could be started.
