@@ -130,7 +130,7 @@ package enum Tables {
     package static let nodeInfo: Table<String, NodeCapacity> = nodeTable("info/")
     package static let nodeTunnels: Table<String, TunnelStatus> = nodeTable("tunnel/")
     package static let nodeNetwork: Table<String, NetworkStatus> = nodeTable("network/")
-    package static let nodeAddresses: Table<String, NodeAddresses> = nodeTable("addresses/")
+    package static let nodeAddresses: Table<String, NodeAddresses> = nodeTable("host-addresses/")
     /// The state of each node's HTTP proxy. A node has a record only while its proxy is running or could be started.
     package static let nodeProxy: Table<String, ProxyReadiness> = nodeTable("proxy/")
     /// The nodes that are cordoned or draining. Unlike in the other node tables, any node may write another node's record.
