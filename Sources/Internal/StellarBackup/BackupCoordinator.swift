@@ -102,7 +102,7 @@ package final class BackupCoordinator: Sendable {
         try await interruptibly(report) { [self] in
             try context.checkMayWrite()
             let (settings, time) = (try context.settings(), now)
-            guard !settings.predatesRotation else { throw StellarError(.failedPrecondition, Self.pausedByRotation) }
+            try checkNoRotation(since: settings)
             let failed = store.backupOutcome(.start).flatMap {
                 $0.time > store.backupOutcome(.success)?.time ?? 0 ? $0.count : nil
             }
@@ -111,10 +111,12 @@ package final class BackupCoordinator: Sendable {
                 let session = try context.session(at: settings.location, report: report)
                 let sequence = try await open(session, series: settings.series).nextSequence
                 var run = try await BackupRun(in: session, series: settings.series, sequence: sequence, time: time)
+                try checkNoRotation(since: settings)
                 var backup = try await run.run()
                 if run.isOutdated {
                     session.step("Backing up again, because an app was deployed meanwhile")
                     run = try await BackupRun(in: session, series: settings.series, sequence: sequence &+ 1, time: now)
+                    try checkNoRotation(since: settings)
                     backup = try await run.run()
                 }
                 guard backup.isComplete else {
@@ -128,6 +130,16 @@ package final class BackupCoordinator: Sendable {
     }
 
     // MARK: Steps
+
+    /// Keeps new keys out of a repository whose password removed nodes know. Call it after a `BackupRun` has read the keys.
+    private func checkNoRotation(since initial: BackupSettings) throws {
+        let current = try context.settings()
+        guard !current.predatesRotation else { throw StellarError(.failedPrecondition, Self.pausedByRotation) }
+        // A setup on another node may have ended the pause already.
+        guard current.location.password == initial.location.password else {
+            throw StellarError(.aborted, "the backup password changed during the backup; try again")
+        }
+    }
 
     /// Prepares to write to the repository, and returns its backups.
     private func open(_ session: BackupSession, series: Int64) async throws -> BackupCatalog {
