@@ -1,6 +1,7 @@
 import Glibc
 import Logging
 import StellarAPI
+import StellarBackup
 import StellarCore
 import StellarNet
 import StellarRPC
@@ -144,7 +145,7 @@ struct HostExaminer: Sendable {
             (Self.proxy, host, "apt-get install caddy; systemctl disable --now caddy"),
             ("bwrap (to read and delete volumes safely)", "/usr/bin:/bin", "apt-get install bubblewrap"),
             (Self.rsync, "/usr/bin:/bin", "apt-get install rsync"),
-            (Self.restic, "/usr/local/bin:/usr/bin:/bin", "apt-get install restic"),
+            (Self.restic, BackupContext.resticSearchPath, "apt-get install restic"),
             (Self.ssh, "/usr/bin:/bin", "apt-get install openssh-client"),
             (Self.zstd, "/usr/bin:/bin", "apt-get install zstd"),
         ].map { name, folders, remedy in
