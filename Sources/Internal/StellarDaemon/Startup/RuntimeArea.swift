@@ -127,7 +127,12 @@ struct RuntimeArea: Sendable {
             network: HostNetwork(network: network.network, nodeNetwork: network.nodeNetwork, services: services),
             files: network.files,
             processes: HostProcesses(namespace: configuration.namespace),
-            probes: HostProbes(runtime: port.runtime, freezer: freezer, store: port.store),
+            probes: HostProbes(
+                runtime: port.runtime,
+                freezer: freezer,
+                store: port.store,
+                proxyPort: configuration.proxyHTTPPort
+            ),
             puller: ImagePuller(runtime: port),
             sandbox: guards
         )
