@@ -6,6 +6,7 @@ extension ClusterNode: JSONMessage {
             "id": id, "address": address, "labels": labels, "status": status,
             "last_seen": hasLastSeen ? lastSeen : nil, "conflict": conflict, "reason": reason,
             "gossip_address": gossipAddress, "scheduling": scheduling,
+            "public_addresses": publicAddresses, "local_addresses": localAddresses, "api_port": apiPort,
         ]
     }
 }

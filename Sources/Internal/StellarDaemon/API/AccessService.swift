@@ -58,7 +58,9 @@ struct AccessService: Sendable {
                 try await secured().records.openWindow(.manual, length: length, now: WallClock.now())
             },
             .unary(StellarMethods.Access.createToken) { (request: AccessCreateTokenRequest, caller) in
-                try await secured().tokens.create(request, by: caller.name)
+                var response = try await secured().tokens.create(request, by: caller.name)
+                if !request.hasLogin { response.joinFlags = await cluster.joinFlags() }
+                return response
             },
             .unary(StellarMethods.Access.revokeToken) { (request: AccessRevokeTokenRequest, _) in
                 try await secured().tokens.revoke(request.id)

@@ -79,6 +79,11 @@ struct ClusterService: Sendable {
     private func message(_ node: NodeView) -> ClusterNode {
         var message = node.message(now: WallClock.now())
         message.scheduling = cluster.store.schedule(of: node.id)?.rawValue ?? ""
+        if let addresses = cluster.store.addresses(of: node.id) {
+            message.publicAddresses = addresses.public
+            message.localAddresses = addresses.local
+            message.apiPort = UInt32(addresses.apiPort)
+        }
         return message
     }
 

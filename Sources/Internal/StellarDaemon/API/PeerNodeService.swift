@@ -130,6 +130,9 @@ struct PeerNodeService: Sendable {
                     $0.changed = AccessRecords(store: cluster.store).gossipKeyTime ?? 0
                 }
             },
+            .unary(StellarMethods.PeerNode.checkAddress) { (request: PeerNodeCheckAddressRequest, caller) in
+                try await cluster.checkAddress(request, of: caller)
+            },
             .unary(StellarMethods.PeerNode.changeAuthority) { (request: PeerNodeChangeAuthorityRequest, _) in
                 guard let rotation else {
                     throw StellarError(.failedPrecondition, "this node has no CA because it is not secured")

@@ -33,7 +33,7 @@ package struct DaemonSettings: Sendable {
         describedAs: "the detected address, port 9000",
         help: """
             The `HOST:PORT` that the gRPC API listens on. Without `--agent-addr`, `--bind-addr` sets the host. \
-            `--agent-addr` and `--agent-port` set its parts.
+            `--agent-addr` and `--agent-port` set its parts. In a secured cluster, `0.0.0.0` includes IPv6.
             """
     )
     let tlsServerCertificate = Setting(
@@ -275,6 +275,16 @@ package struct DaemonSettings: Sendable {
             The `IP:PORT` at which other nodes reach this node's gossip. Behind NAT, use the external address and \
             port. `--bind-addr` and `--bind-port` also set it, but `ClusterAddress` in the file does not. \
             `--advertise-addr` and `--advertise-port` set its parts.
+            """
+    )
+    let publicAddress = Setting(
+        "PublicAddress",
+        default: "",
+        describedAs: "detected",
+        flag: .visible("public-addr", value: "address"),
+        help: """
+            The IP address or DNS name at which visitors, clients and distant nodes reach this node, or `none` if \
+            they cannot. A name is resolved again every minute.
             """
     )
     /// Whether to log debug messages. Overrides `LogLevel`.

@@ -212,7 +212,8 @@ struct HostExaminer: Sendable {
             case .vxlan: "\(configuration.vxlanPort)/udp (VXLAN)"
             case .wireguard: "\(configuration.wireguardPort)/udp (WireGuard)"
             }
-        return [api, gossip, overlay].compactMap(\.self)
+        // With WireGuard, gossip runs inside the tunnels.
+        return [api, configuration.overlay == .wireguard ? nil : gossip, overlay].compactMap(\.self)
     }
 
     private func heldPorts() -> [Examination.HeldPort] {

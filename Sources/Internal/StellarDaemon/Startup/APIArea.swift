@@ -105,7 +105,9 @@ struct APIArea: Sendable {
             throw StartError("GRPCAddress: invalid address \"\(configuration.grpcAddress)\": expected host:port")
         }
         let server = RPCServer(services: services, configuration: settings(tls: tls), logger: context.logger("rpc"))
-        _ = try await bind(server, .tcp(host: address.host, port: address.port)) { error in
+        // An open cluster relies on a firewall, which may cover only IPv4.
+        let addsIPv6 = address.host == "0.0.0.0" && context.identity != nil && AddressDetection.hasDualStack
+        _ = try await bind(server, .tcp(host: addsIPv6 ? "::" : address.host, port: address.port)) { error in
             guard error.code == .alreadyExists else {
                 let files = error.tls == nil ? "" : " (check --tls-cert, --tls-key and --tls-client-ca)"
                 return "GRPCAddress: \(error.message)\(files)"

@@ -54,7 +54,7 @@ struct AccessKeeper: ServiceLifecycle.Service {
         let controller = controller("cannot open the admission window")
         await controller.run {
             let now = context.clock.unixSeconds
-            if !parts.identity.hasEarlierState, NearbyHosts.isPrivate(parts.gossipKeys.cluster.own.address) {
+            if !parts.identity.hasEarlierState, NearbyHosts.isPrivate(context.configuration.advertiseAddress) {
                 try await parts.records.openWindow(.initial, length: Self.initialWindow, now: now)
             }
             try await parts.records.setGossipKeyTime(now)

@@ -184,11 +184,7 @@ struct RuntimeArea: Sendable {
                 network: network.nodeNetwork,
                 proxy: traffic.proxy,
                 routes: traffic.routeConfirmation,
-                urls: URLCheck(
-                    proxy: traffic.proxy,
-                    cluster: traffic.cluster,
-                    localAddresses: AddressDetection.candidates().map(\.address)
-                ),
+                urls: URLCheck(proxy: traffic.proxy, cluster: traffic.cluster),
                 portHolder: network.portHolder
             ),
             events: EventLog(HostFiles(dataDirectory: context.configuration.dataDirectory).events),

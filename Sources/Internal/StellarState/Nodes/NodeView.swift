@@ -39,7 +39,7 @@ package struct NodeView: Sendable, Hashable {
     /// The gossip address of another live node that uses the same name.
     package var conflict: String?
     /// The node's gossip address, as `host:port`.
-    var gossipAddress: String
+    package var gossipAddress: String
     package var isSelf: Bool
     /// Whether the node announces that it cannot run containers because it cannot write to its disk.
     package var isUnfit = false
