@@ -255,8 +255,8 @@ package struct DaemonSettings: Sendable {
         default: DaemonConfiguration.ConnectionType.local,
         flag: .visible("connection-type", short: "t", value: "profile"),
         help: """
-            The gossip timing profile: `local`, `lan` or `wan`, from the shortest timeouts to the longest. Use the \
-            same value on all nodes.
+            The gossip timing profile: `local`, `lan` or `wan`, from the shortest timeouts to the longest. You do not \
+            need to set it, because every profile extends its timeouts by the measured round trip to each node.
             """
     )
     let clusterAddress: Setting<String> = Setting(

@@ -247,6 +247,7 @@ extension DaemonConfiguration {
             case .lan: .lan
             case .wan: .wan
             }
+        gossip.timing.allowDistantNodes()
         (gossip.label, gossip.keyring, gossip.peers) = (self.clusterName, keyring, self.peers)
         if let inside = insideTunnel(self.clusterAddress).flatMap({ GossipEndpoint($0) }) {
             // `NodeTunnels` contacts the configured peers, and then joins through their tunnel addresses.
@@ -258,6 +259,9 @@ extension DaemonConfiguration {
 }
 
 extension ClusterMember {
+    /// Until a node has answered a ping, calls to it allow for a round trip around the world.
+    private static let assumedRoundTrip = Duration.milliseconds(300)
+
     init(_ member: MemberStatus) {
         self.init(
             name: member.name,
@@ -268,6 +272,8 @@ extension ClusterMember {
             conflict: member.conflict.map { "\($0)" },
             isSelf: member.isSelf
         )
+        distance = member.distance
+        if member.isPresent, !distance.hasSamples { distance.add(member.isSelf ? .zero : Self.assumedRoundTrip) }
     }
 }
 
