@@ -1,4 +1,5 @@
 import Glibc
+import StellarCore
 
 extension AddressDetection {
     /// A lasting IPv6 address of a network interface.
@@ -7,7 +8,7 @@ extension AddressDetection {
         package var address: String
 
         /// Whether other hosts could reach this one at the address.
-        package var isUsable: Bool { !AddressDetection.virtualPrefixes.contains { interface.hasPrefix($0) } }
+        package var isUsable: Bool { !ContainerInterfaces.namePrefixes.contains { interface.hasPrefix($0) } }
     }
 
     /// IFA_F_TEMPORARY, IFA_F_DADFAILED, IFA_F_DEPRECATED and IFA_F_TENTATIVE (linux/if_addr.h).

@@ -23,7 +23,7 @@ package enum AddressDetection {
         package var subnet: IPv4Subnet? { IPv4Subnet(containing: address, prefixLength: prefixLength) }
 
         /// Whether the interface's name suggests that a container engine created it.
-        package var isForContainers: Bool { AddressDetection.virtualPrefixes.contains { interface.hasPrefix($0) } }
+        package var isForContainers: Bool { ContainerInterfaces.namePrefixes.contains { interface.hasPrefix($0) } }
 
         /// Whether other hosts could reach this one at the address.
         package var isUsable: Bool { isUp && !isForContainers && AddressDetection.isGlobal(address) }
@@ -52,11 +52,6 @@ package enum AddressDetection {
         return found.map { $0.address.description } ?? fallback
     }
 
-    /// Prefixes of the interface names that container engines and overlays use on the host.
-    static let virtualPrefixes = [
-        "docker", "br-", "cni", "veth", "virbr", "flannel", "stellar", "podman", "nerdctl", "lxcbr", "lxdbr", "incusbr",
-        "wg-", "vx-",
-    ]
 
     private static func isGlobal(_ address: IPv4Address) -> Bool {
         let octets = address.octets

@@ -63,7 +63,8 @@ package enum SocketLink {
         return Set(((try? System.enumerateDevices()) ?? []).compactMap { $0.address?.ipAddress } + ["127.0.1.1"])
     }
 
-    private static func resolve(_ host: String) -> Set<String> {
+    /// The IP addresses of a host name; empty if it has none.
+    package static func resolve(_ host: String) -> Set<String> {
         var list: UnsafeMutablePointer<addrinfo>?
         guard getaddrinfo(host, nil, nil, &list) == 0, let list else { return [] }
         defer { freeaddrinfo(list) }

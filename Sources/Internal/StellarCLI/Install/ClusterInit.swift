@@ -6,7 +6,7 @@ struct ClusterInit: Verb {
         commandName: "init",
         abstract: "Install Stellar on a server over SSH, and create a cluster.",
         usage:
-            "sctl cluster init [--context <name>] [--name <name>] [--advertise-addr <ip>] [--binary <file>] <[user@]host>\n"
+            "sctl cluster init [--context <name>] [options] <[user@]host>\n"
             + "sctl cluster init --restore <url> [--at <id|time>] [--rehearsal] <[user@]host>",
         discussion: """
             The server needs Debian 12 or later, or Ubuntu 22.04 or later. Connect as root or as a user who can run \
@@ -69,6 +69,10 @@ struct ClusterInit: Verb {
         }
         try SavedContext.check(name)
         try installer.install()
+        installer.configureFirstNode()
+        installer.setAddress(installer.facts.network.preferred)
+        try installer.findPublicAddress()
+        installer.noteAddresses()
         try installer.start()
         let previous = SavedContext.current()?.name
         if existing == nil || installer.isNew { try SavedContext.save(name, address: "\(target)") }

@@ -76,7 +76,9 @@ struct NodeRemove: Verb {
             throw Failure("the contacted node is leaving the cluster; run this on another node", status: .unavailable)
         }
         let member = nodes.first { $0.id == node }
-        if let member { try facts?.checkIsNode(node, at: member.address) }
+        if member != nil, let facts {
+            try await withClient { try facts.checkIsNode(node, of: await $0.clusterChecksum()) }
+        }
 
         if gone {
             if let member, member.nodeStatus != .dead, member.nodeStatus != .left, !force {

@@ -8,10 +8,10 @@ extension DaemonConfiguration {
         HostPort(address).flatMap { $0.isEveryAddress ? nil : IPv4Address($0.host) }
     }
 
-    /// The addresses that gossip and the API depend on if there are no tunnels.
+    /// The host addresses that gossip and the API listen on.
     var boundAddresses: Set<IPv4Address> {
         let gossip = Self.ipv4(of: self.clusterAddress) ?? Self.ipv4(of: self.advertiseAddress)
-        return Set([gossip, Self.ipv4(of: self.grpcAddress)].compactMap(\.self))
+        return Set([self.overlay == .wireguard ? nil : gossip, Self.ipv4(of: self.grpcAddress)].compactMap(\.self))
     }
 
     /// The advertised address if it belongs to a NAT instead of this host.

@@ -128,9 +128,7 @@ package struct Daemon: Sendable {
         let group = ServiceGroup(configuration: configuration)
         let causes = StopCauses()
         async let _: Void = {
-            // A tunnel address never changes.
-            guard context.configuration.overlay != .wireguard,
-                (try? await AddressChange.wait(context, reload: reload)) != nil
+            guard (try? await AddressChange.wait(context, reload: reload)) != nil
             else { return }
             self.logger.notice("the host's address changed; restarting the daemon, while containers keep running")
             causes.address.store(true, ordering: .relaxed)
