@@ -47,7 +47,7 @@ public enum MethodAccess: Sendable, Hashable {
             Methods.Proxy.logs,
             Methods.Health.info, Methods.Health.health, Methods.Version.version, Methods.Datastore.info,
             Methods.Replicas.logs, Methods.Replicas.events, Methods.Replicas.usage, Methods.Access.credentials,
-            Methods.Volumes.list,
+            Methods.Volumes.list, Methods.Access.addresses,
             Methods.Monitor.metrics, Methods.Monitor.history, Methods.Monitor.risks, Methods.Monitor.alerts,
             Methods.Dashboard.createLink, Methods.Dashboard.tunnel,
             RPCMethod("grpc.health.v1.Health", "Check"), RPCMethod("grpc.health.v1.Health", "Watch"),
@@ -77,7 +77,7 @@ public enum MethodAccess: Sendable, Hashable {
         typealias Methods = StellarMethods
         return [
             Methods.Access.status, Methods.Access.admit, Methods.Access.changeWindow, Methods.Access.createToken,
-            Methods.Access.revokeToken, Methods.Access.grant, Methods.Access.revoke,
+            Methods.Access.revokeToken, Methods.Access.grant, Methods.Access.revoke, Methods.Access.setSSHAddress,
             Methods.Access.removeNode, Methods.Access.changeGossipKey, Methods.Access.changeAuthority,
             Methods.Application.rebalance,
             Methods.Backups.setup, Methods.Backups.run, Methods.Backups.list, Methods.Backups.verify,

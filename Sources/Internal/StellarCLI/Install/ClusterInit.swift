@@ -56,11 +56,13 @@ struct ClusterInit: Verb {
         let storage = try restore.map { try storageOptions.storage(at: $0, needsPassword: true) }
         var installer = try NodeInstaller(options)
         let (node, target) = (installer.name, installer.host.target)
-        let known = SavedContext.all().first { $0.nodes.values.contains(target) }
+        let known = SavedContext.all().first { $0.ownNodes.values.contains(target) }
         let name = globals.context ?? known?.name ?? node
         let existing = try? SavedContext.named(name)
         // A reinstalled server may replace its own context, unless other nodes are still in that one.
-        if let existing, !existing.nodes.values.contains(target) || installer.isNew && existing.nodes.count > 1 {
+        if let existing,
+            existing.isLogin || !existing.nodes.values.contains(target) || installer.isNew && existing.nodes.count > 1
+        {
             throw Failure(
                 "this machine already has a cluster named \(name); choose another name with --context, or add the server "
                     + "to that cluster with: sctl node add \(options.host)",
@@ -104,6 +106,8 @@ struct ClusterInit: Verb {
         request.at = at ?? ""
         request.rehearsal = rehearsal
         func call() async throws -> BackupEvent {
+            // A restore changes the ID of the server's cluster.
+            SavedContext.forgetCluster(of: context)
             let progress = BackupProgress(console)
             defer { progress.finish() }
             var last = BackupEvent()

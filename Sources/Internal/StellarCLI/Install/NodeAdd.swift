@@ -27,6 +27,8 @@ struct NodeAdd: Verb {
     func run() async throws {
         var enrollment = try await Enrollment(self, context: try globals.managedContext())
         try await enrollment.run()
+        // Connecting tells the cluster the new SSH address.
+        try? await withClient { _ in }
         let installer = enrollment.installer
         let outcome =
             installer.isNew ? "joined the cluster" : "is already in the cluster, and its SSH address is recorded"

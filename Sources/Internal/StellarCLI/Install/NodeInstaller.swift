@@ -236,7 +236,7 @@ extension SavedContext {
 
     /// Forgets a node's SSH address, and the whole context if it has no other.
     func forget(node: String) throws {
-        if Array(nodes.keys) == [node] { try remove() } else { try setHost(nil, of: node) }
+        if !isLogin, Array(nodes.keys) == [node] { try remove() } else { try setHost(nil, of: node) }
     }
 
     /// - Throws: ``Failure`` if this machine does not know the node's SSH address.

@@ -154,7 +154,7 @@ struct NodeRemove: Verb {
         guard let contacted = nodes.first, contacted.id == node else { return self }
         for other in nodes.dropFirst() where other.nodeStatus == .alive {
             var command = self
-            if let host = context?.nodes[other.id] {
+            if context?.isLogin == false, let host = context?.nodes[other.id] {
                 command.globals.context = nil
                 command.globals.addr = host.description
             } else {

@@ -54,7 +54,12 @@ extension DaemonParts {
                 cache: self.runtime.reconciler.cache,
                 others: [NodeScheduleMethod(apps: apps).method]
             ).service,
-            AccessService(parts: control.access, cluster: operations).service,
+            AccessService(
+                parts: control.access,
+                cluster: operations,
+                cache: traffic.cache,
+                publicAddress: context.configuration.publicAddress
+            ).service,
             NetworkService(addresses: disk.addresses, network: network.nodeNetwork, ports: traffic.ports).service,
             NameserverService(
                 directory: disk.directory,

@@ -62,6 +62,7 @@ package struct CallLog: Sendable {
         StellarMethods.Access.grant: "granted access to",
         StellarMethods.Access.revoke: "revoked the access of",
         StellarMethods.Access.removeNode: "removed node",
+        StellarMethods.Access.setSSHAddress: "recorded the SSH address of",
         StellarMethods.Access.changeGossipKey: "rotated the gossip key",
         StellarMethods.Access.changeAuthority: "rotated the certificate authority",
         StellarMethods.Backups.setup: "changed the backup settings",

@@ -24,7 +24,7 @@ package enum Tables {
         proxyFiles.layout, proxyGeneration.layout,
         admissionWindow.layout, joinTokens.layout, credentials.layout, revokedCertificates.layout,
         removedNodes.layout, gossipKeyTime.layout, retiredGossipKeys.layout, revisionKey.layout,
-        bearerTokens.layout, dashboardHost.layout, clusterRestore.layout,
+        bearerTokens.layout, dashboardHost.layout, clusterRestore.layout, sshAddresses.layout,
         alertReceivers.layout, sentAlerts.layout, deliveryErrors.layout, lowDiskSpace.layout, crashLoops.layout,
         backupKeys.layout, backupSettings.layout, backupOutcomes.layout, generatedBackupPassword.layout,
     ]
@@ -310,6 +310,8 @@ package enum Tables {
     )
     /// Nodes that an operator removed from the cluster. The value is always true.
     package static let removedNodes: Table<String, Bool> = accessTable("removed/", codec: .json)
+    /// The address at which an admin last reached each node over SSH. Any node may write another node's record.
+    package static let sshAddresses: Table<String, String> = nodeTable("ssh/")
     /// When the gossip key was last changed, in seconds since 1970.
     package static let gossipKeyTime: Table<SingleKey, Int64> = accessTable("gossip-key", codec: .json)
     /// The fingerprints of the gossip keys that recent rotations replaced, oldest first.
