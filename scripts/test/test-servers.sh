@@ -286,7 +286,9 @@ removes_a_node_with_its_volume() {
 refuses_a_node_of_another_cluster() {
     has 'Created a cluster' sctl cluster init root@server1 --context other
     refused 'belongs to another cluster' sctl --context other node add root@server2
-    has 'server1 uninstalled' sctl --context other node remove server1 --uninstall
+    refused 'still enabled' sctl node remove root@server1 --uninstall
+    has 'server1 removed' sctl --context other node remove server1
+    has 'server1 uninstalled' sctl node remove root@server1 --uninstall
 }
 
 lifecycle() {

@@ -17,6 +17,7 @@
     }
     check(Tables.replicas)
     check(Tables.jobRuns)
+    check(Tables.nodeLabels)
     check(Tables.volumes)
     check(Tables.nodeNetwork)
     check(Tables.subnets)

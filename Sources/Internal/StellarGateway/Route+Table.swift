@@ -212,10 +212,7 @@ extension Route {
         .json("GET", "/v1/metrics/targets", summary: "Lists the nodes for Prometheus's HTTP service discovery.") {
             call in
             try await call.nodes().compactMap { node -> JSONNode? in
-                guard case .tcp(var host, _) = RPCAddress(node.address) else { return nil }
-                if let address = IPv4Address(host), IPv4Subnet.tunnels.contains(address) {
-                    host = node.publicAddresses.first ?? node.localAddresses.first ?? host
-                }
+                guard case .tcp(let host, _) = RPCAddress(node.hostAddress) else { return nil }
                 let target = RPCAddress.tcp(host: host, port: call.gatewayPort).description
                 return JSONNode(object: ["targets": [target], "labels": ["node": node.id]])
             }

@@ -66,6 +66,22 @@ package struct URLCheck: Sendable {
         return reports
     }
 
+    /// The addresses of each host name that the proxy serves. A name that does not resolve in time has none.
+    package func resolveHosts() async -> [String: Set<String>] {
+        let hosts = Set(await proxy.routes.routes.keys.map(\.host))
+        return await withTaskGroup(of: (String, Set<String>).self) { group in
+            var found: [String: Set<String>] = [:]
+            for (index, host) in hosts.enumerated() {
+                if index >= Self.maximumChecks, let done = await group.next() { found[done.0] = done.1 }
+                // Any unused name matches a wildcard record.
+                let name = host.hasPrefix("*.") ? "stellar-check\(host.dropFirst())" : host
+                group.addTask { (host, await resolve(name)) }
+            }
+            for await (host, addresses) in group { found[host] = addresses }
+            return found
+        }
+    }
+
     /// The response of one of the route's replicas; nil if there is none, or if it speaks only HTTP/2.
     private func responseOfReplica(at place: ProxyRoutes.Place) async -> URLReport.Response? {
         guard let route = await proxy.routes.routes[place], let backend = route.backends.first,

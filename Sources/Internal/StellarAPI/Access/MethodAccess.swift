@@ -83,7 +83,7 @@ public enum MethodAccess: Sendable, Hashable {
             Methods.Backups.setup, Methods.Backups.run, Methods.Backups.list, Methods.Backups.verify,
             Methods.Backups.restore,
             Methods.Cluster.evict, Methods.Cluster.forget, Methods.Cluster.changeQuarantine,
-            Methods.Cluster.schedule,
+            Methods.Cluster.schedule, Methods.Cluster.label, Methods.Cluster.checkRemoval,
             Methods.Datastore.acquireLock, Methods.Datastore.releaseLock, Methods.Datastore.createBucket,
             Methods.Datastore.set, Methods.Datastore.get, Methods.Datastore.search, Methods.Datastore.delete,
             Methods.Datastore.backup, Methods.Datastore.restore, Methods.Datastore.sync, Methods.Datastore.peerSync,

@@ -23,6 +23,7 @@ extension ApplicationStopRequest: SubjectRequest { var subject: String { name } 
 extension BackupRestoreRequest: SubjectRequest { var subject: String { name } }
 extension ClusterEvictRequest: SubjectRequest { var subject: String { node } }
 extension ClusterForgetRequest: SubjectRequest { var subject: String { node } }
+extension ClusterLabelRequest: SubjectRequest { var subject: String { node } }
 extension ClusterScheduleRequest: SubjectRequest {
     var subject: String { change == .none ? "" : "\(node): \(change)" }
 }

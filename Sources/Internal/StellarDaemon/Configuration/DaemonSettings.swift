@@ -25,7 +25,7 @@ package struct DaemonSettings: Sendable {
         "NodeLabels",
         default: [String: String](),
         flag: .visible("label", value: "key=value"),
-        help: "Labels that a service's `placement_preference` can select the node by."
+        help: "Labels that a service's `placement_preference` can select the node by. `sctl node label` overrides them."
     )
     let grpcAddress: Setting<String> = Setting(
         "GRPCAddress",
@@ -295,7 +295,7 @@ package struct DaemonSettings: Sendable {
         flag: .visible("peer", value: "address"),
         help: """
             The nodes to join, as `HOST[:PORT]`. The daemon retries indefinitely, and resolves host names on each \
-            attempt. One or two nodes that are usually up are enough.
+            attempt. After the first join, the node remembers the other members, and no longer needs these peers.
             """
     )
     let subnet = Setting(

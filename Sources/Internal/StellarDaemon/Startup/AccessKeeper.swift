@@ -82,7 +82,7 @@ struct AccessKeeper: ServiceLifecycle.Service {
         let controller = controller("cannot store the key for version ids")
         await controller.run {
             guard RevisionIDs(cluster.store).key == nil else { return controller.stop() }
-            let hasPeers = await !cluster.gossip.peers().isEmpty
+            let hasPeers = await !cluster.gossip.peers().isEmpty || !context.configuration.peers.isEmpty
             guard parts.identity.isFounder || cluster.store.hasExchanged || !hasPeers else { return }
             try await RevisionIDs.createKey(in: cluster.store)
         }

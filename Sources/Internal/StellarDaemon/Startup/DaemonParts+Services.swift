@@ -52,7 +52,10 @@ extension DaemonParts {
                 runtime: runtime,
                 permissions: control.permissions,
                 cache: self.runtime.reconciler.cache,
-                others: [NodeScheduleMethod(apps: apps).method]
+                others: NodeMaintenanceMethods(
+                    apps: apps,
+                    urls: URLCheck(proxy: traffic.proxy, cluster: operations, localAddresses: [])
+                ).methods
             ).service,
             AccessService(
                 parts: control.access,

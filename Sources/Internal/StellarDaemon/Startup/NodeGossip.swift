@@ -18,6 +18,7 @@ final class NodeGossip: GossipPort {
     private let tunnelSeeds: [String]
     private let announced: NodeAnnouncement
     private let metadata: @Sendable (NodeAnnouncement) throws -> [UInt8]
+    private let isJoining: @Sendable () -> Bool
     private let isUnfit = Mutex(false)
     private let logger: Logger
     private let hasLeft = Mutex(false)
@@ -27,6 +28,7 @@ final class NodeGossip: GossipPort {
     /// - Parameters:
     ///   - encode: Encodes this node's gossip metadata.
     ///   - accepts: Returns whether a claim about another node really comes from that node.
+    ///   - isJoining: Returns whether this node has configured peers, but has never been in a cluster with another node.
     /// - Throws: ``StartError``.
     init(
         _ configuration: DaemonConfiguration,
@@ -34,12 +36,14 @@ final class NodeGossip: GossipPort {
         announcement: NodeAnnouncement,
         encode: @escaping @Sendable (NodeAnnouncement, WireAddress) throws -> [UInt8],
         accepts: @escaping @Sendable (Alive) -> Bool,
+        isJoining: @escaping @Sendable () -> Bool,
         logger: Logger
     ) throws {
         (leaving, leave) = AsyncStream.makeStream()
         self.logger = logger
         announced = announcement
         tunnelSeeds = configuration.overlay == .wireguard ? configuration.peers : []
+        self.isJoining = isJoining
         var gossip = try configuration.gossip(keyring: keyring)
         metadata = { [host = (gossip.advertise ?? gossip.bind).address] in try encode($0, host) }
         (gossip.metadata, gossip.accepts) = (try metadata(announcement), accepts)
@@ -125,6 +129,13 @@ final class NodeGossip: GossipPort {
         }
     }
 
+    /// Whether other nodes may have newer records. Configured peers count only until the first join, because they may have
+    /// been removed since.
+    func expectsOthers() async -> Bool {
+        guard !isOut else { return false }
+        return await node.peers().contains { !$0.isDeclared } || isJoining()
+    }
+
     /// The nodes that did not answer this node's last direct ping in time.
     func unansweredPings() async -> Set<String> {
         isOut ? [] : Set(await node.roundTrips().filter(\.roundTrip.isStale).map(\.name))
@@ -163,6 +174,7 @@ final class NodeGossip: GossipPort {
     func problems() async -> [String] {
         guard !isOut else { return ["this node has left the cluster; restart its daemon to join again"] }
         var problems = [await node.health().problem].compactMap { $0.map { "gossip: \($0)" } }
+        guard isJoining() else { return problems }
         for peer in await node.peers() where peer.isDeclared && !peer.isReached {
             guard peer.lastSuccess == nil, let error = peer.lastError else { continue }
             problems.append("cannot reach peer \(peer.address) yet: \(error)")

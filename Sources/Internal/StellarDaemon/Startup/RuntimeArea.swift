@@ -202,7 +202,7 @@ private struct AgentCluster: ClusterPort {
     var replicaDrain: ReplicaDrain
 
     func awaitsOthers() async -> Bool {
-        guard await !gossip.peers().isEmpty else { return false }
+        guard await gossip.expectsOthers() else { return false }
         let isAlone = await !gossip.members().contains { !$0.isSelf && $0.state == .alive }
         return isAlone || !store.hasSynced
     }

@@ -18,7 +18,7 @@ package enum Tables {
         secrets.layout, secretValues.layout, secretSalts.layout, pushedImages.layout, registryLogins.layout,
         nodeInfo.layout, nodeNetwork.layout, nodeProxy.layout, nodeSchedule.layout, nodeTrouble.layout,
         nodeAddresses.layout, nodeTunnels.layout,
-        replicas.layout, networkMembers.layout, jobRuns.layout,
+        replicas.layout, networkMembers.layout, jobRuns.layout, nodeLabels.layout,
         volumeClaims.layout, volumes.layout, volumeTrash.layout, volumeDisks.layout, hostPaths.layout,
         subnets.layout, routes.layout, dnsRecords.layout,
         proxyFiles.layout, proxyGeneration.layout,
@@ -135,6 +135,8 @@ package enum Tables {
     package static let nodeProxy: Table<String, ProxyReadiness> = nodeTable("proxy/")
     /// The nodes that are cordoned or draining. Unlike in the other node tables, any node may write another node's record.
     package static let nodeSchedule: Table<String, NodeSchedule> = nodeTable("schedule/")
+    /// The changes that `sctl node label` made to each node's labels. Any node may write these too.
+    package static let nodeLabels: Table<String, LabelOverrides> = nodeTable("labels/")
     /// The reason why a node cannot run containers. Healthy nodes have no record.
     package static let nodeTrouble: Table<String, NodeTrouble> = nodeTable("trouble/")
     package static let replicas: Table<NestedKey<ContainerID>, ReplicaStatus> = nodeTable("replicas/")
