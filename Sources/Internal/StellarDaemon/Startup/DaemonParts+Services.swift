@@ -52,9 +52,10 @@ extension DaemonParts {
                 runtime: runtime,
                 permissions: control.permissions,
                 cache: self.runtime.reconciler.cache,
+                tunnels: tunnels,
                 others: NodeMaintenanceMethods(
                     apps: apps,
-                    urls: URLCheck(proxy: traffic.proxy, cluster: operations, localAddresses: [])
+                    urls: URLCheck(proxy: traffic.proxy, cluster: operations)
                 ).methods
             ).service,
             AccessService(

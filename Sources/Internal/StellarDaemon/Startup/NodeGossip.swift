@@ -14,8 +14,6 @@ final class NodeGossip: GossipPort {
 
     private let node: GossipNode
     private let own: ClusterMember
-    /// The configured peers, if gossip runs inside WireGuard and so cannot contact them itself.
-    private let tunnelSeeds: [String]
     private let announced: NodeAnnouncement
     private let metadata: @Sendable (NodeAnnouncement) throws -> [UInt8]
     private let isJoining: @Sendable () -> Bool
@@ -42,7 +40,6 @@ final class NodeGossip: GossipPort {
         (leaving, leave) = AsyncStream.makeStream()
         self.logger = logger
         announced = announcement
-        tunnelSeeds = configuration.overlay == .wireguard ? configuration.peers : []
         self.isJoining = isJoining
         var gossip = try configuration.gossip(keyring: keyring)
         metadata = { [host = (gossip.advertise ?? gossip.bind).address] in try encode($0, host) }
@@ -120,9 +117,7 @@ final class NodeGossip: GossipPort {
     func peers() async -> [JoinAddress] {
         guard !isOut else { return [] }
         let members = await node.members()
-        let peers = await node.peers()
-        if peers.isEmpty { return tunnelSeeds.map { JoinAddress(address: $0, isDeclared: true) } }
-        return peers.map { peer in
+        return await node.peers().map { peer in
             // A configured peer is only an address. Its node name is known once it has been reached.
             let there = members.first { peer.isReached && peer.endpoints.contains($0.endpoint) }
             return JoinAddress(peer, node: peer.name ?? there?.name)

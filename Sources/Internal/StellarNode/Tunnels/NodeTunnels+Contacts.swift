@@ -89,7 +89,8 @@ extension NodeTunnels {
     private func introduce(at address: HostPort, to node: String) async throws {
         let client = try await cluster.clients.client(address.description, of: node, limit: Self.callLimit)
         let answer = try await client.peerNode.exchangeTunnels(introduction)
-        try await record(answer, reachedAt: RESOLVE)
+        let hosts = await HostResolver.addresses(of: address.host, includesIPv6: true, clock: clock)
+        try await record(answer, reachedAt: hosts.sorted())
     }
 
     /// Handles another node's call, and returns this node's settings.

@@ -42,7 +42,7 @@ package actor NodeTunnels {
     private var appliedPeers: [WireGuardPeer]?
     var introductions: [String: TunnelIntroduction] = [:]
     var contacts = RetrySchedule<Contact>()
-    /// The last error from each configured peer, so that it is logged once.
+    /// The last error from each configured peer.
     var seedErrors: [String: String] = [:]
 
     var store: ReplicatedStore { cluster.store }
@@ -93,11 +93,12 @@ package actor NodeTunnels {
         }
     }
 
-    /// The node that forwards this node's traffic to `node`; nil if there is none.
-    package func relay(to node: String) -> String? { mesh.relay(to: node) }
+    /// The relay of each node that has no direct path.
+    package var relays: [String: String] { mesh.peers.keys.reduce(into: [:]) { $0[$1] = mesh.relay(to: $1) } }
 
     package func problems() -> [String] {
-        deviceController.problems + pathController.problems + blockedTunnels()
+        let seeds = store.hasJoined ? [] : seedErrors.map { "cannot reach peer \($0) yet: \($1)" }.sorted()
+        return deviceController.problems + pathController.problems + blockedTunnels() + seeds
     }
 
     func aliveNodes() async -> Set<String> {
