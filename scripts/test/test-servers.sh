@@ -41,9 +41,7 @@ sys.exit(os.waitstatus_to_exitcode(pty.spawn(sys.argv[2:], read)))' "$1" "$machi
 # Installs sctl and a builder on the laptop, and enters a project. $work/other is the daemon with a different checksum.
 prepare_laptop() {
     quietly laptop apt-get install -y --no-install-recommends "$work"/dist/*.deb buildah
-    cp "$bin/stellar" "$work/other"
-    # Change a padding byte in the ELF header.
-    printf '\1' | dd of="$work/other" bs=1 seek=15 conv=notrunc status=none
+    write_other_binary
     write_project
 }
 
