@@ -338,12 +338,17 @@ remove_network() {
     bridge=$(setting Bridge stellar0)
     state=$(setting StateDir /run/stellar)
     findmnt --raw --noheadings --output TARGET | grep "^$state/" | sort -r | xargs -r umount --lazy 2> /dev/null || true
-    for table in nat filter mangle raw; do
-        rules=$(iptables -t $table -S 2> /dev/null) || continue
-        {
-            printf '%s\n' "$rules" | sed -n "/^-A STELLAR-/d; s/^-A \(.*-[jg] STELLAR-$bridge.*\)/-D \1/p"
-            for action in -F -X; do printf '%s\n' "$rules" | sed -n "s/^-N \(STELLAR-$bridge.*\)/$action \1/p"; done
-        } | xargs -r -L 1 iptables -w -t $table
+    # Without Stellar's rules, the host would route IPv6 for its neighbours.
+    [ ! -s "$state/closed-interfaces6" ] || echo 0 > /proc/sys/net/ipv6/conf/all/forwarding
+    rm -f "$state/closed-interfaces6"
+    for tool in iptables ip6tables; do
+        for table in nat filter mangle raw; do
+            rules=$($tool -t $table -S 2> /dev/null) || continue
+            {
+                printf '%s\n' "$rules" | sed -n "/^-A STELLAR-/d; s/^-A \(.*-[jg] STELLAR-$bridge.*\)/-D \1/p"
+                for action in -F -X; do printf '%s\n' "$rules" | sed -n "s/^-N \(STELLAR-$bridge.*\)/$action \1/p"; done
+            } | xargs -r -L 1 $tool -w -t $table
+        done
     done
     for family in ip inet bridge; do nft delete table $family "stellar-$bridge" 2> /dev/null || true; done
     for link in "$bridge" "vx-$bridge" "wg-$bridge"; do ip link delete "$link" 2> /dev/null || true; done

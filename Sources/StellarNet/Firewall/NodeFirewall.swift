@@ -127,7 +127,7 @@ struct NodeFirewall: Sendable, Hashable {
         return sections.isEmpty ? nil : sections.joined()
     }
 
-    private static func section(_ table: String, _ steps: [String]) -> String {
+    static func section(_ table: String, _ steps: [String]) -> String {
         "*\(table)\n" + steps.map { "\($0)\n" }.joined() + "COMMIT\n"
     }
 }

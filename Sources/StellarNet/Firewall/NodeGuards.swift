@@ -21,6 +21,8 @@ package struct NodeGuards: Sendable, Hashable {
     package var own: GuardedHost?
     /// The blocked ports of the other nodes.
     package var others: [GuardedHost]
+    /// The API port at each address that a node reports. The IPv6 rules guard these addresses.
+    package var apiPorts: [String: UInt16] = [:]
     /// The subnets of the other nodes, including those without a route.
     package var otherSubnets: [IPv4Subnet]
     /// The host's own networks inside the cluster network. Their hosts are not containers, even if another node claimed

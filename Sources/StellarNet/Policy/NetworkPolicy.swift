@@ -21,14 +21,17 @@ struct NetworkPolicy: Sendable, Hashable {
     var otherSubnets: [IPv4Subnet]
     /// The containers of all nodes.
     var containers: [IPv4Address: NetworkAccess]
+    /// nil if containers have no IPv6.
+    var ipv6Guards: NodeGuards?
 
     /// The chain that all tables have, by which a removal of the rules is noticed.
     static let mainChain = "from-containers"
 
     func tables(bridge: String) -> [NFTable] {
         [
-            bridgeTable(name: "bridge stellar-\(bridge)"), ipTable(name: "ip stellar-\(bridge)"),
-            portTable(name: "inet stellar-\(bridge)"),
+            addingIPv6Bindings(to: bridgeTable(name: "bridge stellar-\(bridge)")),
+            ipTable(name: "ip stellar-\(bridge)"),
+            addingIPv6Guards(to: portTable(name: "inet stellar-\(bridge)"), bridge: bridge),
         ]
     }
 
@@ -38,7 +41,7 @@ struct NetworkPolicy: Sendable, Hashable {
 
     private var groups: String { "\(subnet.network.rawValue)-\(subnet.broadcast.rawValue)" }
 
-    private var local: [IPv4Address: NetworkAccess] {
+    var local: [IPv4Address: NetworkAccess] {
         containers.filter { subnet.contains($0.key) && !$0.value.isOnHost }
     }
 

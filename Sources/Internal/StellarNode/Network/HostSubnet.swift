@@ -47,6 +47,7 @@ package struct HostSubnet: SubnetPort {
         await withDiscardingTaskGroup { group in
             group.addTask { await nameserver.run() }
             group.addTask { await network.keepRules() }
+            group.addTask { await network.followIPv6() }
         }
     }
 }

@@ -14,6 +14,9 @@ extension NodeNetwork {
         }
         if case .vxlan(_, let port) = settings.overlay { guards.vxlanPort = port }
         guards.blocksMetadata = !settings.allowsMetadata
+        for node in (claims.map(\.node) + [settings.node]).compactMap({ store.addresses(of: $0) }) {
+            for address in node.local + node.public { guards.apiPorts[address] = node.apiPort }
+        }
         if let own = settings.guarded { guards.others = await otherNodes(claims.map(\.node), like: own) }
         // After a restart, the previous daemon's routes are in use before this one has a plan. A connection that is
         // masqueraded in that moment stays masqueraded, and the other node drops all its packets.
