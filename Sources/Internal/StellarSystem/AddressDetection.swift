@@ -52,7 +52,6 @@ package enum AddressDetection {
         return found.map { $0.address.description } ?? fallback
     }
 
-
     private static func isGlobal(_ address: IPv4Address) -> Bool {
         let octets = address.octets
         return octets[0] != 127 && octets[0] != 0 && !(octets[0] == 169 && octets[1] == 254)

@@ -20,7 +20,11 @@ extension NodeFirewall {
             rules: guards.isEncrypted ? ["-j ACCEPT"] : [],
             jumps: [
                 .init(builtin: "INPUT", condition: "-s \(IPv4Subnet.tunnels) -i \(device)", position: 1),
-                .init(builtin: "FORWARD", condition: "-i \(device) -o \(device) -m conntrack ! --ctstate DNAT", position: 1),
+                .init(
+                    builtin: "FORWARD",
+                    condition: "-i \(device) -o \(device) -m conntrack ! --ctstate DNAT",
+                    position: 1
+                ),
             ]
         )
     }

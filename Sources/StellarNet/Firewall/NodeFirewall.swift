@@ -118,7 +118,9 @@ struct NodeFirewall: Sendable, Hashable {
     func removal(from saved: FirewallTables) -> String? {
         let names =
             [""]
-            + ["own", "api", "pub", "src", "lo", "wg", "tun", "dns", "fwd", "out", "svc", "self", "host"].map { "-\($0)" }
+            + ["own", "api", "pub", "src", "lo", "wg", "tun", "dns", "fwd", "out", "svc", "self", "host"].map {
+                "-\($0)"
+            }
         let tables = [("nat", saved.nat), ("filter", saved.filter), ("mangle", saved.mangle)]
         let sections = tables.compactMap { name, table -> String? in
             let steps = names.flatMap { FirewallChain.removal(of: chain + $0, from: table) }

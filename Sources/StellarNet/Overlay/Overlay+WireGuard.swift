@@ -47,13 +47,19 @@ extension Overlay {
         if try await RouteSession.open({ try device(named: wireguardName, in: &$0) }) == nil { try await makeDevice() }
         let state = try await wireGuardState()
         let isOutdated = state.publicKey != key.description || state.port != port
-        if isOutdated { _ = try await run("wg", ["set", wireguardName, "private-key", keyPath, "listen-port", "\(port)"]) }
+        if isOutdated {
+            _ = try await run("wg", ["set", wireguardName, "private-key", keyPath, "listen-port", "\(port)"])
+        }
         let wasUp = try await RouteSession.open { session in
             let device = try wireGuardDevice(in: &session)
             // The first address is the source of the host's own packets.
             let own = [IPv4Address.tunnel(of: node), .tunnelProbe(of: node)]
-            for old in try session.addresses(of: device) where !own.contains(old.address) { try session.deleteAddress(old) }
-            for address in own { try session.addAddress(address, prefixLength: IPv4Subnet.tunnels.prefixLength, to: device) }
+            for old in try session.addresses(of: device) where !own.contains(old.address) {
+                try session.deleteAddress(old)
+            }
+            for address in own {
+                try session.addAddress(address, prefixLength: IPv4Subnet.tunnels.prefixLength, to: device)
+            }
             if !device.isUp { try session.setUp(device) }
             return device.isUp
         }

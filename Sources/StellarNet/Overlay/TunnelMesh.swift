@@ -98,7 +98,8 @@ package struct TunnelMesh: Sendable {
             let endpoints = peers[node]?.endpoints.count ?? 0
             let interval =
                 path.isUp
-                ? path.unanswered > 0 ? Self.retryInterval : inUse.contains(node) ? Self.relayInterval : Self.idleInterval
+                ? path.unanswered > 0
+                    ? Self.retryInterval : inUse.contains(node) ? Self.relayInterval : Self.idleInterval
                 : Self.searchDelay(after: path.unanswered, endpoints: endpoints, isRelayed: alive.contains(node))
             if let last = path.lastPing, now - last < interval { continue }
             let hasFailed = path.isUp && path.unanswered >= Self.maximumUnanswered
@@ -114,7 +115,8 @@ package struct TunnelMesh: Sendable {
     }
 
     private static func searchDelay(after pings: Int, endpoints: Int, isRelayed: Bool) -> Duration {
-        isRelayed && pings.isMultiple(of: searchRounds * pingsPerEndpoint * max(endpoints, 1)) ? searchPause : searchInterval
+        isRelayed && pings.isMultiple(of: searchRounds * pingsPerEndpoint * max(endpoints, 1))
+            ? searchPause : searchInterval
     }
 
     private mutating func rankRelays() {

@@ -51,7 +51,9 @@ package final class TunnelPinger: Sendable {
         // The layout of `sockaddr_in` (ip(7)).
         let fields = (sa_family_t(AF_INET), UInt16(0), address.rawValue.bigEndian, UInt64(0))
         return withUnsafePointer(to: fields) { pointer in
-            pointer.withMemoryRebound(to: sockaddr.self, capacity: 1) { body($0, socklen_t(MemoryLayout<sockaddr>.size)) }
+            pointer.withMemoryRebound(to: sockaddr.self, capacity: 1) {
+                body($0, socklen_t(MemoryLayout<sockaddr>.size))
+            }
         }
     }
 }

@@ -79,8 +79,12 @@ package struct WireGuardState: Sendable, Hashable {
             let present = peers[peer.key.description]
             var changes: [String] = []
             let keepsEndpoint = peer.answers && present?.endpoint ?? "(none)" != "(none)"
-            if let endpoint = peer.endpoint, present?.endpoint != endpoint, !keepsEndpoint { changes += ["endpoint", endpoint] }
-            if present?.networks != peer.networks { changes += ["allowed-ips", peer.networks.sorted().joined(separator: ",")] }
+            if let endpoint = peer.endpoint, present?.endpoint != endpoint, !keepsEndpoint {
+                changes += ["endpoint", endpoint]
+            }
+            if present?.networks != peer.networks {
+                changes += ["allowed-ips", peer.networks.sorted().joined(separator: ",")]
+            }
             if !changes.isEmpty { arguments += ["peer", peer.key.description] + changes }
         }
         return arguments

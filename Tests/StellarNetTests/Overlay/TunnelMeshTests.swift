@@ -25,7 +25,13 @@ struct TunnelMeshTests {
                 var records: [String: TunnelMesh.Peer] = [:]
                 for (node, mesh) in meshes {
                     records[node] = Self.key(node).map {
-                        .init(key: $0, endpoints: ["wrong", node], isPublic: node.first == "p", relays: mesh.relays, subnet: nil)
+                        .init(
+                            key: $0,
+                            endpoints: ["wrong", node],
+                            isPublic: node.first == "p",
+                            relays: mesh.relays,
+                            subnet: nil
+                        )
                     }
                 }
                 for node in Self.names {
@@ -33,7 +39,9 @@ struct TunnelMeshTests {
                     let alive = Set(Self.names.filter { path(node, $0) != nil })
                     for other in meshes[node]?.pings(at: now, alive: alive) ?? [] {
                         pings += 1
-                        guard connects(node, other), meshes[node]?.devicePeers.contains(where: { $0.endpoint == other }) == true else { continue }
+                        guard connects(node, other),
+                            meshes[node]?.devicePeers.contains(where: { $0.endpoint == other }) == true
+                        else { continue }
                         meshes[node]?.receiveReply(from: other)
                     }
                 }
@@ -50,7 +58,9 @@ struct TunnelMeshTests {
         func path(_ source: String, _ target: String) -> [String]? {
             var hops = [source]
             while let node = hops.last, node != target {
-                guard hops.count < 3, let next = nextHop(node, to: target), connects(node, next), nextHop(next, to: source) == node else { return nil }
+                guard hops.count < 3, let next = nextHop(node, to: target), connects(node, next),
+                    nextHop(next, to: source) == node
+                else { return nil }
                 hops.append(next)
             }
             return hops
@@ -84,7 +94,8 @@ struct TunnelMeshTests {
         for _ in 0..<4 {
             network.broken = Set(pairs.shuffled(using: &random).prefix(4).map { [$0, $1] })
             network.run(seconds: 70)
-            for (a, b) in pairs where Network.names.contains(where: { network.connects(a, $0) && network.connects($0, b) }) {
+            for (a, b) in pairs
+            where Network.names.contains(where: { network.connects(a, $0) && network.connects($0, b) }) {
                 #expect(network.path(a, b) != nil, "\(a) to \(b) without \(network.broken)")
             }
         }

@@ -12,7 +12,9 @@ struct WireGuardTests {
     private func plan(_ mode: OverlayMode = .wireguard(port: 51820), claimed: [String] = []) throws -> OverlayPlan {
         let subnet = try #require(IPv4Subnet("172.16.0.0/22"))
         let others = claimed.compactMap { IPv4Subnet($0) }
-        return try #require(OverlayPlan(mode, subnet: subnet, address: IPv4Address(10, 0, 0, 1), peers: [], claimed: others))
+        return try #require(
+            OverlayPlan(mode, subnet: subnet, address: IPv4Address(10, 0, 0, 1), peers: [], claimed: others)
+        )
     }
 
     /// The arguments for `wg set`, for a device whose peer has this endpoint, or that has no peer.
@@ -21,7 +23,12 @@ struct WireGuardTests {
         let state = WireGuardState(dump: "private\t\(Self.keys[0])\t51820\toff\n" + (line ?? ""))
         #expect(state.changes(to: []) == (endpoint == nil ? [] : ["peer", Self.keys[1], "remove"]))
         let key = try #require(WireGuardKey(Self.keys[1]))
-        let peer = WireGuardPeer(key: key, endpoint: "10.0.0.2:51820", answers: answers, networks: ["172.16.4.0/22", "248.0.0.2/32"])
+        let peer = WireGuardPeer(
+            key: key,
+            endpoint: "10.0.0.2:51820",
+            answers: answers,
+            networks: ["172.16.4.0/22", "248.0.0.2/32"]
+        )
         return state.changes(to: [peer]).dropFirst(2).joined(separator: " ")
     }
 
@@ -38,7 +45,9 @@ struct WireGuardTests {
     }
 
     @Test func onlyAPeerThatAnswersKeepsItsLearnedEndpoint() throws {
-        #expect(try changes(from: nil, answers: true) == "endpoint 10.0.0.2:51820 allowed-ips 172.16.4.0/22,248.0.0.2/32")
+        #expect(
+            try changes(from: nil, answers: true) == "endpoint 10.0.0.2:51820 allowed-ips 172.16.4.0/22,248.0.0.2/32"
+        )
         #expect(try changes(from: "10.0.0.2:51820", answers: false) == "")
         #expect(try changes(from: "198.51.100.7:4242", answers: true) == "")
         #expect(try changes(from: "198.51.100.7:4242", answers: false) == "endpoint 10.0.0.2:51820")

@@ -93,7 +93,10 @@ struct PeerNodeService: Sendable {
             },
             .unary(StellarMethods.PeerNode.exchangeTunnels) { (request: PeerNodeTunnel, _) in
                 guard let tunnels else {
-                    throw StellarError(.failedPrecondition, "\(cluster.own.id) does not use WireGuard; use the same Overlay on all nodes")
+                    throw StellarError(
+                        .failedPrecondition,
+                        "\(cluster.own.id) does not use WireGuard; use the same Overlay on all nodes"
+                    )
                 }
                 return try await tunnels.exchange(request)
             },

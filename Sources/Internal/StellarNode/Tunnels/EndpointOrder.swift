@@ -17,7 +17,8 @@ struct EndpointOrder {
         let local = addresses?.local ?? []
         let families = Set(own.map { $0.contains(":") })
         var seen = Set(own)
-        return (local.filter { Self.contain(links, $0) } + reachedAt + (addresses?.public ?? []) + local).filter { host in
+        return (local.filter { Self.contain(links, $0) } + reachedAt + (addresses?.public ?? []) + local).filter {
+            host in
             // `wg` would reject all peers because of one invalid address.
             HostPort(host: host, port: 1).isNumeric && !Self.contain(tunneled, host)
                 && (families.isEmpty || families.contains(host.contains(":"))) && seen.insert(host).inserted

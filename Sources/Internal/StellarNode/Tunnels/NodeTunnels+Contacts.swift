@@ -54,7 +54,9 @@ extension NodeTunnels {
 
     private func wantedContacts() async -> [Contact] {
         let alive = await aliveNodes()
-        for node in introductions.keys where alive.contains(node) || mesh.isDirect(node) { introductions[node]?.calls = 0 }
+        for node in introductions.keys where alive.contains(node) || mesh.isDirect(node) {
+            introductions[node]?.calls = 0
+        }
         let known = Set(store.keys(in: Tables.nodeAddresses)).union(mesh.peers.keys).subtracting([cluster.own.id])
         let missing = known.subtracting(alive)
         let indirect = missing.filter { !mesh.isDirect($0) }
@@ -109,7 +111,8 @@ extension NodeTunnels {
 
     /// - Parameter reachedAt: The addresses that this node called; nil if the other node called.
     private func record(_ message: PeerNodeTunnel, reachedAt: [String]?) async throws {
-        guard !message.node.isEmpty, WireGuardKey(message.key) != nil, let port = UInt16(exactly: message.port), port > 0,
+        guard !message.node.isEmpty, WireGuardKey(message.key) != nil, let port = UInt16(exactly: message.port),
+            port > 0,
             let gossipPort = UInt16(exactly: message.gossipPort)
         else { throw StellarError(.invalidArgument, "a tunnel needs a node name, a WireGuard key and valid ports") }
         guard message.node != cluster.own.id else { return }

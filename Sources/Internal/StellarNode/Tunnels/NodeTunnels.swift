@@ -60,8 +60,18 @@ package actor NodeTunnels {
         (self.clock, self.logger, start) = (clock, logger, clock.now)
         mesh = TunnelMesh(node: cluster.own.id)
         status = TunnelStatus(key: "", port: settings.port, gossipPort: settings.gossipPort)
-        pathController = Controller(failure: "cannot update the tunnels", interval: .seconds(1), clock: clock, logger: logger)
-        deviceController = Controller(failure: "cannot set up WireGuard", interval: Self.repairPeriod, clock: clock, logger: logger)
+        pathController = Controller(
+            failure: "cannot update the tunnels",
+            interval: .seconds(1),
+            clock: clock,
+            logger: logger
+        )
+        deviceController = Controller(
+            failure: "cannot set up WireGuard",
+            interval: Self.repairPeriod,
+            clock: clock,
+            logger: logger
+        )
     }
 
     /// Creates the device with this node's tunnel address, and adopts the paths that an earlier daemon left.
@@ -69,7 +79,8 @@ package actor NodeTunnels {
         try await repairDevice()
         pinger = try TunnelPinger(address: .tunnelProbe(of: cluster.own.id))
         let device = try await overlay.wireGuardState()
-        for (node, peer) in mesh.peers where device.carries(.tunnel(of: node), to: peer.key, now: Int(clock.unixSeconds)) {
+        for (node, peer) in mesh.peers
+        where device.carries(.tunnel(of: node), to: peer.key, now: Int(clock.unixSeconds)) {
             mesh.receiveReply(from: node)
         }
         try await applyPeers()
@@ -86,7 +97,9 @@ package actor NodeTunnels {
             group.addTask { await records.run(on: feeds) { await self.loadPeers() } }
             group.addTask { await self.pathController.run { try await self.updatePaths() } }
             group.addTask {
-                await self.deviceController.run(on: [self.overlay.losses()], waitsFirst: true) { try await self.repairDevice() }
+                await self.deviceController.run(on: [self.overlay.losses()], waitsFirst: true) {
+                    try await self.repairDevice()
+                }
             }
             group.addTask { await self.receiveEchoes() }
             group.addTask { await self.contactMissingNodes() }
@@ -161,7 +174,9 @@ package actor NodeTunnels {
         var peers: [String: TunnelMesh.Peer] = [:]
         for node in Set(store.keys(in: Tables.nodeTunnels)).union(introductions.keys)
         where !store.contains(node, in: Tables.removedNodes) {
-            guard let tunnel = status(of: node), let key = WireGuardKey(tunnel.key), tunnel.key != status.key else { continue }
+            guard let tunnel = status(of: node), let key = WireGuardKey(tunnel.key), tunnel.key != status.key else {
+                continue
+            }
             let addresses = store.addresses(of: node)
             let hosts = order.hosts(of: addresses, reachedAt: introductions[node]?.hosts ?? [])
             peers[node] = TunnelMesh.Peer(
