@@ -182,6 +182,7 @@ struct NodeRemove: Verb {
         } catch var failure as Failure where failure.status == .unavailable || failure.status == .denied {
             guard uninstall else { return nil }
             if failure.status == .unavailable {
+                failure.notes.append("If only SSH cannot reach it, remove it without --uninstall.")
                 failure.notes.append("If the server is gone for good, run: sctl node remove --gone \(node)")
             }
             throw failure
@@ -195,7 +196,7 @@ struct NodeRemove: Verb {
         guard let contacted = nodes.first, contacted.id == node else { return self }
         var candidates: [(node: ClusterNode, address: String?)] = []
         for other in nodes.dropFirst() where other.nodeStatus == .alive {
-            if context?.nodes[other.id] != nil {
+            if context?.isLogin == false, context?.nodes[other.id] != nil {
                 candidates.append((other, nil))
             } else {
                 for address in other.addressesToTry { candidates.append((other, address)) }
