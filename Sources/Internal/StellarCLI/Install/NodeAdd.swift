@@ -125,8 +125,10 @@ private struct Enrollment {
             let shared = installer.facts.network.privateAddress(inSubnetOf: [peer.address])
             installer.setAddress(shared)
         }
-        installer.configuration.inherit(from: try peer.host.facts().configuration)
-        installer.configuration.setPeer(peer.address)
+        let settings = try peer.host.facts().configuration
+        let peerName = overlay == "wireguard" ? settings.publicName : nil
+        installer.configuration.inherit(from: settings)
+        installer.configuration.setPeer(peer.address, name: peerName)
         if installer.configuration["Overlay"] ?? "routes" != overlay { installer.configuration["Overlay"] = overlay }
         try installer.findPublicAddress(witness: peer.host)
         guard overlay == "wireguard" else { return peer.name }

@@ -46,9 +46,17 @@ struct NodeConfiguration: Equatable {
         if let local, local != network.detected { self["ClusterAddress"] = "\(local):\(Self.gossipPort)" }
     }
 
-    mutating func setPeer(_ address: String?) {
-        let host = address.map { $0.contains(":") ? "[\($0)]" : $0 }
-        set("Peers", to: host.map { JSONNode(.array([JSONNode(.string("\($0):\(Self.gossipPort)"))])) })
+    /// The `PublicAddress` setting, if it is a DNS name.
+    var publicName: String? {
+        guard let text = self["PublicAddress"], text.contains("."), !text.contains(":") else { return nil }
+        return IPv4Address(text) == nil ? text : nil
+    }
+
+    /// - Parameter name: The peer's DNS name, which still leads to it after its address has changed.
+    mutating func setPeer(_ address: String?, name: String? = nil) {
+        let hosts: [String] = [address, name].compactMap { $0 }.map { $0.contains(":") ? "[\($0)]" : $0 }
+        let peers = hosts.map { JSONNode(.string("\($0):\(Self.gossipPort)")) }
+        set("Peers", to: address.map { _ in JSONNode(.array(peers)) })
     }
 
     /// Copies another node's settings, except the node-specific ones.
