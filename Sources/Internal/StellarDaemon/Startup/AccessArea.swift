@@ -191,6 +191,7 @@ extension AccessParts {
                 cluster: cluster,
                 records: records,
                 port: HostPort(context.configuration.grpcAddress)?.port ?? DaemonConfiguration.defaultPort,
+                seeds: context.configuration.overlay == .wireguard ? context.configuration.peers : [],
                 logger: context.logger("access")
             )
         )
