@@ -127,7 +127,7 @@ struct NodeInstaller {
         }
         var candidates = try SocketLink.resolve(SSHSettings(of: host.target).hostName).sorted()
         if let chosenAddress { candidates.insert("\(chosenAddress)", at: 0) }
-        candidates = candidates.filter { IPv4Address($0) != nil && ServerNetwork.isPublic($0) }
+        candidates = candidates.filter { IPv4Address($0) != nil && PublicIP.contains($0) }
         guard let first = candidates.first else { return }
         if let address = try respondingAddress(among: candidates, witness: witness) {
             configuration["PublicAddress"] = address
@@ -156,7 +156,7 @@ struct NodeInstaller {
     }
 
     func noteAddresses() {
-        let inner = ServerNetwork.isPublic(localAddress) ? "none" : localAddress
+        let inner = PublicIP.contains(localAddress) ? "none" : localAddress
         let outer = publicAddresses.isEmpty ? "none" : publicAddresses.joined(separator: ", ")
         console.note("Addresses of \(name): private \(inner), public \(outer)".singleLine)
     }

@@ -1,11 +1,8 @@
+import StellarAPI
 import StellarCore
 
 /// The addresses of a server's interfaces, without those of container engines and overlays.
 struct ServerNetwork {
-    /// Carrier-grade NAT (RFC 6598), link-local, multicast and reserved addresses.
-    private static let special = ["0.0.0.0/8", "100.64.0.0/10", "169.254.0.0/16", "224.0.0.0/3"]
-        .compactMap { IPv4Subnet($0) }
-
     private var links: [(interface: Substring, address: IPv4Address, subnet: IPv4Subnet)] = []
     private var ipv6: [String] = []
     /// The source address of the default route, or of the route to a given peer.
@@ -25,16 +22,9 @@ struct ServerNetwork {
         }
     }
 
-    /// Whether an IPv4 or IPv6 address is one of the internet's. The ranges for documentation count as public.
-    static func isPublic(_ text: String) -> Bool {
-        if let address = IPv4Address(text) { return !address.isPrivate && !special.contains { $0.contains(address) } }
-        // Global unicast addresses are in 2000::/3 (RFC 3587).
-        return text.wholeMatch(of: /[23][0-9a-fA-F]{3}:[0-9a-fA-F:]+/) != nil
-    }
-
     /// All addresses, IPv4 first.
     var addresses: [String] { links.map { "\($0.address)" } + ipv6 }
-    var publicAddresses: [String] { addresses.filter(Self.isPublic) }
+    var publicAddresses: [String] { PublicIP.detected(among: addresses) }
 
     /// The address that the daemon uses if none is configured (`AddressDetection`).
     var detected: IPv4Address? { links.first?.address }
@@ -42,7 +32,7 @@ struct ServerNetwork {
     /// The address for the first node of a cluster, which is on a private network if the server has one.
     var preferred: IPv4Address? {
         // A private address on the public interface usually serves the provider's floating IPs, and reaches no other server.
-        let outward = links.filter { Self.isPublic("\($0.address)") }.map { $0.interface }
+        let outward = links.filter { PublicIP.contains("\($0.address)") }.map { $0.interface }
         let inward = links.filter { $0.address.isPrivate && !outward.contains($0.interface) }.map { $0.address }
         return inward.first { $0 == source } ?? inward.first ?? source ?? detected
     }

@@ -1,3 +1,4 @@
+import StellarAPI
 import StellarCore
 package import StellarState
 package import StellarSystem
@@ -69,8 +70,7 @@ package struct AddressPolicy: Sendable {
         case .hidden: []
         case .name: discovered
         case .address(let address): learns(local: local) && !discovered.isEmpty ? discovered : [address]
-        // A router that translates IPv4 usually also blocks inbound IPv6, so a global IPv6 address alone proves nothing.
-        case .detected: learns(local: local) ? discovered : local.filter(Self.isPublic)
+        case .detected: learns(local: local) && !discovered.isEmpty ? discovered : PublicIP.detected(among: local)
         }
     }
 
@@ -81,18 +81,5 @@ package struct AddressPolicy: Sendable {
         return setting == .detected
     }
 
-    /// Carrier-grade NAT (RFC 6598), IPv4 over IPv6 (RFC 7335), link-local, multicast and reserved addresses.
-    private static let unroutable = ["100.64.0.0/10", "192.0.0.0/29", "169.254.0.0/16", "224.0.0.0/3"]
-        .compactMap { IPv4Subnet($0) }
-
-    static func isPublicIPv4(_ text: String) -> Bool {
-        guard let address = IPv4Address(text) else { return false }
-        return !address.isPrivate && !unroutable.contains { $0.contains(address) }
-    }
-
-    private static func isPublic(_ text: String) -> Bool {
-        // Global IPv6 addresses are in 2000::/3.
-        guard let group = UInt16(text.prefix(while: { $0 != ":" }), radix: 16) else { return isPublicIPv4(text) }
-        return group >> 13 == 1
-    }
+    static func isPublicIPv4(_ text: String) -> Bool { IPv4Address(text) != nil && PublicIP.contains(text) }
 }
