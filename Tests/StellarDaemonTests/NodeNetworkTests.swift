@@ -345,6 +345,12 @@ struct NodeNetworkTests {
                 }
                 #expect(pair.host.guards.otherSubnets == [Self.second] && pair.host.plan == nil)
                 #expect(pair.host.reachable == [Self.second])
+                let reported = NodeAddresses(local: ["172.16.4.9"], public: ["203.0.113.3"], apiPort: 9000)
+                try await pair.a.update("c", in: Tables.nodeAddresses, to: reported)
+                try await eventually("c's public address is guarded") {
+                    pair.host.guards.others.last?.address == IPv4Address(203, 0, 113, 3) ? true : nil
+                }
+                #expect(pair.host.guards.others.count == 2)
             }
         }
     }
