@@ -46,10 +46,23 @@ extension NodeTunnels {
     func contactMissingNodes() async {
         await withDiscardingTaskGroup { group in
             repeat {
+                await renewCallers()
                 let wanted = await wantedContacts()
                 for contact in contacts.start(wanted, at: now) { group.addTask { await self.make(contact) } }
             } while (try? await clock.sleep(for: .seconds(1))) != nil
         }
+        if let clients = callers?.clients { await clients.close() }
+    }
+
+    /// A configured peer may be a removed node, and whoever answers gets a tunnel. Keys are checked only in a handshake, so
+    /// a removal also ends the open connections.
+    private func renewCallers() async {
+        let removed = Set(store.keys(in: Tables.removedNodes))
+        guard callers?.removed != removed else { return }
+        let old = callers?.clients
+        let clients = await cluster.clients.restrictedToListedNodes(in: AccessRecords(store: store))
+        callers = (clients, removed)
+        await old?.close()
     }
 
     private func wantedContacts() async -> [Contact] {
@@ -89,7 +102,8 @@ extension NodeTunnels {
 
     /// - Parameter node: The name that must be on the certificate, or empty for any node of the cluster.
     private func introduce(at address: HostPort, to node: String) async throws {
-        let client = try await cluster.clients.client(address.description, of: node, limit: Self.callLimit)
+        guard let clients = callers?.clients else { return }
+        let client = try await clients.client(address.description, of: node, limit: Self.callLimit)
         let answer = try await client.peerNode.exchangeTunnels(introduction)
         let hosts = await HostResolver.addresses(of: address.host, includesIPv6: true, clock: clock)
         try await record(answer, reachedAt: hosts.sorted())

@@ -41,6 +41,8 @@ package actor NodeTunnels {
     private var nodesByProbeAddress: [IPv4Address: String] = [:]
     private var appliedPeers: [WireGuardPeer]?
     var introductions: [String: TunnelIntroduction] = [:]
+    /// The connections for introductions, and the nodes that had been removed when they were opened.
+    var callers: (clients: NodeClients, removed: Set<String>)?
     var contacts = RetrySchedule<Contact>()
     /// The last error from each configured peer.
     var seedErrors: [String: String] = [:]

@@ -53,6 +53,18 @@ package actor NodeClients {
         self.logger = logger
     }
 
+    /// Returns a separate pool that, once a node has been removed, accepts only the keys of listed nodes. A removed node
+    /// still has the CA key, so it can sign a certificate with any name.
+    package func restrictedToListedNodes(in records: AccessRecords) -> NodeClients {
+        NodeClients(
+            tls: tls,
+            isRemoved: isRemoved,
+            isRevoked: { records.refuses(nodeKey: $0.keyFingerprint) },
+            clock: clock,
+            logger: logger
+        )
+    }
+
     /// Returns a client for a node's API.
     ///
     /// - Parameters:
