@@ -74,8 +74,23 @@ struct ClusterDialer: Sendable {
         await probe.close()
         let matches = contexts.filter { $0.cluster == cluster }
         let current = matches.first { $0.name == SavedContext.currentName }
-        guard let context = current ?? matches.first(where: \.isLogin) ?? matches.first else { return endpoint }
+        guard let context = current ?? matches.first(where: \.isLogin) ?? matches.first else {
+            // Otherwise anyone on the path could deny being the cluster, and receive a deploy's secrets in plaintext.
+            guard let secured = contexts.first(where: { $0.name == SavedContext.currentName }),
+                !Self.isLocal(endpoint.address)
+            else { return endpoint }
+            throw StellarError(
+                .unauthenticated,
+                "you are not logged in to this cluster: \(endpoint) is not a node of the context \(secured.name). Run "
+                    + "sctl login, or for a cluster that is not secured: sctl context add NAME \(endpoint)"
+            )
+        }
         return try context.endpoint().limited(to: endpoint.address)
+    }
+
+    private static func isLocal(_ address: RPCAddress) -> Bool {
+        guard case .tcp(let host, _) = address else { return true }
+        return ["127.0.0.1", "::1", "localhost"].contains(host)
     }
 
     func connect(to endpoint: StellarEndpoint) async throws -> NodeConnection {

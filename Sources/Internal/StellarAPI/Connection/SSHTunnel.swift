@@ -100,6 +100,8 @@ package final class SSHTunnel: @unchecked Sendable {  // why: the FILE is only p
         if let tunnel = existing(to: host) { return tunnel }
         let folder = try SSHHost.makeControlDirectory()
         var words = ["ssh", "-o", "ExitOnForwardFailure=yes", "-o", "ControlPath=none"]
+        // The cluster may have supplied this host.
+        words += ["-o", "ForwardAgent=no", "-o", "ForwardX11=no"]
         if !mayPrompt { words += ["-o", "BatchMode=yes"] }
         // Opened now, because the directory is deleted when ssh exits.
         let log = try FileDescriptor.open(
