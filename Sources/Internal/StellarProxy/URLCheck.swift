@@ -75,7 +75,9 @@ package struct URLCheck: Sendable {
                 if index >= Self.maximumChecks, let done = await group.next() { found[done.0] = done.1 }
                 // Any unused name matches a wildcard record.
                 let name = host.hasPrefix("*.") ? "stellar-check\(host.dropFirst())" : host
-                group.addTask { (host, await resolve(name)) }
+                group.addTask {
+                    (host, await HostResolver.addresses(of: name, includesIPv6: true, clock: cluster.clock))
+                }
             }
             for await (host, addresses) in group { found[host] = addresses }
             return found
