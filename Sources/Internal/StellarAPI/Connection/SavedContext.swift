@@ -35,7 +35,7 @@ package struct SavedContext: Sendable {
     }
 
     /// The cluster's ID; empty if it is not known.
-    var cluster: String {
+    package var cluster: String {
         if case .login(let login) = content { login.cluster } else { learned.cluster }
     }
 

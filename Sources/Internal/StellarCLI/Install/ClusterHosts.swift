@@ -19,7 +19,7 @@ final class ClusterHosts {
     init(_ command: any Verb, context: SavedContext) async throws {
         self.command = command
         self.context = context
-        cluster = try await command.withClient(context.endpoint()) { try await $0.clusterChecksum() }
+        cluster = try await command.withClient(context.endpoint()) { try await $0.clusterChecksum(for: context) }
         try await refresh()
     }
 
@@ -116,11 +116,17 @@ extension Failure {
 
 extension APIClient {
     /// The SHA-256 of the cluster's CA certificate; nil if it has none.
-    func clusterChecksum() async throws -> String? {
+    ///
+    /// - Throws: ``Failure`` unless the CA is named after the context's cluster ID, which rotations and restores keep.
+    ///   A forged CA can have that name, but then its checksum matches no node of another cluster.
+    func clusterChecksum(for context: SavedContext) async throws -> String? {
+        let mismatch = Failure("the cluster's CA does not belong to the context \(context.name)", status: .denied)
         do {
             let certificate: String = try await self.access.authority()
+            guard Certificate(pem: certificate)?.commonName == "Stellar \(context.cluster)" else { throw mismatch }
             return Digest.sha256(Array(certificate.utf8)).hexadecimal
         } catch let error as RPCError where error.code == .unimplemented {
+            guard context.cluster.isEmpty else { throw mismatch }
             return nil
         }
     }

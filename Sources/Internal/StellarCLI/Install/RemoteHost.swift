@@ -125,7 +125,11 @@ final class RemoteHost {
             throw Failure("\(name): sudo needs a password; run this in a terminal, or connect as root", status: .denied)
         }
         sudo = ["sudo", "-kS", "--prompt="]
-        password = try Console.current.readSecret(prompt: "sudo password for \(name)") + [UInt8(ascii: "\n")]
+        // The address may come from the cluster, so show all that decides which machine gets the password.
+        var recipient = name
+        if let port = target.port { recipient += " port \(port)" }
+        if let jump { recipient += " through \(jump.name)" }
+        password = try Console.current.readSecret(prompt: "sudo password for \(recipient)") + [UInt8(ascii: "\n")]
         guard try ssh("sudo -kS --prompt= true 2> /dev/null", input: password).status == 0 else {
             throw Failure("\(name): sudo refused; check the password, or \(advice)", status: .denied)
         }

@@ -89,8 +89,11 @@ struct NodeRemove: Verb {
             throw Failure("the contacted node is leaving the cluster; run this on another node", status: .unavailable)
         }
         let member = nodes.first { $0.id == node }
-        if member != nil, let facts {
-            try await withClient { try facts.checkIsNode(node, of: await $0.clusterChecksum()) }
+        if member != nil, let facts, let context {
+            try await withClient { try facts.checkIsNode(node, of: await $0.clusterChecksum(for: context)) }
+        } else if let host, host.target != context?.ownNodes[node] {
+            // A learned address could lead to a stopped node of another cluster.
+            throw Self.notFound(node)
         }
 
         if gone {
