@@ -9,11 +9,12 @@ import Testing
     private static let unavailable = ProxyTarget(address: IPv4Address(127, 0, 0, 2), port: 1)
     private static let redirect = ProxyTarget(address: IPv4Address(127, 0, 0, 5), port: 1)
     private static let challenge = ProxyTarget(address: IPv4Address(127, 0, 0, 4), port: 1)
+    private static let nobody = ProxyTarget(address: IPv4Address(127, 0, 0, 6), port: 1)
     private static let pages = ProxyNames.Pages(unknown: unknown, unavailable: unavailable, redirect: redirect)
     private static let table: [String: [ProxyTarget]] = [
         "web.test": [target("172.16.0.2:8080"), target("172.16.4.2:8080")], "*.dev.test": [target("172.16.0.3:80")],
         "plain.dev.test": [target("172.16.0.5:80")], "idle.test": [], "safe.test": [target("172.16.0.4:80")],
-        "=0a": [target("172.16.0.9:80")],
+        "=0a": [target("172.16.0.9:80")], "=0c": [],
     ]
 
     private static func target(_ text: String) -> ProxyTarget { ProxyTarget(text) ?? unknown }
@@ -27,7 +28,8 @@ import Testing
             pages: Self.pages,
             isSecure: isSecure,
             challenge: { $0.hasSuffix("test") && $1 == "-token-" ? Self.challenge : Self.unavailable },
-            table: { Self.table[$0] }
+            table: { Self.table[$0] },
+            waiting: { _, tryDuration in tryDuration > .seconds(10) ? Self.nobody : nil }
         )
         let message = try DNSMessage(try #require(bytes))
         #expect(message.bytes.count <= 1232 && !message.header.isTruncated)
@@ -65,6 +67,17 @@ import Testing
         #expect(try targets("=0a.http.route").isEmpty && targets("x.=0a.challenge.route").isEmpty)
         #expect(try targets("x.route").isEmpty && targets("x.challenge.route") == [Self.unknown])
         #expect(try targets("route").isEmpty && targets("web.test").isEmpty)
+    }
+
+    @Test(arguments: [false, true])
+    func routeWithoutReplicasWaitsForItsTryDuration(isTLS: Bool) throws {
+        func resolve(_ key: String, seconds: Int) throws -> [ProxyTarget] {
+            try targets(ProxyNames.name(ofRoute: key, isTLS: isTLS, tryDuration: .seconds(seconds)))
+        }
+        let page: [ProxyTarget] = isTLS ? [] : [Self.unavailable]
+        #expect(try resolve("0a", seconds: 60) == Self.table["=0a"])
+        #expect(try resolve("0c", seconds: 60) == [Self.nobody])
+        #expect(try resolve("0c", seconds: 8) == page)
     }
 
     @Test func targetNameResolvesToEncodedAddress() throws {

@@ -34,7 +34,8 @@ package struct ProxyTarget: Sendable, Hashable, Comparable, LosslessStringConver
 /// - `HOST.https.route` has one SRV record per replica. A target such as `172-16-0-2.address` encodes its IP address.
 /// - `HOST.http.route` is the same, but points to a redirect if the host name uses HTTPS.
 /// - `xTOKENx.HOST.challenge.route` points to the server that answers the ACME challenge with that token.
-/// - `KEY.path` lists the replicas of a route that has its own settings.
+/// - `KEY.path` lists the replicas of a route that has its own settings. `KEY.SECONDS.path` also says for how long
+///   the proxy retries its requests.
 ///
 /// This type does no I/O. ``ProxyNamesServer`` is the driver.
 package enum ProxyNames {
@@ -66,9 +67,12 @@ package enum ProxyNames {
 
     /// Returns the name to query for a route in the proxy's configuration.
     ///
-    /// - Parameter isTLS: Whether the proxy connects to the replicas over TLS, which the built-in pages do not support.
-    package static func name(ofRoute key: String, isTLS: Bool = false) -> String {
-        isTLS ? "\(key).tls.path" : "\(key).path"
+    /// - Parameters:
+    ///   - isTLS: Whether the proxy connects to the replicas over TLS, which the built-in pages do not support.
+    ///   - tryDuration: How long the proxy retries the route's requests, or nil for the default.
+    package static func name(ofRoute key: String, isTLS: Bool = false, tryDuration: Duration? = nil) -> String {
+        let prefix = tryDuration.map { "\(key).\($0.components.seconds)" } ?? key
+        return isTLS ? "\(prefix).tls.path" : "\(prefix).path"
     }
 
     /// The name whose only SRV record is one replica.
@@ -80,13 +84,15 @@ package enum ProxyNames {
     ///   - challenge: Returns the server that answers the ACME challenge for a host name and token.
     ///   - table: Returns the replicas for a file name: empty if none is running, or nil if no app has the name.
     ///   - isSecure: Returns whether a host name or wildcard uses HTTPS.
+    ///   - waiting: For a route without replicas, returns a target that makes the proxy retry, or nil to give up.
     /// - Returns: The response, or nil if the bytes are not a query.
     static func respond(
         _ bytes: [UInt8],
         pages: Pages,
         isSecure: (String) -> Bool,
         challenge: (_ host: String, _ token: String) -> ProxyTarget,
-        table: (String) -> [ProxyTarget]?
+        table: (String) -> [ProxyTarget]?,
+        waiting: (_ file: String, _ tryDuration: Duration) -> ProxyTarget? = { _, _ in nil }
     ) -> [UInt8]? {
         let query: DNSQuery
         switch DNSQuery.read(bytes) {
@@ -115,7 +121,11 @@ package enum ProxyNames {
             let wildcard = (["*"] + names.dropFirst()).joined(separator: ".")
             var backends: [ProxyTarget]
             if kind == "path" {
-                backends = table(ProxyTable.file(ofRoute: labels[0])) ?? [pages.unknown]
+                let file = ProxyTable.file(ofRoute: labels[0])
+                backends = table(file) ?? [pages.unknown]
+                if backends.isEmpty, let seconds = UInt32(labels[1]), let target = waiting(file, .seconds(seconds)) {
+                    backends = [target]
+                }
             } else if labels[labels.count - 2] != "https", isSecure(host) || isSecure(wildcard) && table(host) == nil {
                 backends = [isChallenge ? challenge(host, String(labels[0].dropFirst().dropLast())) : pages.redirect]
             } else {
@@ -124,7 +134,7 @@ package enum ProxyNames {
             if backends.isEmpty { backends = [pages.unavailable] }
             // Without an answer, the proxy itself responds with 503.
             let isPage = backends == [pages.unavailable] || backends == [pages.unknown]
-            if kind == "path", labels.count == 3, isPage { break }
+            if kind == "path", labels[labels.count - 2] == "tls", isPage { break }
             // If they do not all fit, each query gets a different part of the list.
             let first = backends.count > maximumRecords ? Int(query.header.id) % backends.count : 0
             answer((backends[first...] + backends[..<first]).prefix(maximumRecords), in: &builder)

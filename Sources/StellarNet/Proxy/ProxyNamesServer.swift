@@ -7,9 +7,8 @@ package struct ProxyNamesServer: Sendable {
     /// The proxy's queries are a few hundred bytes at most.
     private static let maximumBytes = 1500
 
-    /// How long requests wait for a new replica after a host name loses its last one, as in a restart. This is below
-    /// the proxy's 5-second retry limit, after which it would report the app as not responding.
-    private static let timeout = Duration.seconds(4)
+    /// How long the proxy retries a request, unless its route sets another duration.
+    private static let defaultTryDuration = Duration.seconds(5)
     /// An address that nothing listens on, which makes the proxy retry.
     private var nobody: ProxyTarget { ProxyTarget(address: IPv4Address(127, 0, 0, 4), port: pages.unavailable.port) }
 
@@ -40,8 +39,15 @@ package struct ProxyNamesServer: Sendable {
 
     private func replicas(of host: String) -> [ProxyTarget]? {
         guard let replicas = table.backends(host) else { return nil }
-        let isNews = replicas.isEmpty && table.age(of: host).map { $0 < Self.timeout } ?? false
-        return isNews ? [nobody] : replicas
+        guard replicas.isEmpty, let target = waiting(for: host, Self.defaultTryDuration) else { return replicas }
+        return [target]
+    }
+
+    /// Makes requests wait for a new replica after a host name or route loses its last one, as in a restart. The wait ends
+    /// a second before the proxy would stop retrying and report the app as not responding.
+    private func waiting(for file: String, _ tryDuration: Duration) -> ProxyTarget? {
+        guard let age = table.age(of: file), age < tryDuration - .seconds(1) else { return nil }
+        return nobody
     }
 
     /// Returns the target for an ACME challenge. Any Caddy server can answer a challenge in its storage. If another
@@ -81,7 +87,8 @@ package struct ProxyNamesServer: Sendable {
             pages: pages,
             isSecure: table.isSecure,
             challenge: challenge,
-            table: replicas
+            table: replicas,
+            waiting: waiting
         )
         guard let response else { return }
         _ = client.withUnsafeBytes { address in

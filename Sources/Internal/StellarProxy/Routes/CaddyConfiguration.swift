@@ -265,7 +265,11 @@ package struct CaddyConfiguration: Sendable, Hashable {
         let match: JSONNode? = path.isEmpty ? nil : .paths([path, "\(path)/*"])
         // The settings may restrict access, so the route is never served without them.
         guard let options = route.options else { return .route([.subroute([CaddyPages.misconfigured])], match: match) }
-        let name = ProxyNames.name(ofRoute: route.place.key, isTLS: options.upstream == .https)
+        let name = ProxyNames.name(
+            ofRoute: route.place.key,
+            isTLS: options.upstream == .https,
+            tryDuration: options.proxyTryDuration
+        )
         let proxy = CaddyReverseProxy(configuration: self, name: name, options: options, host: host)
         let directives = route.directives.map { [JSONNode.handler("subroute", [("routes", $0)])] } ?? []
         let filter = CaddyClientFilter(configuration: self).route(allowing: options.allowedNetworks)
