@@ -34,6 +34,8 @@ package struct TunnelMesh: Sendable {
         /// The time of the last ping; nil if the next one is due now.
         var lastPing: Duration?
         var endpointIndex = 0
+        /// Whether the path has worked before, and so probably will again.
+        var hasFailed = false
     }
 
     /// Below the 30 seconds after which many routers forget a UDP mapping.
@@ -44,7 +46,7 @@ package struct TunnelMesh: Sendable {
     static let maximumUnanswered = 8
     /// WireGuard repeats a handshake after 5 seconds, so each endpoint gets at least one.
     static let (searchInterval, pingsPerEndpoint) = (Duration.seconds(2), 3)
-    /// While a relay works, the search for a direct path pauses after trying each endpoint this often.
+    /// While a relay works, the search for a direct path to a hidden node pauses after this many tries of each endpoint.
     static let (searchRounds, searchPause) = (3, Duration.seconds(900))
     package static let maximumRelays = 8
 
@@ -95,15 +97,14 @@ package struct TunnelMesh: Sendable {
         let inUse = Set(peers.keys.compactMap(relay))
         var due: [String] = []
         for (node, var path) in paths {
-            let endpoints = peers[node]?.endpoints.count ?? 0
-            let interval =
-                path.isUp
-                ? path.unanswered > 0
-                    ? Self.retryInterval : inUse.contains(node) ? Self.relayInterval : Self.idleInterval
-                : Self.searchDelay(after: path.unanswered, endpoints: endpoints, isRelayed: alive.contains(node))
+            let upInterval = inUse.contains(node) ? Self.relayInterval : Self.idleInterval
+            var interval = path.unanswered > 0 ? Self.retryInterval : upInterval
+            if !path.isUp {
+                interval = alive.contains(node) && isExhausted(path, to: node) ? Self.searchPause : Self.searchInterval
+            }
             if let last = path.lastPing, now - last < interval { continue }
             let hasFailed = path.isUp && path.unanswered >= Self.maximumUnanswered
-            if hasFailed { path = Path() }
+            if hasFailed { path = Path(hasFailed: true) }
             if !path.isUp { path.endpointIndex = path.unanswered / Self.pingsPerEndpoint }
             path.unanswered += 1
             path.lastPing = now
@@ -114,9 +115,9 @@ package struct TunnelMesh: Sendable {
         return due.sorted()
     }
 
-    private static func searchDelay(after pings: Int, endpoints: Int, isRelayed: Bool) -> Duration {
-        isRelayed && pings.isMultiple(of: searchRounds * pingsPerEndpoint * max(endpoints, 1))
-            ? searchPause : searchInterval
+    private func isExhausted(_ path: Path, to node: String) -> Bool {
+        guard let peer = peers[node], !peer.isPublic, !path.hasFailed else { return false }
+        return path.unanswered.isMultiple(of: Self.searchRounds * Self.pingsPerEndpoint * max(peer.endpoints.count, 1))
     }
 
     private mutating func rankRelays() {

@@ -10,7 +10,15 @@ struct HiddenNodeTests {
             let servers = Array(cluster.nodes.prefix(2))
             let (shop, neighbour, remote) = (cluster.nodes[2], cluster.nodes[3], cluster.nodes[4])
             try await cluster.arrange(servers: servers, sites: [[shop, neighbour], [remote]])
-            try await cluster.form(["--overlay", "wireguard"])
+            for node in cluster.nodes {
+                node.flags = ["--overlay", "wireguard"]
+                if node !== servers[0] {
+                    let token = try await servers[0].sctl("cluster", "token", "create").filter { !$0.isNewline }
+                    node.flags += ["--peer", servers[0].address, "--join", token]
+                }
+                try await node.start()
+            }
+            try await cluster.seeEachOther()
             try await shop.exchangesPackets(with: remote)
             try await eventually("nodes on one LAN connect directly") {
                 try await shop.connection(to: neighbour) == "direct" ? true : nil

@@ -91,6 +91,7 @@ struct TunnelMeshTests {
     func nodesWithACommonNeighbourConnect(seed: UInt64) {
         var (network, random) = (Network(), SplitMix64(seed: seed))
         let pairs = Network.names.flatMap { a in Network.names.filter { $0 != a }.map { (a, $0) } }
+        network.run(seconds: 10)
         for _ in 0..<4 {
             network.broken = Set(pairs.shuffled(using: &random).prefix(4).map { [$0, $1] })
             network.run(seconds: 70)
