@@ -22,7 +22,9 @@ package struct NodeDistance: Sendable, Hashable {
     }
 
     package mutating func add(_ sample: Duration) {
-        let sample = UInt16((min(max(sample, .zero), Self.longestSample) / Duration.milliseconds(1)).rounded())
+        let sample = UInt16(
+            min(max(sample, .zero), Self.longestSample).attoseconds / Duration.milliseconds(1).attoseconds
+        )
         let current = estimate ?? 0
         guard sample > max(current * 3 / 2, Self.nearbyLimit) else {
             slowSamples = 0
