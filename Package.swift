@@ -123,10 +123,7 @@ let publicLibraries = [
     ),
     library(
         "StellarNet",
-        [
-            "CStellarLinux", "StellarCore", "StellarLimits", "StellarSystem", lifecycle, logging, nioCore, nioPosix,
-            swiftSystem,
-        ]
+        ["CStellarLinux", "StellarCore", "StellarSystem", lifecycle, logging, nioCore, nioPosix, swiftSystem]
     ),
     library(
         "StellarRPC",

@@ -12,7 +12,6 @@ struct ListedNode: Decodable, Equatable {
         var conflict: String?
         var reason: String?
         var gossip_address: String?
-        var connection: String?
     }
 
     struct Health: Decodable, Equatable {

@@ -14,10 +14,7 @@ struct SimulatedEnvironment: Sendable {
     let life: SimulatedLife
     let cluster: ClusterSimulation
 
-    func nodes() -> [NodeView] {
-        let views = cluster.views(of: life.index)
-        return life.daemon?.store.labeled(views) ?? views
-    }
+    func nodes() -> [NodeView] { cluster.views(of: life.index) }
 
     /// Calls the nodes in parallel, and returns the results of those that respond within `limit`, by node id.
     ///

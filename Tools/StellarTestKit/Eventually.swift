@@ -10,12 +10,12 @@ package struct NeverHappened: Error, CustomStringConvertible {
     }
 }
 
-private let longestPause = Duration.seconds(1)
+private let longestPause = Duration.milliseconds(500)
 
 /// Polls until `body` returns a value. Use it only for external state that cannot be awaited.
 ///
-/// The pause grows to a tenth of the elapsed time, or to the duration of the last attempt. Most checks start a process,
-/// and waiting tests must not starve the others of CPU.
+/// The pause between attempts grows to a tenth of the elapsed time. Most checks start a process, and waiting tests must
+/// not starve the others of CPU.
 ///
 /// - Parameters:
 ///   - interval: the shortest pause.
@@ -34,7 +34,6 @@ package func eventually<Value>(
     let start = clock.now
     let deadline = start + limit
     while true {
-        let attempt = clock.now
         var last: String?
         do {
             if let value = try await body() { return value }
@@ -44,7 +43,6 @@ package func eventually<Value>(
             last = "\(error)"
         }
         guard clock.now < deadline else { throw NeverHappened(what: what, limit: limit, last: last) }
-        let pause: Duration = max((clock.now - start) / 10, clock.now - attempt)
-        try await clock.sleep(for: max(interval, min(pause, longestPause)))
+        try await clock.sleep(for: max(interval, min((clock.now - start) / 10, longestPause)))
     }
 }

@@ -279,13 +279,7 @@ extension AppSchema {
     )
 
     static let job = JSONSchema.object([
-        (
-            "schedule",
-            .string.described(
-                "When to run, in crontab(5) syntax, such as `0 3 * * *`. With `@addresses`, "
-                    + "the job runs whenever the healthy public addresses change."
-            )
-        ),
+        ("schedule", .string.described("When to run, in crontab(5) syntax, such as `0 3 * * *`.")),
         ("timezone", .string.described("The schedule's IANA time zone, such as `Europe/Berlin`. Default: UTC.")),
         ("manual", .boolean.described("If true, the job runs only with `sctl jobs run`.")),
         (

@@ -1,5 +1,3 @@
-import StellarCore
-
 /// Handles alive, suspect and dead messages (SWIM section 4.2; memberlist, `state.go`). Their order of precedence is:
 ///
 ///     alive(i) < suspect(i) < dead(i) < alive(i + 1)
@@ -165,8 +163,7 @@ extension MembershipMachine {
             from: claim.from,
             start: now,
             nodes: presentCount,
-            configuration: configuration,
-            delay: member.distance.delay
+            configuration: configuration
         )
         member.incarnation = claim.incarnation
         member.state = .suspect

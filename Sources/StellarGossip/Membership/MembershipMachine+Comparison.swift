@@ -11,14 +11,10 @@ extension MembershipMachine {
         var due: GossipTime
     }
 
-    func isComparisonDue(now: GossipTime) -> Bool {
-        // Two intervals, so that the acknowledgement has at least one to arrive.
-        needsComparison && nextPushPull - now <= configuration.probeInterval * 2
-    }
-
     /// Returns the comparison for a probe that starts now, or nil if none is due.
     mutating func startComparison(now: GossipTime) -> Comparison? {
-        guard isComparisonDue(now: now) else { return nil }
+        // Two intervals, so that the acknowledgement has at least one to arrive.
+        guard needsComparison, nextPushPull - now <= configuration.probeInterval * 2 else { return nil }
         needsComparison = false
         return Comparison(view: viewChecksum, due: nextPushPull)
     }

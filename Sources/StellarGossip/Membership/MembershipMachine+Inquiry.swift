@@ -1,5 +1,3 @@
-import StellarCore
-
 /// Fast failure detection, an extension to SWIM.
 ///
 /// A SWIM suspicion lasts several probe intervals, because a missing acknowledgement may also mean that this node is
@@ -55,14 +53,13 @@ extension MembershipMachine {
     mutating func startInquiry(of probe: Probe, now: GossipTime, using random: inout some RandomNumberGenerator) {
         let target = self[probe.slot]
         guard inquiry == nil, target.state == .suspect else { return }
-        let duration = configuration.probeInterval + target.distance.delay * 4
         var started = Inquiry(
             slot: probe.slot,
             name: target.name,
             incarnation: target.incarnation,
             sequence: nextSequence(),
-            middle: now + duration / 2,
-            end: now + duration
+            middle: now + configuration.probeInterval / 2,
+            end: now + configuration.probeInterval
         )
         ping(target, started)
         started.evidence.expectedNacks = requestPings(

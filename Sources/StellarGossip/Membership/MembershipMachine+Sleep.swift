@@ -21,7 +21,6 @@ extension MembershipMachine {
         relays = [:]
         relayOrder = []
         inquiry = nil
-        overdueProbe = nil
         nextProbe = now
         nextGossip = now
         nextPushPull = now

@@ -15,15 +15,14 @@ struct Suspicion: Sendable, Hashable {
         from: String,
         start: GossipTime,
         nodes: Int,
-        configuration: GossipTiming,
-        delay: Duration = .zero
+        configuration: GossipTiming
     ) {
         let wanted = configuration.suspicionMultiplier - 2
         expected = nodes - 2 < wanted ? 0 : max(wanted, 0)
         minimum = Formulas.suspicionTimeout(
             multiplier: configuration.suspicionMultiplier,
             nodes: nodes,
-            interval: configuration.probeInterval + delay * 2
+            interval: configuration.probeInterval
         )
         maximum = minimum * configuration.suspicionMaximumMultiplier
         accusers = [from]

@@ -10,8 +10,6 @@ struct Firewall: Sendable {
     private static let attempts = 3
 
     var rules: NodeFirewall
-    /// Whether to use `ip6tables`, which is in the same directory.
-    var isIPv6 = false
 
     /// Adds any missing rules and returns whether it changed anything.
     @discardableResult
@@ -26,7 +24,7 @@ struct Firewall: Sendable {
     }
 
     @discardableResult
-    func apply(_ plan: (FirewallTables) -> [NodeFirewall.Change]) async throws -> Bool {
+    private func apply(_ plan: (FirewallTables) -> [NodeFirewall.Change]) async throws -> Bool {
         var attempt = 1
         while true {
             let changes = plan(FirewallTables(try await run("-save", [], input: "")))
@@ -48,8 +46,7 @@ struct Firewall: Sendable {
     }
 
     private func run(_ suffix: String, _ arguments: [String], input: String) async throws -> String {
-        let iptables = try await BlockingThreads.run { try HostPrograms.requireIptables() }
-        let program = (isIPv6 ? iptables.replacing("iptables", with: "ip6tables") : iptables) + suffix
+        let program = try await BlockingThreads.run { try HostPrograms.requireIptables() + suffix }
         let command = ([program] + arguments).joined(separator: " ")
         return try await HostPrograms.run(program, arguments, input: input, command: command)
     }

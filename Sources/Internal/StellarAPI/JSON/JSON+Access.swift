@@ -24,9 +24,7 @@ extension AccessToken: JSONMessage {
 }
 
 extension AccessCreateTokenResponse: JSONMessage {
-    package var members: KeyValuePairs<String, any JSONValue> {
-        ["text": text, "token": hasToken ? token : nil, "join_flags": joinFlags]
-    }
+    package var members: KeyValuePairs<String, any JSONValue> { ["text": text, "token": hasToken ? token : nil] }
 }
 
 extension AccessCredential: JSONMessage {

@@ -60,7 +60,8 @@ struct ResticRunner: Sendable {
     let url: StorageURL
     let node: String
     let workspace: ResticWorkspace
-    var searchPath = BackupContext.resticSearchPath
+    /// The search path for restic. A version in /usr/local/bin overrides the distribution's.
+    var searchPath = "/usr/local/bin:/usr/bin:/bin"
 
     func credential(_ key: StorageURL.Credential) -> String? { location.credentials[key.rawValue] }
 

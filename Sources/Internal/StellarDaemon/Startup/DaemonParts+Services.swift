@@ -52,18 +52,9 @@ extension DaemonParts {
                 runtime: runtime,
                 permissions: control.permissions,
                 cache: self.runtime.reconciler.cache,
-                tunnels: tunnels,
-                others: NodeMaintenanceMethods(
-                    apps: apps,
-                    urls: URLCheck(proxy: traffic.proxy, cluster: operations)
-                ).methods
+                others: [NodeScheduleMethod(apps: apps).method]
             ).service,
-            AccessService(
-                parts: control.access,
-                cluster: operations,
-                cache: traffic.cache,
-                publicAddress: context.configuration.publicAddress
-            ).service,
+            AccessService(parts: control.access, cluster: operations).service,
             NetworkService(addresses: disk.addresses, network: network.nodeNetwork, ports: traffic.ports).service,
             NameserverService(
                 directory: disk.directory,
@@ -132,7 +123,6 @@ extension DaemonParts {
                 holder: network.portHolder,
                 lease: { await reconciler.grant($0, to: $1, sent: $2) },
                 eviction: Eviction(dataDirectory: context.configuration.dataDirectory),
-                tunnels: tunnels,
                 meter: meter,
                 history: monitor.meter,
                 volumes: volumes,

@@ -19,8 +19,6 @@ struct DaemonParts: Sendable {
     var cluster: ClusterArea
     var disk: StoreArea
     var network: NetworkArea
-    /// nil unless the overlay is WireGuard.
-    var tunnels: NodeTunnels?
     var runtime: RuntimeArea
     var operations: ClusterOperations
     var traffic: NodeTraffic
@@ -48,7 +46,6 @@ struct DaemonParts: Sendable {
             cluster: cluster,
             disk: disk,
             network: network,
-            tunnels: NetworkArea.tunnels(context, operations, gossip: cluster.gossip),
             runtime: runtime,
             operations: operations,
             traffic: traffic,

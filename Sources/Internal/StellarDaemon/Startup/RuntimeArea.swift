@@ -127,12 +127,7 @@ struct RuntimeArea: Sendable {
             network: HostNetwork(network: network.network, nodeNetwork: network.nodeNetwork, services: services),
             files: network.files,
             processes: HostProcesses(namespace: configuration.namespace),
-            probes: HostProbes(
-                runtime: port.runtime,
-                freezer: freezer,
-                store: port.store,
-                proxyPort: configuration.proxyHTTPPort
-            ),
+            probes: HostProbes(runtime: port.runtime, freezer: freezer, store: port.store),
             puller: ImagePuller(runtime: port),
             sandbox: guards
         )
@@ -184,7 +179,11 @@ struct RuntimeArea: Sendable {
                 network: network.nodeNetwork,
                 proxy: traffic.proxy,
                 routes: traffic.routeConfirmation,
-                urls: URLCheck(proxy: traffic.proxy, cluster: traffic.cluster),
+                urls: URLCheck(
+                    proxy: traffic.proxy,
+                    cluster: traffic.cluster,
+                    localAddresses: AddressDetection.candidates().map(\.address)
+                ),
                 portHolder: network.portHolder
             ),
             events: EventLog(HostFiles(dataDirectory: context.configuration.dataDirectory).events),
@@ -202,7 +201,7 @@ private struct AgentCluster: ClusterPort {
     var replicaDrain: ReplicaDrain
 
     func awaitsOthers() async -> Bool {
-        guard await gossip.expectsOthers() else { return false }
+        guard await !gossip.peers().isEmpty else { return false }
         let isAlone = await !gossip.members().contains { !$0.isSelf && $0.state == .alive }
         return isAlone || !store.hasSynced
     }

@@ -5,13 +5,16 @@ package import StellarNet
 package struct HostSubnet: SubnetPort {
     package var network: ContainerNetwork
     package var nameserver: NodeNameserver
+    /// The path of this node's WireGuard private key.
+    var keyPath: String
 
-    package init(network: ContainerNetwork, nameserver: NodeNameserver) {
+    package init(network: ContainerNetwork, nameserver: NodeNameserver, keyPath: String) {
         self.network = network
         self.nameserver = nameserver
+        self.keyPath = keyPath
     }
 
-    private var overlay: Overlay { Overlay(bridge: network.configuration.bridge) }
+    private var overlay: Overlay { Overlay(bridge: network.configuration.bridge, keyPath: keyPath) }
 
     package var problem: String? { network.problem }
 
@@ -31,8 +34,10 @@ package struct HostSubnet: SubnetPort {
         try await network.setRules(reachable: reachable, guards: guards)
     }
 
-    package func apply(_ plan: OverlayPlan) async throws -> Overlay.Outcome {
-        try await overlay.apply(plan)
+    package func overlayKey() async throws -> WireGuardKey { try await overlay.publicKey() }
+
+    package func apply(_ plan: OverlayPlan, after earlier: OverlayPlan?) async throws -> Overlay.Outcome {
+        try await overlay.apply(plan, after: earlier)
     }
 
     package func overlayLosses() -> AsyncStream<Void> { overlay.losses() }
@@ -47,7 +52,6 @@ package struct HostSubnet: SubnetPort {
         await withDiscardingTaskGroup { group in
             group.addTask { await nameserver.run() }
             group.addTask { await network.keepRules() }
-            group.addTask { await network.followIPv6() }
         }
     }
 }
