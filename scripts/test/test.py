@@ -3,7 +3,8 @@
 
   unit         the quick unit tests (`make test-unit`)
   check        also lint, short simulations and a few end-to-end tests, on debug binaries (`make check`)
-  all          everything, with the integration tests on release binaries (`make test`)
+  all          everything but the longest suites, with the integration tests on release binaries (`make test`)
+  long         the suites that `all` leaves out (part of `make soak`)
   asan         the unit and integration tests, built with AddressSanitizer (`make test-asan`)
   only REGEX   the tests whose names match; set STELLAR_PROGRAMS=$PWD/bin to run them on release binaries
 
@@ -37,6 +38,13 @@ BINARIES = r"^SctlTests\.(Process|Context)Tests/|\.(IPAMPluginTLS|ContainerNetwo
 # These run the programs that scripts/build/examples.sh builds.
 EXAMPLES = r"ExampleProgramTests/"
 NEWEST = INTEGRATION + r"(Proxy\w*|CertificateOrder|NewestPrograms|Compatibility|Docker\w+|BuiltCode)Tests/|\.(ProxyConfiguration|ComposeOracle)Tests/"
+# The suites of the plan `long`. With them, `make test` would take over 90 minutes on two slow cores.
+SOAK = (
+    INTEGRATION + r"(\w*Fault|HealingOnNodes|Shop|Tutorial|ProxyProtocol|ManyCommands|Outage|Crash|StreamInterruption|WordPress)Tests/|"
+    + SIMULATIONS + r"(DaemonSeed|\w*Scenario)Tests/"
+)
+# Only `long` repeats these with the newest programs.
+SOAK_NEWEST = INTEGRATION + r"(ProxyProtocol|ProxyRequest|CertificateOrder)Tests/"
 # These suites start first, so that all workers finish at about the same time.
 LONG = r"Fault|Proxy|Database|Shop|Tutorial|Guide|Port|Ending|Certificate|Attack|Healing|Dashboard|Monitoring|GossipPeer|Interop|Pull|Seed|Secured|Volume|Isolation|Deploy"
 
@@ -149,7 +157,7 @@ def everything(runner):
         runner.stage("unit tests", build.suites(skip=[INTEGRATION, SIMULATIONS, EXAMPLES]) + build_checks(), UNIT_WORKERS)
 
         # The release build often uses only one core. Fill the other with checks that do not depend on timing.
-        others = build.suites(SIMULATIONS, skip=[BINARIES])
+        others = build.suites(SIMULATIONS, skip=[BINARIES, SOAK])
         others += [script("scripts/test/test-checks.sh"), script("scripts/test/test-embedding.sh"), script("scripts/generate/docs.sh")]
         runner.stage("release build and simulations", [script("scripts/build/release.sh", minutes=45)] + low_priority(others), workers=2)
 
@@ -157,21 +165,33 @@ def everything(runner):
         jobs = [script("scripts/test/test-servers.sh readme")]
         if Path(newest, "usr").exists():
             path = f"{newest}/usr/bin:{os.environ['PATH']}"
-            jobs += build.suites(NEWEST, label=" with the newest programs", STELLAR_NEWEST=newest, PATH=path)
+            jobs += build.suites(NEWEST, skip=[SOAK_NEWEST], label=" with the newest programs", STELLAR_NEWEST=newest, PATH=path)
         else:
             say("skip  the tests with the newest programs, which are not available; scripts/test/newest-programs.sh shows why")
-        jobs += [script("scripts/test/test-package.sh"), script("scripts/test/test-demo.sh")] + build.suites(f"{INTEGRATION}|{BINARIES}|{EXAMPLES}")
+        jobs += [script("scripts/test/test-package.sh"), script("scripts/test/test-demo.sh")]
+        jobs += build.suites(f"{INTEGRATION}|{BINARIES}|{EXAMPLES}", skip=[SOAK])
         jobs += [script("scripts/lint/check-tail-calls.sh", ".build-release/release/stellar", ".build-release/release/sctl")]
         runner.stage("integration tests on release binaries", jobs, INTEGRATION_WORKERS)
 
 
+def long(runner):
+    require_everything()
+    runner.stage("release build", [script("scripts/build/release.sh", minutes=45)])
+    with tempfile.TemporaryDirectory() as newest:
+        build = Build(runner, downloads=[script("scripts/test/newest-programs.sh", newest), script("scripts/test/fetch-s3.sh")])
+        os.environ["STELLAR_PROGRAMS"] = str(Path("bin").resolve())
+        path = f"{newest}/usr/bin:{os.environ['PATH']}"
+        jobs = build.suites(SOAK_NEWEST, label=" with the newest programs", STELLAR_NEWEST=newest, PATH=path)
+        runner.stage("long tests on release binaries", jobs + build.suites(SOAK), INTEGRATION_WORKERS)
+
+
 def main(name="", *arguments):
-    plan = {"unit": unit, "check": check, "all": everything, "asan": asan, "only": only}.get(name)
+    plan = {"unit": unit, "check": check, "all": everything, "long": long, "asan": asan, "only": only}.get(name)
     if not plan or len(arguments) != (1 if plan is only else 0):
         print(__doc__.strip())
         sys.exit(0 if name in ("-h", "--help") else 2)
     os.chdir(Path(__file__).resolve().parents[2])
-    runner = Runner(minutes=80)
+    runner = Runner(minutes=88)
     plan(runner, *arguments)
     runner.finish()
 

@@ -8,7 +8,7 @@ import Testing
 /// Seeded simulations of whole clusters. In every scenario, the invariants must hold after the faults end
 /// (``CommandLedger/Violation/Rule``).
 ///
-/// They run in the simulator's binary, so that `make test` can use its much faster release build. `make sim` runs many more seeds.
+/// They run in the simulator's binary, so that `make soak` can use its much faster release build. `make sim` runs many more seeds.
 struct DaemonSeedTests {
     @Test(arguments: [(64, [String]()), (4, ["--rollouts"]), (6, ["--volumes"])])
     func invariantsHold(seeds: Int, focus: [String]) async throws {
