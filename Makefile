@@ -23,7 +23,7 @@ help:
 	@echo 'make lab-clean   removes the lab'
 	@echo 'make test-unit   runs the quick unit tests'
 	@echo 'make check       runs lint, unit tests, short simulations and a few end-to-end tests (root)'
-	@echo 'make test        runs every test, with the integration tests on release binaries (root)'
+	@echo 'make test        runs all but the soak tests, with the integration tests on release binaries (root)'
 	@echo 'make test-asan   runs the unit and integration tests with AddressSanitizer (root)'
 	@echo 'make fuzz        runs every fuzz target, or TARGETS="dns yaml", for FUZZ=30 seconds each'
 	@echo 'make test-vm     tests AppArmor, WireGuard, reboots and power cuts on two virtual machines (root)'
