@@ -123,7 +123,10 @@ let publicLibraries = [
     ),
     library(
         "StellarNet",
-        ["CStellarLinux", "StellarCore", "StellarSystem", lifecycle, logging, nioCore, nioPosix, swiftSystem]
+        [
+            "CStellarLinux", "StellarCore", "StellarLimits", "StellarSystem", lifecycle, logging, nioCore, nioPosix,
+            swiftSystem,
+        ]
     ),
     library(
         "StellarRPC",

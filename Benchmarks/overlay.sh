@@ -77,7 +77,7 @@ by_hand() {
         in_ns "$host" ip link add "$device" type wireguard 2> /dev/null || in_ns "$host" wireguard-go "$device" > /dev/null 2>&1
         in_ns "$host" wg set "$device" private-key "$work/key$1" listen-port 51820 \
             peer "$(wg pubkey < "$work/key$3")" endpoint "10.79.0.$3:51820" allowed-ips "$4"
-        ip -n "$host" link set "$device" mtu 1440 up
+        ip -n "$host" link set "$device" mtu 1420 up
         ip -n "$host" route add "$4" dev "$device" src "${2%.*}.1"
     else
         ip -n "$host" link add vx type vxlan id 42 dstport 4789 local "10.79.0.$1" remote "10.79.0.$3" dev eth0

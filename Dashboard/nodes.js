@@ -34,9 +34,10 @@ function rows() {
   return sortedNodes().map(node => {
     const health = healthOf(node)?.health;
     return [
-      [h('b', node.id), node.id === state.session.node && h('span.tag', 'this view'), h('div.note', node.address?.replace(/:\d+$/, ''))],
+      [h('b', node.id), node.id === state.session.node && h('span.tag', 'this view'), addresses(node)],
       [
         status(nodeStatus(node)),
+        Boolean(node.connection) && h('div.note', node.connection === 'direct' ? 'Connected directly' : `Connected ${node.connection}`),
         node.status !== 'alive' && h('div.note', 'Last seen ', ago(node.last_seen)),
         health?.problems.map(text => h('div.note', text)),
       ],
@@ -48,6 +49,12 @@ function rows() {
       can('admin') && maintenance(node),
     ];
   });
+}
+
+function addresses(node) {
+  const own = node.address?.replace(/^\[|\]?:\d+$/g, '');
+  const external = node.public_addresses ?? [];
+  return [...new Set([own, ...external])].map(address => h('div.note', address, external.includes(address) && ' (public)'));
 }
 
 const maintenance = node => action(node.scheduling

@@ -52,7 +52,8 @@ facts() {
     [ ! -d /run/systemd/system ] || echo systemd=yes
     # This looks up a route, and sends nothing. 192.0.2.1 (RFC 5737) stands for the internet.
     ip -4 route get "${1:-192.0.2.1}" 2> /dev/null | sed -n 's/.* src \([0-9.]*\).*/source=\1/p'
-    ip -4 -o address show scope global | awk '{print "link=" $4}'
+    ip -o address show up scope global |
+        awk '$3 == "inet" || !/ (temporary|deprecated) / {print "link=" $4 ($3 == "inet" && $5 == "peer" ? "/32" : ""), $2}'
     ss -Hltnp | sed -nE 's/^([^ ]+ +){3}[^ ]*:([0-9]+) .*users:\(\("([^"]*)".*/port=\2 \3/p'
     if [ -e "$data/pki/authority.pem" ]; then
         echo "cluster=$(sed -n '/BEGIN CERTIFICATE/,/END CERTIFICATE/p' "$data/pki/authority.pem" | checksum)"
@@ -166,18 +167,20 @@ configure() { put stellar.json 600 $config; }
 # health BINARY: the daemon's health in the format of `stellar health`.
 health() { timeout 30 "$1" health --config $config 2> /dev/null || true; }
 peers() { printf '%s\n' "$1" | sed -n 's/^peers: //p'; }
-problems() { printf '%s\n' "$1" | grep -c '^problem: ' || true; }
+# Counts the problems, except for unreachable peers and the nodes that `upgrade` has listed as offline.
+problems() { printf '%s\n' "$1" | grep '^problem: ' | grep -cvwF -e 'cannot reach peer' -f offline || true; }
 recent_log() { journalctl --unit stellar --lines 10 --no-pager --output cat; }
 
 # await_daemon BINARY SECONDS [HEALTH]: waits until the daemon has responded for SECONDS without restarting. If HEALTH (the
-# previous daemon's report) is given, the daemon must also have at least as many peers, and no more problems.
+# previous daemon's report) is given, the daemon must also have no more problems, and at least half as many peers, because
+# other nodes can go offline at any time.
 await_daemon() {
     deadline=$(($(date +%s) + 120)) last_try=$(($(restarts) + 2)) pid='' since='' now=''
     while [ "$(date +%s)" -lt $deadline ] && [ "$(restarts)" -le $last_try ] && ! systemctl -q is-failed stellar; do
         [ "$(daemon_pid)" = "$pid" ] || pid=$(daemon_pid) since=''
         now=$(health "$1")
         if [ -z "$(peers "$now")" ] || { [ -n "$(peers "${3:-}")" ] &&
-            { [ "$(peers "$now")" -lt "$(peers "$3")" ] || [ "$(problems "$now")" -gt "$(problems "$3")" ]; }; }; then
+            { [ $((2 * $(peers "$now"))) -lt "$(peers "$3")" ] || [ "$(problems "$now")" -gt "$(problems "$3")" ]; }; }; then
             since=''
         else
             since=${since:-$(date +%s)}
@@ -195,30 +198,54 @@ start() {
     await_daemon stellar 0 || fail "Stellar did not start. Its log (journalctl -u stellar) ends with:" "$(recent_log)"
 }
 
-# listen TOKEN PORT...: accepts TCP connections in the background, and records the UDP ports on which TOKEN arrives. A raw
-# socket sees packets after the firewall, even if the daemon or WireGuard has the port (raw(7)).
+# Begins a restart without waiting for it. `start start` waits.
+restart() { systemctl restart --no-block stellar; }
+
+# listen TOKEN PORT...: records, in the background, each address and port at which TOKEN arrives. A raw socket sees packets
+# after the firewall, even if the daemon or WireGuard has the port (raw(7)).
 listen_ports() {
-    perl -MIO::Socket::INET -e '
+    perl -MIO::Socket::IP -MIO::Select -MSocket -e '
         my ($token, @ports) = @ARGV;
-        socket(my $raw, AF_INET, SOCK_RAW, 17) or die "cannot open a raw socket: $!\n";
-        my @listeners = map { IO::Socket::INET->new(LocalPort => $_, Listen => 5, ReuseAddr => 1) } map { m{(\d+)/tcp} } @ports;
+        my ($sockets, @listeners) = IO::Select->new;
+        for my $family (AF_INET, AF_INET6) {
+            for my $protocol (6, 17) {
+                socket(my $raw, $family, SOCK_RAW, $protocol) or next;
+                # SO_RCVBUFFORCE, because the socket also gets all other traffic.
+                setsockopt($raw, SOL_SOCKET, 33, 16 << 20);
+                $sockets->add($raw);
+            }
+            push @listeners, IO::Socket::IP->new(Family => $family, V6Only => 1, LocalPort => $_, Listen => 128, ReuseAddr => 1)
+                for map { m{(\d+)/tcp} } @ports;
+        }
+        $sockets->count or die "cannot open a raw socket\n";
         if (my $pid = fork) { print $pid; exit }
-        open STDOUT, ">", "received"; close STDERR; $| = 1; alarm 30;
-        while (defined recv($raw, my $packet, 200, 0)) { print "$1\n" if $packet =~ m{\Q$token\E (\d+/udp)} }
+        open STDOUT, ">", "received"; close STDERR; $| = 1; alarm 60;
+        while (my @ready = $sockets->can_read) {
+            for (@ready) { recv($_, my $packet, 500, 0); print "$1\n" if $packet =~ m{\Q$token\E (\S+ \d+/(tcp|udp))} }
+        }
     ' "$@" > listener.pid
 }
 
-# send ADDRESS TOKEN PORT...: prints the TCP ports that accept a connection, and sends TOKEN to the UDP ports.
+# send ADDRESS[,ADDRESS...] TOKEN PORT...: sends TOKEN to all addresses and ports at once. It does not need root.
 send_to_ports() {
-    perl -MIO::Socket::INET -e '
-        my ($address, $token, @ports) = @ARGV;
-        for my $port (@ports) {
-            my ($number, $protocol) = split "/", $port;
-            my $socket = IO::Socket::INET->new(PeerAddr => $address, PeerPort => $number, Proto => $protocol, Timeout => 5) or next;
-            if ($protocol eq "tcp") { print "$port\n"; next }
-            for (1 .. 5) { $socket->send("$token $port"); select undef, undef, undef, 0.05 }
+    perl -MIO::Socket::IP -e '
+        my ($addresses, $token, @ports) = @ARGV;
+        my %addresses = map { $_ => 1 } split ",", $addresses;
+        for my $address (keys %addresses) {
+            for my $port (@ports) {
+                next if fork // die "cannot fork: $!\n";
+                my ($number, $protocol) = split "/", $port;
+                alarm 5;
+                for (1 .. 3) {
+                    my $socket = IO::Socket::IP->new(PeerHost => $address, PeerPort => $number, Proto => $protocol) or last;
+                    $socket->send("$token $address $port");
+                    select undef, undef, undef, 0.15;
+                }
+                exit;
+            }
         }
-    ' "$@"
+        1 while wait > 0;
+    ' -- "$@"
 }
 
 received() {
@@ -234,7 +261,7 @@ reach() {
     done
 }
 
-# upgrade CHECKSUM: runs `replace` as a service, so that it finishes or rolls back even if the connection drops.
+# upgrade CHECKSUM [OFFLINE-NODE...]: runs `replace` as a service, which finishes or rolls back even if the connection drops.
 upgrade() {
     lock
     verify "$1"
@@ -246,6 +273,8 @@ upgrade() {
     install_packages
     rm -rf $work
     install -D -t $work node.sh stellar stellar.service
+    shift
+    for node in "$@"; do echo "node $node"; done > $work/offline
     check_that_it_runs $work/stellar
     status=0
     systemd-run --quiet --wait --collect --unit stellar-upgrade sh -c "sh $work/node.sh replace > $work/result 2>&1" || status=1
@@ -309,12 +338,17 @@ remove_network() {
     bridge=$(setting Bridge stellar0)
     state=$(setting StateDir /run/stellar)
     findmnt --raw --noheadings --output TARGET | grep "^$state/" | sort -r | xargs -r umount --lazy 2> /dev/null || true
-    for table in nat filter mangle raw; do
-        rules=$(iptables -t $table -S 2> /dev/null) || continue
-        {
-            printf '%s\n' "$rules" | sed -n "/^-A STELLAR-/d; s/^-A \(.*-[jg] STELLAR-$bridge.*\)/-D \1/p"
-            for action in -F -X; do printf '%s\n' "$rules" | sed -n "s/^-N \(STELLAR-$bridge.*\)/$action \1/p"; done
-        } | xargs -r -L 1 iptables -w -t $table
+    # Without Stellar's rules, the host would route IPv6 for its neighbours.
+    [ ! -s "$state/closed-interfaces6" ] || echo 0 > /proc/sys/net/ipv6/conf/all/forwarding
+    rm -f "$state/closed-interfaces6"
+    for tool in iptables ip6tables; do
+        for table in nat filter mangle raw; do
+            rules=$($tool -t $table -S 2> /dev/null) || continue
+            {
+                printf '%s\n' "$rules" | sed -n "/^-A STELLAR-/d; s/^-A \(.*-[jg] STELLAR-$bridge.*\)/-D \1/p"
+                for action in -F -X; do printf '%s\n' "$rules" | sed -n "s/^-N \(STELLAR-$bridge.*\)/$action \1/p"; done
+            } | xargs -r -L 1 $tool -w -t $table
+        done
     done
     for family in ip inet bridge; do nft delete table $family "stellar-$bridge" 2> /dev/null || true; done
     for link in "$bridge" "vx-$bridge" "wg-$bridge"; do ip link delete "$link" 2> /dev/null || true; done
@@ -347,6 +381,6 @@ case $command in
     install) install_node "$@" ;;
     listen) listen_ports "$@" ;;
     send) send_to_ports "$@" ;;
-    facts | grant | configure | start | received | reach | upgrade | replace | stop | uninstall) "$command" "$@" ;;
+    facts | grant | configure | start | restart | received | reach | upgrade | replace | stop | uninstall) "$command" "$@" ;;
     *) fail "unknown command: $command" ;;
 esac

@@ -12,11 +12,11 @@ public enum ClusterEndpoint: Sendable, Hashable {
     /// That is the first of these that exists: the context in `STELLAR_CONTEXT`, the address in `STELLAR_ADDR`, the local
     /// daemon's socket if this user can open it, the current context, and `127.0.0.1:9000`.
     case standard
-    /// A context from `sctl context list`, with its login. If one of its nodes is down, the next one is used.
+    /// A context from `sctl context list`, with its login. It uses any node that responds, and learns new ones.
     case context(String)
     /// One daemon: `HOST[:PORT]`, `unix:///PATH` or `ssh://[USER@]HOST[:PORT]`.
     ///
-    /// The default port for `HOST` is 9000. The current context's login is used if the address belongs to its cluster.
+    /// The default port for `HOST` is 9000. The saved context of the cluster that responds there provides the login.
     case address(String)
     /// A daemon with a certificate from your own CA. The last three values are the paths of PEM files.
     case mutualTLS(address: String, certificate: String, key: String, authorities: String)
@@ -54,22 +54,29 @@ public struct ClusterClient: Sendable {
 
     /// Runs `body` with a client, and then closes the connection.
     ///
-    /// The client connects on its first call, and reconnects to the same node when needed. Connecting times out after 5
+    /// The client picks one node, and reconnects to the same node when needed. Connecting times out after 5
     /// seconds, and a query after 30. Deploys and logs have no timeout.
     ///
     /// - Parameters:
     ///   - endpoint: The cluster. An `ssh://` address runs `ssh` to open a tunnel.
+    ///   - domains: DNS names that may lead to a node, such as an app's host names. A saved login tries them last.
     ///   - logger: Receives connection events. By default, nothing is logged.
     ///   - body: Uses the client. Calls that are made after it has returned throw.
     /// - Returns: The result of `body`.
-    /// - Throws: `StellarError` if the endpoint is invalid or its tunnel fails, or the error of `body`.
+    /// - Throws: `StellarError` if the endpoint is invalid or no node responds, or the error of `body`.
     public nonisolated(nonsending) static func withClient<Result>(
         to endpoint: ClusterEndpoint = .standard,
+        domains: [String] = [],
         logger: Logger = Logger(label: "stellar.client", factory: { _ in SwiftLogNoOpLogHandler() }),
         _ body: nonisolated(nonsending) (ClusterClient) async throws -> Result
     ) async throws -> Result {
-        try await APIClient.connected(to: endpoint.resolve(), configuration: connectionSettings, logger: logger) {
-            try await body(ClusterClient($0))
+        let target = try endpoint.resolve().trying(domains: domains)
+        do {
+            return try await APIClient.connected(to: target, configuration: connectionSettings, logger: logger) {
+                try await body(ClusterClient($0))
+            }
+        } catch let error as RPCError {
+            throw StellarError(.init(rawValue: error.code.rawValue) ?? .unknown, error.message)
         }
     }
 

@@ -107,7 +107,11 @@ package struct AppDocument: Sendable {
     private var isCompose: Bool {
         guard case .object(let members) = root.value else { return false }
         return members.contains { member in
-            if case .object = member.node.value { member.name == "services" } else { member.name == "include" }
+            if case .object = member.node.value {
+                Normalizer.serviceSections.contains(member.name)
+            } else {
+                member.name == "include"
+            }
         }
     }
 

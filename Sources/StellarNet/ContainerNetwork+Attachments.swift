@@ -131,6 +131,7 @@ extension ContainerNetwork {
         try await markPort(in: result, with: address.address)
         try await route(id, through: subnet)
         try await keep(setMACAddress(for: address.address, in: path, result: text), of: id)
+        await ipv6?.connect(address.address, namespace: path)
         return attachment(id, address)
     }
 

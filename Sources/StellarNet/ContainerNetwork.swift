@@ -20,6 +20,8 @@ public final class ContainerNetwork: Sendable {
     private let networks = Mutex<CNINetworks?>(nil)
     private let place: Mutex<Place>
     private let policy: PolicyFirewall
+    /// nil for a standalone network.
+    let ipv6: IPv6Network?
     /// Held while the host is prepared or repaired.
     private let turn = AsyncLock()
     /// Held during each change to a standalone network. The key is the bridge.
@@ -53,6 +55,7 @@ public final class ContainerNetwork: Sendable {
         self.configuration = configuration
         self.logger = logger
         policy = PolicyFirewall(bridge: configuration.bridge)
+        ipv6 = configuration.daemon == nil ? nil : IPv6Network(configuration, policy: policy, logger: logger)
         place = Mutex(Place(subnet: configuration.subnet))
     }
 
@@ -252,6 +255,7 @@ public final class ContainerNetwork: Sendable {
     /// Adds any missing rules and returns whether it changed anything.
     private func ensureFirewall(_ subnet: IPv4Subnet) async throws -> Bool {
         let firewall = firewall(subnet)
+        await ipv6?.update(firewall.rules)
         guard let forwards = firewall.rules.forwards else { return try await firewall.ensure() }
         // `route_localnet` is safe only with the firewall rules, so disable it before them and enable it after them.
         if forwards.isEmpty { try await routeLoopback(false, firewall) }
@@ -371,6 +375,7 @@ public final class ContainerNetwork: Sendable {
             let wasOpen = try await self.policy.repair()
             let changed = try await self.turn.withLock { try await self.ensureFirewall(subnet) }
             if changed || wasOpen { self.logger.warning("restored missing firewall rules") }
+            try await self.repairIPv6Attachments()
             _ = try await self.foundNetworks()
         }
     }
@@ -424,6 +429,7 @@ public final class ContainerNetwork: Sendable {
             if let subnet {
                 try await bridge(subnet).remove()
                 try await firewall(subnet).remove()
+                try await ipv6?.remove(firewall(subnet).rules)
             }
             try await policy.remove()
             try await NetworkNamespace.removeDirectory(directory)

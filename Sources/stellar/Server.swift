@@ -31,7 +31,11 @@ struct Server: AsyncParsableCommand {
             var settings = try DefaultConfiguration.load(file: config, flags: flags.arguments)
             if parent.debug { settings.debug = true }
             let logger = Logger(label: "stellar") { StandardErrorLog(label: $0, settings) }
-            try await Daemon(settings, logger: logger).run()
+            try await Daemon(settings, logger: logger).run { [config, arguments = flags.arguments] in
+                let next = try DefaultConfiguration.load(file: config, flags: arguments)
+                try next.validate()
+                return next
+            }
         } catch {
             StandardErrorLog.fatal("\(error)")
             throw ExitCode(DaemonExitStatus(of: error).rawValue)

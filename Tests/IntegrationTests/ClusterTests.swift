@@ -140,6 +140,16 @@ struct ClusterTests {
             for node in [first, second] {
                 #expect(try await node.listed().map(\.node.id) == [first.name, second.name])
             }
+
+            // The last node no longer needs the peer through which it joined.
+            try await first.sctl("node", "label", second.name, "site=berlin")
+            try await second.sctl("node", "remove", first.name)
+            await second.stop()
+            try await second.start()
+            try await eventually("the last node is healthy") {
+                try await second.run("cluster", "health").status == 0 ? true : nil
+            }
+            #expect(try await second.sctl("node", "label", second.name).contains("site=berlin\n"))
         }
     }
 

@@ -85,9 +85,14 @@ struct InstallerTests {
             try #require(
                 try await server.asUser("\(block); cp \(Self.script) .; sh node.sh listen token \(ports)").status == 0
             )
-            let sent = try await client.asUser("sh \(Self.script) send \(server.address) token \(ports)").output
-            let received = try await server.asUser("sh node.sh received").output
-            #expect(Set((sent + received).split(separator: "\n")) == ["9000/tcp", "7946/udp", "5000/tcp", "5000/udp"])
+            // The client's own address stands for another machine that has the port open.
+            _ = try await client.asUser(
+                "cp \(Self.script) .; sh node.sh listen token \(ports); "
+                    + "sh node.sh send \(server.address),\(client.address) token \(ports); sh node.sh received"
+            )
+            let received = try await server.asUser("sh node.sh received").output.split(separator: "\n")
+            let expected = ["9000/tcp", "7946/udp", "5000/tcp", "5000/udp"].map { "\(server.address) \($0)" }
+            #expect(Set(received.map { String($0) }) == Set(expected))
         }
     }
 }

@@ -66,9 +66,9 @@ struct ProxyRequestTests {
         }
     }
 
-    private func password() async throws -> String {
-        let hash = try await ChildProcess.check("caddy", ["hash-password", "--plaintext", "secret"])
-        return #""basic_auth": {"me": "\#(hash.filter { !$0.isNewline })"}"#
+    /// The password `secret` at bcrypt's lowest cost. At Caddy's default cost, each check takes over a second of CPU.
+    private func password() -> String {
+        #""basic_auth": {"me": "$2a$04$abcdefghijklmnopqrstuu2r9OfJnfCsdneAXAGHnS4UpFFP8WIrW"}"#
     }
 
     /// The only replica is gone for a moment, and its successor needs another second before it listens.
@@ -200,7 +200,7 @@ struct ProxyRequestTests {
 
     @Test func oneAppsSettingsCannotAffectAnother() async throws {
         try await withLab { lab in
-            let password = try await password()
+            let password = password()
             try await lab.deploy("any", ["*.lan": #""tls": "internal""#, "*.x.test": #""compress": true"#])
             try await lab.deploy(
                 "shop",
@@ -238,7 +238,7 @@ struct ProxyRequestTests {
         try await TemporaryDirectory.with { directory in
             let roots = try await TestAuthority(directory: directory).certificate
             try await withLab(flags: ["--proxy-acme-roots", roots]) { lab in
-                let password = try await password()
+                let password = password()
                 try await lab.deploy(
                     "web",
                     ["a.test": "", "b.test": "", "c.test": #""compress": true"#, "open.test": ""]

@@ -279,10 +279,28 @@ private struct Visitor {
     init(_ node: StellarCluster.Node, _ url: String) throws {
         self.node = node
         let file = "\(node.directory)/visits"
-        let options = "-s -o /dev/null -m 20 -w '%{http_code} %{errormsg}\\n' --connect-to ::127.0.0.1"
-        loops = try [url, "-d body \(url)cgi-bin/post"].map { request in
-            let script = "while [ ! -e \(file).end ]; do curl \(options) \(request) >> \(file); sleep 0.02; done"
-            let command = node.wrapper + ["sh", "-c", script]
+        // Starting curl for each request would keep two cores busy.
+        let script = #"""
+            import http.client, os, sys, time
+            file, url, body = sys.argv[1:]
+            _, _, host, path = url.split('/', 3)
+            while not os.path.exists(file + '.end'):
+                connection = http.client.HTTPConnection('127.0.0.1', timeout=20)
+                try:
+                    connection.request('POST' if body else 'GET', '/' + path, body or None, {'Host': host})
+                    response = connection.getresponse()
+                    response.read()
+                    result = response.status
+                except Exception as error:
+                    result = repr(error)
+                connection.close()
+                with open(file, 'a') as visits:
+                    visits.write(f'{result}\n')
+                time.sleep(0.05)
+            """#
+        let requests: [[String]] = [[url, ""], ["\(url)cgi-bin/post", "body"]]
+        loops = try requests.map { request in
+            let command = node.wrapper + ["/usr/bin/python3", "-c", script, file] + request
             return try BackgroundProcess(command[0], Array(command.dropFirst()), log: "\(file).log")
         }
     }

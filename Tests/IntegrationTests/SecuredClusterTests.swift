@@ -128,8 +128,6 @@ struct SecuredClusterTests {
         try await StellarCluster.with(3) { cluster in
             let (first, second, laptop) = (cluster.nodes[0], cluster.nodes[1], cluster.nodes[2])
             try await first.start()
-            second.flags = ["--peer", first.address]
-            try await second.start()
             let home = ["env", "HOME=\(laptop.directory)", "XDG_CONFIG_HOME="]
             func sctl(_ arguments: String...) async throws -> ChildProcess.Result {
                 // Hide any daemon on this machine, because sctl would prefer it to the login.
@@ -143,11 +141,21 @@ struct SecuredClusterTests {
             let path = try laptop.file("alice", file)
             let login = try await sctl("login", path)
             #expect(login.status == 0, "\(login)")
+            #expect(try await sctl("login", "--name", "unused", path).status == 0)
+            #expect(try await sctl("context", "use", "default").status == 0)
+            // A failed login leaves the saved one alone.
+            #expect(try await sctl("login", "--addr", "127.0.0.1:1", path).status == 5)
+            second.flags = ["--peer", first.address]
+            try await second.start()
             #expect(try await sctl("cluster", "nodes").output.contains(second.name))
             #expect(try await sctl("cluster", "rotate", "--gossip-key").status == Self.refused)
             // The other node accepts the login too.
             await first.stop()
             #expect(try await sctl("apps", "list").status == 0)
+            // A context that never saw the second node needs its address once.
+            #expect(try await sctl("context", "use", "unused").status == 0)
+            #expect(try await sctl("apps", "list").errors.contains("STELLAR_ADDR"))
+            #expect(try await sctl("--addr", second.address, "apps", "list").status == 0)
             try await second.sctl("cluster", "access", "revoke", "alice")
             #expect(try await sctl("cluster", "nodes").status == Self.refused)
         }

@@ -169,11 +169,9 @@ enum StandInImages {
     static func programs(_ programs: [String]) async throws -> [ImageBuilder.Entry] {
         let libraries = try await ChildProcess.check("ldd", programs).split(whereSeparator: \.isWhitespace)
         let paths = Set(libraries.filter { $0.hasPrefix("/") && !$0.hasSuffix(":") }.map(String.init) + programs)
-        var entries: [ImageBuilder.Entry] = []
-        for path in paths.sorted() {
-            let file = try await ChildProcess.check("readlink", ["-f", path]).filter { !$0.isNewline }
-            entries.append(.init(String(path.dropFirst()), .copy(file)))
+        let files = try await ChildProcess.check("readlink", ["-f"] + paths.sorted()).split(separator: "\n")
+        return zip(paths.sorted(), files).map { path, file in
+            ImageBuilder.Entry(String(path.dropFirst()), .copy(String(file)))
         }
-        return entries
     }
 }

@@ -12,6 +12,7 @@ struct ListedNode: Decodable, Equatable {
         var conflict: String?
         var reason: String?
         var gossip_address: String?
+        var connection: String?
     }
 
     struct Health: Decodable, Equatable {

@@ -44,6 +44,6 @@ import Testing
         let fields = cluster.messageType.flatMap { $0.field.map(\.name) }
         #expect(fields.allSatisfy { $0 != "local" && !$0.hasPrefix("without_") })
         let peer = try #require(files.first { $0.name == "stellar/peer/v1/node.proto" }?.service.first)
-        #expect(peer.name == "Node" && peer.method.count == 22)
+        #expect(peer.name == "Node" && peer.method.count == 24)
     }
 }

@@ -499,7 +499,7 @@ struct AppsOnManyNodesTests {
                 gossip: gossip,
                 cache: first.reconciler.cache,
                 setUnreachable: { _ in },
-                probe: { _ in .noResponse }
+                probe: { _, _ in .noResponse }
             )
             names.directory.reloadAll()
             #expect(first.directory.records(of: "demo.web.stellar").map(\.type) == [.a])
@@ -546,7 +546,7 @@ struct AppsOnManyNodesTests {
                     gossip: FakeGossip([member]),
                     cache: first.reconciler.cache,
                     setUnreachable: { #expect($0.map(\.description) == (responding == nil ? ["172.16.4.0/22"] : [])) },
-                    probe: { $0 == responding ? .refused : .noResponse }
+                    probe: { address, _ in address == responding ? .refused : .noResponse }
                 )
                 let id = ContainerID(app: "demo", service: "web", replica: 0)
                 first.directory.set(id, on: "n2", Replica(address: IPv4Address(172, 16, 4, 2)))

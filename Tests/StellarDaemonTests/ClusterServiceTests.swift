@@ -123,6 +123,22 @@ struct ClusterServiceTests {
         }
     }
 
+    @Test func labelsOverrideTheConfigurationAndAreForgottenWithTheNode() async throws {
+        let others = [try FakeClusterNode.member("dead", api: "127.0.0.1:1", state: .dead)]
+        try await FakeClusterNode.with(["a"], others: others) { nodes in
+            let a = try #require(nodes["a"])
+            var overrides = LabelOverrides()
+            try overrides.update(setting: ["zone": "b"], removing: ["name"])
+            for name in ["a", "dead"] { try await a.store.update(name, in: Tables.nodeLabels, to: overrides) }
+            try await a.store.update("dead", in: Tables.nodeAddresses, to: NodeAddresses(apiPort: 1))
+            let listed: [ClusterNode] = try await a.client.cluster.nodes()
+            #expect(listed.map(\.labels) == [["zone": "b"], ["zone": "b"]])
+            _ = try await a.client.cluster.forget("dead")
+            #expect(a.store.addresses(of: "dead") == nil)
+            #expect(a.store.keys(in: Tables.nodeLabels) == ["a"])
+        }
+    }
+
     /// Writes do not wait for such a member, for example a Serf agent.
     @Test func aMemberWithoutAnAPIHasNoStore() async throws {
         let others = [try FakeClusterNode.member("serf", api: "")]

@@ -345,6 +345,12 @@ struct NodeNetworkTests {
                 }
                 #expect(pair.host.guards.otherSubnets == [Self.second] && pair.host.plan == nil)
                 #expect(pair.host.reachable == [Self.second])
+                let reported = NodeAddresses(local: ["172.16.4.9"], public: ["203.0.113.3"], apiPort: 9000)
+                try await pair.a.update("c", in: Tables.nodeAddresses, to: reported)
+                try await eventually("c's public address is guarded") {
+                    pair.host.guards.others.last?.address == IPv4Address(203, 0, 113, 3) ? true : nil
+                }
+                #expect(pair.host.guards.others.count == 2)
             }
         }
     }
@@ -398,16 +404,9 @@ private final class FakeSubnetHost: SubnetPort {
 
     func set(_ link: HostLink?) { state.withLock { $0.link = link } }
 
-    static let key = WireGuardKey("p/PuASo80AVhy+3rty8cWR0XUaXu0v+RBvYSUej/7k0=")
-
-    func overlayKey() async throws -> WireGuardKey {
-        guard let key = Self.key else { throw StellarError(.internalError, "no key") }
-        return key
-    }
-
     func overlayLosses() -> AsyncStream<Void> { AsyncStream { $0.finish() } }
 
-    func apply(_ plan: OverlayPlan, after earlier: OverlayPlan?) async throws -> Overlay.Outcome {
+    func apply(_ plan: OverlayPlan) async throws -> Overlay.Outcome {
         state.withLock { $0.plan = plan }
         return Overlay.Outcome()
     }

@@ -169,6 +169,22 @@ struct NodeStateTests {
         }
     }
 
+    @Test func distantReplicaTakesOverWhenTheNearbyOneDrains() async throws {
+        try await with { database in
+            let directory = ServiceDirectory(store: try await ReplicatedStore.alone(database, node: "n"))
+            let id = ContainerID(app: "a", service: "s", replica: 0)
+            func chosen() -> [UInt32] { directory.serving()["a.s", default: []].nearest.map(\.pid).sorted() }
+            directory.set(id, on: "near", Replica(address: IPv4Address(172, 16, 0, 2), pid: 1))
+            directory.set(id, on: "far", Replica(address: IPv4Address(172, 16, 4, 2), pid: 2))
+            directory.setDistance(NodeDistance(samples: [.milliseconds(1)]), of: "near")
+            #expect(chosen() == [1, 2])
+            directory.setDistance(NodeDistance(samples: Array(repeating: .milliseconds(300), count: 5)), of: "far")
+            #expect(chosen() == [1])
+            directory.setEnding(id, on: "near", pid: 1, now: .now)
+            #expect(chosen() == [2])
+        }
+    }
+
     @Test func drainedReplicaStaysOutWhenOlderStatusesArriveLate() async throws {
         try await with { database in
             let directory = ServiceDirectory(store: try await ReplicatedStore.alone(database, node: "n"))

@@ -14,7 +14,10 @@ struct SimulatedEnvironment: Sendable {
     let life: SimulatedLife
     let cluster: ClusterSimulation
 
-    func nodes() -> [NodeView] { cluster.views(of: life.index) }
+    func nodes() -> [NodeView] {
+        let views = cluster.views(of: life.index)
+        return life.daemon?.store.labeled(views) ?? views
+    }
 
     /// Calls the nodes in parallel, and returns the results of those that respond within `limit`, by node id.
     ///

@@ -478,6 +478,8 @@ final class SimulatedHost: RuntimePort, NetworkPort, FilesPort, ProcessPort, Pro
 
     func listeningSockets(ofProcess pid: UInt32) -> [Listener] { [] }
 
+    func proxyAnswers(at address: String) -> Bool { false }
+
     // MARK: ProcessPort
 
     func sample(_ pid: UInt32) -> ProcessSample? {

@@ -10,12 +10,12 @@ package struct NeverHappened: Error, CustomStringConvertible {
     }
 }
 
-private let longestPause = Duration.milliseconds(500)
+private let longestPause = Duration.seconds(1)
 
 /// Polls until `body` returns a value. Use it only for external state that cannot be awaited.
 ///
-/// The pause between attempts grows to a tenth of the elapsed time. Most checks start a process, and waiting tests must
-/// not starve the others of CPU.
+/// The pause grows to a tenth of the elapsed time, or to the duration of the last attempt. Most checks start a process,
+/// and waiting tests must not starve the others of CPU.
 ///
 /// - Parameters:
 ///   - interval: the shortest pause.
@@ -34,6 +34,7 @@ package func eventually<Value>(
     let start = clock.now
     let deadline = start + limit
     while true {
+        let attempt = clock.now
         var last: String?
         do {
             if let value = try await body() { return value }
@@ -43,6 +44,7 @@ package func eventually<Value>(
             last = "\(error)"
         }
         guard clock.now < deadline else { throw NeverHappened(what: what, limit: limit, last: last) }
-        try await clock.sleep(for: max(interval, min((clock.now - start) / 10, longestPause)))
+        let pause: Duration = max((clock.now - start) / 10, clock.now - attempt)
+        try await clock.sleep(for: max(interval, min(pause, longestPause)))
     }
 }

@@ -146,6 +146,11 @@ extension Requirement {
     /// The musl C library, which Alpine images use. Its resolver differs from glibc's.
     package static let musl = Requirement("musl", remedy: "apt-get install musl-tools") { finds(["musl-gcc"]) }
 
+    /// The Knot DNS server and its clients.
+    package static let knot = Requirement("knot", remedy: "apt-get install knot knot-dnsutils") {
+        finds(["knotd", "knsupdate", "kdig"])
+    }
+
     /// Serf, whose agent uses the gossip protocol.
     package static let serf = Requirement("serf", remedy: "apt-get install serf") { finds(["serf"]) }
 

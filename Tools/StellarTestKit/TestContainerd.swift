@@ -110,6 +110,8 @@ package final class TestContainerd: Sendable {
             if let status = await server.ended {
                 throw FileFailure(path: "containerd, see \(directory)/containerd.log", operation: "run", number: status)
             }
+            // Starting ctr takes CPU time from the containerd that is starting.
+            guard access(address, F_OK) == 0 else { return nil }
             return try await ChildProcess.run("ctr", ["-a", address, "version"]).status == 0 ? true : nil
         }
     }

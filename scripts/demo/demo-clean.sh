@@ -75,14 +75,16 @@ unmount_below() {
 delete_network() {
     unmount_below "$run"
     # The node's rules are in chains that are named after its bridge.
-    local table chain
-    for table in nat filter mangle; do
-        iptables-save -t "$table" 2> /dev/null | sed -n "s/^-A \([A-Z]* .*-j STELLAR-$bridge[a-z-]*\)\$/\1/p" | while read -r rule; do
-            iptables -t "$table" -D $rule
-        done
-        iptables-save -t "$table" 2> /dev/null | sed -n "s/^:\(STELLAR-$bridge[a-z-]*\) .*/\1/p" | while read -r chain; do
-            iptables -t "$table" -F "$chain"
-            iptables -t "$table" -X "$chain"
+    local tool table chain
+    for tool in iptables ip6tables; do
+        for table in nat filter mangle; do
+            "$tool-save" -t "$table" 2> /dev/null | sed -n "s/^-A \([A-Z]* .*-j STELLAR-$bridge[a-z-]*\)\$/\1/p" | while read -r rule; do
+                "$tool" -t "$table" -D $rule
+            done
+            "$tool-save" -t "$table" 2> /dev/null | sed -n "s/^:\(STELLAR-$bridge[a-z-]*\) .*/\1/p" | while read -r chain; do
+                "$tool" -t "$table" -F "$chain"
+                "$tool" -t "$table" -X "$chain"
+            done
         done
     done
     for table in ip inet bridge; do nft delete table "$table" "stellar-$bridge" 2> /dev/null; done
@@ -93,8 +95,12 @@ delete_network() {
         if [ "$(recall "$table")" = absent ] && ! iptables-save -t "$table" 2> /dev/null | grep -q '^-A'; then
             nft delete table ip "$table" 2> /dev/null
         fi
+        if [ "$(recall "${table}6")" = absent ] && ! ip6tables-save -t "$table" 2> /dev/null | grep -q '^-A'; then
+            nft delete table ip6 "$table" 2> /dev/null
+        fi
     done
     if [ "$(recall ip_forward)" = 0 ]; then echo 0 > /proc/sys/net/ipv4/ip_forward; fi
+    if [ "$(recall ip6_forward)" = 0 ]; then echo 0 > /proc/sys/net/ipv6/conf/all/forwarding; fi
 }
 
 # The proxy and the nameserver keep running if the daemon was killed.

@@ -50,9 +50,11 @@ prepare_directories() {
     local table
     mkdir -p "$demo"/{host,pids,log,data,registry} "$run"
     remember ip_forward "$(cat /proc/sys/net/ipv4/ip_forward)"
+    remember ip6_forward "$(cat /proc/sys/net/ipv6/conf/all/forwarding 2> /dev/null)"
     remember bridge absent
     for table in nat filter mangle; do
         iptables-save 2> /dev/null | grep -q "^\*$table" || remember "$table" absent
+        ip6tables-save 2> /dev/null | grep -q "^\*$table" || remember "${table}6" absent
     done
 }
 

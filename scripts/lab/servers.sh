@@ -3,6 +3,9 @@
 # its own filesystem and systemd. For test-servers.sh and `make lab SERVERS=2`.
 #
 #   up [COUNT]        starts the laptop and COUNT (2) new servers: server1 at 203.0.113.7, server2 at 203.0.113.8, and so on
+#   up PLACE...       the same, with one server at each PLACE (see below), as in `up public cloud site1 site1`
+#   console N COMMAND...  runs a command on server N without using the network
+#   dns NAME N        points a DNS name to server N
 #   run [COMMAND...]  runs a command on the laptop, such as `ssh root@server1`, or opens a shell there
 #   router COMMAND... runs a command in the router's network namespace, such as `ip link set server2 down`
 #   cut N             cuts the power of server N, by killing all its processes
@@ -11,6 +14,19 @@
 #   new-laptop        replaces the laptop with a bare one, which has the same SSH key and SERVERS_DIR/work
 #   down              removes everything except the cached image
 #   image             only builds the image, in .build/servers
+#
+# The places are:
+#   public            The server has its public address on its interface.
+#   cloud             1:1 NAT, as on AWS. The interface has only a private address: 10.0.0.7 for server1, and so on.
+#   site1 to site9    A LAN behind NAT with random ports, at 198.51.100.1 to 9. server1 would be 192.168.0.7, and so on.
+#                     Only port 2200+N is forwarded, to sshd on server N. The laptop's SSH configuration knows that port.
+#
+# Each site has these commands:
+#   site1 quality MS PERCENT      sets the uplink's round trip, and its packet loss in each direction
+#   site1 cut | restore           cuts or restores the uplink
+#   site1 new-address             changes the public address, which breaks all connections
+#   site1 close-ssh | open-ssh    removes or restores the forwarded ports
+#   site1 run COMMAND...          runs a command on the LAN, in the gateway's network namespace
 #
 # The laptop is behind NAT. The router has no link to this machine's network, and plays the internet:
 #   - DNS: NAME.example.com is server1, and NAME.serverN.example.com is server N.
@@ -34,6 +50,7 @@ fail() { echo "servers: $*" >&2; exit 1; }
 runc() { command runc --root "/run/$lab-runc" "$@"; }
 address() { echo "203.0.113.$((6 + $1))"; }
 in_network() { nsenter "--net=/run/netns/$lab-$1" env no_proxy='*' NO_PROXY='*' "${@:2}"; }
+source "$scripts/lab/nat-lib.sh"
 
 build_image() (
     mkdir -p "$(dirname "$image")"
@@ -68,11 +85,12 @@ link add internet address 02:00:00:00:00:01 up type bridge
 address add $gateway/24 dev internet
 link add home up type bridge
 address add 192.168.1.1/24 dev home
+route add blackhole 198.51.100.0/24
 END
     in_network router sysctl -qw net.ipv4.ip_forward=1
     in_network router nft -f - << END
 table ip home {
-    chain translate { type nat hook postrouting priority srcnat; ip saddr 192.168.1.0/24 oifname internet masquerade; }
+    chain translate { type nat hook postrouting priority srcnat; ip saddr 192.168.1.0/24 oifname != { home, lo } snat to $gateway; }
     chain protect { type filter hook forward priority filter; oifname home ct state new drop; }
 }
 END
@@ -84,7 +102,9 @@ configure_services() (
     quietly openssl req -x509 "${key[@]}" -subj '/CN=Lab CA' -keyout ca.key -out ca.crt
     quietly openssl req -x509 "${key[@]}" -subj /CN=router -CA ca.crt -CAkey ca.key -keyout tls.key -out tls.crt \
         -addext basicConstraints=CA:FALSE -addext 'subjectAltName=DNS:*.docker.io,DNS:*.api.letsencrypt.org,IP:127.0.0.1'
-    printf '%s\n' no-resolv no-hosts pid-file= log-facility=- 'local=/#/' "address=/docker.io/letsencrypt.org/$gateway" \
+    mkdir hosts
+    printf '%s\n' no-resolv no-hosts addn-hosts=/srv/hosts pid-file=/srv/dnsmasq.pid \
+        log-facility=- 'local=/#/' "address=/docker.io/letsencrypt.org/$gateway" \
         "address=/example.com/$(address 1)" > dnsmasq.conf
     for number in $(seq "$1"); do echo "address=/server$number/server$number.example.com/$(address "$number")"; done >> dnsmasq.conf
     echo '{version: 0.1, log: {level: error}, storage: {filesystem: {rootdirectory: registry}},
@@ -132,10 +152,10 @@ create_disk() {
     install -m 644 "$dir/key.pub" "$root/etc/ssh/laptop.pub"
 }
 
-# power_on NAME BRIDGE ADDRESS [BIND...]. Each boot gets a new network namespace, so that no routes or firewall rules survive.
+# power_on NAME GATEWAY:BRIDGE ADDRESS [BIND...]. Each boot gets a new network namespace, so that no routes or firewall rules survive.
 power_on() {
     ip netns add "$lab-$1"
-    in_network router ip link add "$1" master "$2" up type veth \
+    in_network "${2%:*}" ip link add "$1" master "${2#*:}" up type veth \
         peer name eth0 address "$(printf 02:00:00:00:00:%02x "${3##*.}")" netns "$lab-$1"
     printf '%s\n' 'link set lo up' 'link set eth0 up' "address add $3/24 dev eth0" "route add default via ${3%.*}.1" |
         in_network "$1" ip -batch -
@@ -146,10 +166,18 @@ power_on() {
         mount --make-rshared /; exec /sbin/init' "$image/packages:/srv/packages:ro" "${@:4}"
 }
 
+power_on_server() {
+    case $(place "$1") in
+        public) power_on "server$1" router:internet "$(address "$1")" ;;
+        cloud) power_on "server$1" "cloud$1:lan" "10.0.0.$((6 + $1))" ;;
+        *) power_on "server$1" "$(place "$1"):lan" "192.168.0.$((6 + $1))" ;;
+    esac
+}
+
 # power_off NAME. Deleting the container also removes the cgroups of the containers inside it.
 power_off() {
     # The link goes first, because a machine that loses power does not close its connections.
-    in_network router ip link delete "$1" 2> /dev/null || true
+    in_network "$1" ip link delete eth0 2> /dev/null || true
     eventually runc delete --force "$1"
     [ ! -e "/run/netns/$lab-$1" ] || ip netns delete "$lab-$1"
 }
@@ -162,16 +190,31 @@ run() {
         BUILDAH_ISOLATION=chroot STORAGE_DRIVER=vfs "${@:-bash}"
 }
 
+console() {
+    local pid
+    pid=$(runc state "server$1" 2> /dev/null | jq -e '.pid | select(. > 0)') || fail "server$1 is off; start it with: $0 boot $1"
+    nsenter --target "$pid" --all env -i HOME=/root TERM="${TERM:-dumb}" PATH=/usr/local/bin:/usr/sbin:/usr/bin "${@:2}"
+}
+
 # systemd empties /tmp while it boots, which would break a running apt.
 wait_for_laptop() { eventually run systemctl is-active multi-user.target; }
 
 wait_for_ssh() { eventually run ssh -n -o ConnectTimeout=5 "root@server$1" true; }
 
+configure_ssh() {
+    local number=0 place
+    printf 'StrictHostKeyChecking accept-new\nLogLevel error\n'
+    while read -r place; do
+        number=$((number + 1))
+        [[ $place != site* ]] || printf 'Host server%s\n  HostName %s\n  Port %s\n' $number "$(site_address "$place")" $((2200 + number))
+    done < "$dir/places"
+} > "$dir/laptop/root/root/.ssh/config"
+
 create_laptop() {
     create_disk laptop
     install -D -m 600 "$dir/key" "$dir/laptop/root/root/.ssh/id_ed25519"
-    printf 'StrictHostKeyChecking accept-new\nLogLevel error\n' > "$dir/laptop/root/root/.ssh/config"
-    power_on laptop home 192.168.1.2 "$dir/work:$dir/work:rw"
+    configure_ssh
+    power_on laptop router:home 192.168.1.2 "$dir/work:$dir/work:rw"
     wait_for_laptop
     quietly run sh -c 'apt-get update && apt-get install -y --no-install-recommends ca-certificates curl jq' < /dev/null ||
         fail "cannot install the laptop's packages; remove the lab with: $0 down"
@@ -183,8 +226,13 @@ destroy() {
 }
 
 up() {
-    local number
-    [[ $1 =~ ^[1-9][0-9]?$ ]] || fail "the number of servers must be from 1 to 99, not '$1'"
+    local number place
+    # shellcheck disable=SC2046 # Each place is a word.
+    [[ ! $* =~ ^[1-9][0-9]?$ ]] || set -- $(seq "$1" | sed 's/.*/public/')
+    for place in "$@"; do
+        [[ $place =~ ^(public|cloud|site[1-9])$ ]] ||
+            fail "give a number of servers from 1 to 99, or their places (public, cloud, site1 to site9), not '$place'"
+    done
     [ ! -e "$dir" ] || fail "$dir already has servers; remove them first with: $0 down"
     "$scripts/build/packages.sh" servers
     build_image
@@ -194,20 +242,24 @@ up() {
     mkdir "$dir/router" "$dir/work"
     ssh-keygen -q -t ed25519 -N '' -f "$dir/key"
     create_network
-    configure_services "$1"
+    printf '%s\n' "$@" > "$dir/places"
+    for number in $(servers_at cloud); do create_cloud "$number"; done
+    for place in $(sort -u "$dir/places" | grep site); do create_site "$place"; done
+    configure_services $#
     start_services
-    for number in $(seq "$1"); do
+    for number in $(seq $#); do
         create_disk "server$number"
-        power_on "server$number" internet "$(address "$number")"
+        power_on_server "$number"
     done
     create_laptop
-    for number in $(seq "$1"); do wait_for_ssh "$number"; done
+    for number in $(seq $#); do wait_for_ssh "$number"; done
 }
 
 down() {
     local machine
     [ -e "$dir" ] || return 0
     echo "servers: removing the servers, the laptop and $dir/work"
+    remove_gateways
     for machine in "$dir"/{server*,laptop,router}; do [ ! -d "$machine" ] || power_off "${machine##*/}"; done
     # The hidden marker goes last, so that an interrupted run can be repeated.
     rm -rf --one-file-system "$dir"/* "/run/$lab-runc" "$dir"
@@ -218,16 +270,24 @@ down() {
     fail "$dir exists and is not a lab; set SERVERS_DIR to a path that does not exist yet"
 command=${1:-}
 shift || true
-case $command in cut | boot | destroy) [ -d "$dir/server${1:-}" ] || fail "there is no server${1:-}; give the number of a server, as in: $command 1" ;; esac
+case $command in cut | boot | destroy | console) [ -d "$dir/server${1:-}" ] || fail "there is no server${1:-}; give the number of a server, as in: $command 1" ;; esac
 case $command in
-    up) up "${1:-2}" ;;
+    up) up "${@:-2}" ;;
+    console) console "$@" ;;
+    site[1-9]) site "$command" "$@" ;;
+    dns)
+        [[ $* =~ ^[a-z0-9.-]+\ [1-9][0-9]?$ ]] || fail "give a name and the number of a server, as in: dns shop.example.com 2"
+        install -m 644 <(echo "$(address "$2") $1") "$dir/router/hosts/$1"
+        runc exec router sh -c 'kill -HUP $(cat /srv/dnsmasq.pid)' < /dev/null
+        ;;
     run) run "$@" ;;
     router) in_network router "$@" ;;
     cut) power_off "server$1" ;;
     boot)
         power_off "server$1"
-        power_on "server$1" internet "$(address "$1")"
-        wait_for_ssh "$1"
+        power_on_server "$1"
+        # The laptop may have no way to reach a site.
+        if [[ $(place "$1") == site* ]]; then eventually console "$1" systemctl is-active ssh; else wait_for_ssh "$1"; fi
         ;;
     destroy) destroy "server$1" ;;
     new-laptop)

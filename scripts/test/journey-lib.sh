@@ -14,6 +14,13 @@ install_sctl() {
     quietly laptop apt-get install -y --no-install-recommends libyaml-0-2 libsqlite3-0 rsync zstd "$@"
 }
 
+# write_other_binary: writes $work/other, which is the daemon in $bin with a different checksum.
+write_other_binary() {
+    cp "$bin/stellar" "$work/other"
+    # Change a padding byte in the ELF header.
+    printf '\1' | dd of="$work/other" bs=1 seek=15 conv=notrunc status=none
+}
+
 # push NAME[:TAG]...: builds images with app-image.sh, and pushes them to the registry of servers.sh.
 push() {
     local name image

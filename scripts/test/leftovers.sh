@@ -25,7 +25,7 @@ each() { awk -v what="$1" 'NF {print what ": " $0}'; }
     # Caddy's arguments do not include the directory, so find it by its open file descriptor.
     find /proc/[0-9]*/fd/4 -maxdepth 0 -lname "$state/proxy" -printf 'caddy\n' 2> /dev/null | each proxy
 
-    find "$state" -mindepth 1 \( -type f -o -type s \) 2> /dev/null | grep -vE '/(stellar\.sock|gateway\.(sock|pem)|lock|leases|closed-interfaces|nameserver/[^/]*)$' | each file
+    find "$state" -mindepth 1 \( -type f -o -type s \) 2> /dev/null | grep -vE '/(stellar\.sock|gateway\.(sock|pem)|lock|leases|closed-interfaces6?|nameserver/[^/]*)$' | each file
     find "$data/containers" "$data/tmp" -mindepth 1 2> /dev/null | each file
     awk '{print $2}' /proc/mounts | grep -E "^($data|$state)(/|\$)" | each mount
 
@@ -33,7 +33,7 @@ each() { awk -v what="$1" 'NF {print what ": " $0}'; }
     ip -o -4 address show 2> /dev/null | awk '{print $2, $4}' | grep -vE "^(lo|$bridge) " | each address
     # The node's rules are in chains that are named after its bridge. Rules that the CNI bridge plugin made for a container
     # are in CNI-... chains.
-    iptables-save 2> /dev/null | awk '/^\*/ {table = substr($0, 2)} /^[:-]/ {print table, $0}' |
+    { iptables-save; ip6tables-save; } 2> /dev/null | awk '/^\*/ {table = substr($0, 2)} /^[:-]/ {print table, $0}' |
         grep -E "CNI-|[ :]STELLAR-$bridge( |\$)" | sed -E 's/ \[[0-9]+:[0-9]+\]//' | each iptables
 
     # The daemon's routes have protocol 83 and the gateway as their source; the kernel removes them with that address.

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # soak.sh [MINUTES [FILTER]]: runs the long versions of the fault tests and the hostile client tests, one at a time,
 # with release binaries. Each randomized test runs for MINUTES (10) and prints its seed. FILTER is a regular expression
-# for `swift test --filter`. Without one, `test.py long` and the journeys of test-servers.sh,
+# for `swift test --filter`. Without one, `test.py long` and the journeys of test-servers.sh, test-nat.sh,
 # test-apps.sh and test-restore.sh run too.
 set -euo pipefail
 source "$(dirname "$0")/../lib.sh"
@@ -19,6 +19,7 @@ export STELLAR_SOAK=${1:-10} STELLAR_REQUIRE=${STELLAR_REQUIRE-all}
 status=0
 [ $# -gt 1 ] || env -u STELLAR_SOAK scripts/test/test.py long || status=1
 [ $# -gt 1 ] || for journey in installer lifecycle; do scripts/test/test-servers.sh $journey || status=1; done
+[ $# -gt 1 ] || for journey in replace hidden; do scripts/test/test-nat.sh $journey || status=1; done
 [ $# -gt 1 ] || scripts/test/test-apps.sh || status=1
 [ $# -gt 1 ] || scripts/test/test-restore.sh || status=1
 scripts/build/debug.sh --build-tests

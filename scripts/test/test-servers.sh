@@ -41,9 +41,7 @@ sys.exit(os.waitstatus_to_exitcode(pty.spawn(sys.argv[2:], read)))' "$1" "$machi
 # Installs sctl and a builder on the laptop, and enters a project. $work/other is the daemon with a different checksum.
 prepare_laptop() {
     quietly laptop apt-get install -y --no-install-recommends "$work"/dist/*.deb buildah
-    cp "$bin/stellar" "$work/other"
-    # Change a padding byte in the ELF header.
-    printf '\1' | dd of="$work/other" bs=1 seek=15 conv=notrunc status=none
+    write_other_binary
     write_project
 }
 
@@ -173,15 +171,16 @@ leaves_the_users_caddy_alone() {
 }
 
 names_a_blocked_port() {
-    on 1 'iptables -I INPUT -p udp --dport 7946 -j DROP'
-    refused 'server2 cannot reach server1 (203.0.113.7) on 7946/udp' typing secret node add alice@server2
-    on 1 'iptables -D INPUT -p udp --dport 7946 -j DROP'
+    on 1 'iptables -I INPUT -p udp --dport 51820 -j DROP'
+    refused 'server2 cannot reach server1 (203.0.113.7) on 51820/udp' typing secret node add alice@server2
+    on 1 'iptables -D INPUT -p udp --dport 51820 -j DROP'
 }
 
 adds_a_node_with_sudo() {
     has 'server2 joined the cluster' typing secret node add alice@server2
     has server1 sctl --addr ssh://alice@server2 cluster nodes
     has 'already in the cluster' sctl node add root@server2
+    has 'already uses WireGuard' sctl network encrypt
 }
 
 keeps_containers_when_the_daemon_restarts() {
@@ -259,6 +258,18 @@ rolls_back_a_broken_binary() {
     eventually sctl cluster health
 }
 
+upgrades_an_offline_node_later_through_its_tunnel() {
+    "$machines" cut 2
+    eventually has dead sctl cluster nodes
+    has 'Skipped server2' sctl cluster upgrade --binary "$work/other"
+    "$machines" boot 2
+    eventually sctl cluster health
+    "$machines" router ip rule add to 203.0.113.8 iif home prohibit
+    has 'Connecting to server2 through server1' sctl cluster upgrade --binary "$work/other"
+    "$machines" router ip rule delete to 203.0.113.8 iif home prohibit
+    has 'Upgraded 2 nodes' sctl cluster upgrade
+}
+
 removes_a_node_with_its_volume() {
     refused 'shop.db' sctl node remove server1 --uninstall
     sctl node uncordon server1
@@ -273,13 +284,16 @@ removes_a_node_with_its_volume() {
 refuses_a_node_of_another_cluster() {
     has 'Created a cluster' sctl cluster init root@server1 --context other
     refused 'belongs to another cluster' sctl --context other node add root@server2
-    has 'server1 uninstalled' sctl --context other node remove server1 --uninstall
+    refused 'still enabled' sctl node remove root@server1 --uninstall
+    has 'server1 removed' sctl --context other node remove server1
+    has 'server1 uninstalled' sctl node remove root@server1 --uninstall
 }
 
 lifecycle() {
     prepare_laptop
     steps installs_an_older_version deploys_behind_ufw works_beside_docker deploys_while_versions_are_mixed upgrades_under_load \
-        rolls_back_a_broken_binary removes_a_node_with_its_volume refuses_a_node_of_another_cluster never_crashed
+        rolls_back_a_broken_binary upgrades_an_offline_node_later_through_its_tunnel removes_a_node_with_its_volume \
+        refuses_a_node_of_another_cluster never_crashed
 }
 
 "$machines" up 2

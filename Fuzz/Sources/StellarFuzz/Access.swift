@@ -38,6 +38,9 @@ private let authority = try? CertificateAuthority.make(name: "fuzz")
         else { return }
         require(Certificate(pem: made)?.uris == ["stellar://c/node/a"], "a certificate has the name that was given")
     case 4:
+        if let host = SSHHost(untrusted: text) {
+            require(!host.destination.contains { "$`;'% ".contains($0) }, "an SSH address is safe in a shell")
+        }
         guard let login = LoginFile(text) else { return }
         require(!login.addresses.isEmpty, "a login has an address")
     case 6: fuzzAdmission(bytes)

@@ -110,7 +110,14 @@ private func fuzzForwarding(
     fuzzCaddyOutput(input)
 }
 
+/// Fuzzes what the kernel reports: an ICMP packet, WireGuard's state, IPv6 addresses and netlink messages.
 @Sendable func fuzzNetlink(_ input: [UInt8]) {
+    let text = String(decoding: input, as: UTF8.self)
+    _ = TunnelPinger.Echo(packet: input)
+    _ = WireGuardState(dump: text).changes(to: [])
+    for address in IPv6Address.global(in: text) {
+        require(IPv6Address(address.description) == address, "an IPv6 address survives its text")
+    }
     guard let messages = try? NetlinkParser.messages(in: input[...]) else { return }
     for message in messages {
         _ = try? NetlinkAcknowledgement(message)

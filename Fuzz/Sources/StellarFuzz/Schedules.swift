@@ -2,7 +2,9 @@
 
 /// Fuzzes cron schedule parsing, and the calculation of the next run.
 @Sendable func fuzzCron(_ input: [UInt8]) {
-    guard let schedule = try? CronSchedule(String(decoding: input, as: UTF8.self)) else { return }
+    guard let schedule = try? CronSchedule(String(decoding: input, as: UTF8.self)), !schedule.followsAddresses else {
+        return
+    }
     for time in [Int64.min, -1, 1_800_000_000] {
         let next = schedule.next(after: time, in: .utc)
         require(next.map { $0 > time && $0 % 60 == 0 } == true, "a valid schedule has a later run at a full minute")

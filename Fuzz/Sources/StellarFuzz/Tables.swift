@@ -17,8 +17,11 @@
     }
     check(Tables.replicas)
     check(Tables.jobRuns)
+    check(Tables.nodeLabels)
     check(Tables.volumes)
     check(Tables.nodeNetwork)
+    check(Tables.nodeAddresses)
+    check(Tables.nodeTunnels)
     check(Tables.subnets)
     check(Tables.routes)
     check(Tables.dnsRecords)

@@ -10,6 +10,9 @@ import SwiftProtobuf
 
 /// The parts of the daemon that backups and restores use.
 package struct BackupContext: Sendable {
+    /// The search path for restic. A version in /usr/local/bin overrides the distribution's.
+    package static let resticSearchPath = "/usr/local/bin:/usr/bin:/bin"
+
     var cluster: ClusterOperations
     var apps: Orchestrator
     var reconciler: Reconciler

@@ -59,7 +59,7 @@ struct BackupRun {
         backup.isComplete = failures.isEmpty
         session.step("Backing up the cluster state")
         try await session.repository.save(manifest, of: backup)
-        for text in context.notCovered { session.warn(text) }
+        for text in plans.flatMap(\.plan.warnings) { session.warn(text) }
         return backup
     }
 
@@ -123,5 +123,9 @@ extension BackupContext {
         }
     }
 
-    var notCovered: [String] { plans.flatMap(\.plan.notCovered).map { "not backed up: \($0)" } }
+    var notCovered: [String] { plans.flatMap(\.plan.warnings) }
+}
+
+extension BackupPlan {
+    fileprivate var warnings: [String] { notCovered.map { "not backed up: \($0)" } }
 }

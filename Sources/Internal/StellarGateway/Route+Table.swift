@@ -212,7 +212,7 @@ extension Route {
         .json("GET", "/v1/metrics/targets", summary: "Lists the nodes for Prometheus's HTTP service discovery.") {
             call in
             try await call.nodes().compactMap { node -> JSONNode? in
-                guard case .tcp(let host, _) = RPCAddress(node.address) else { return nil }
+                guard case .tcp(let host, _) = RPCAddress(node.hostAddress) else { return nil }
                 let target = RPCAddress.tcp(host: host, port: call.gatewayPort).description
                 return JSONNode(object: ["targets": [target], "labels": ["node": node.id]])
             }

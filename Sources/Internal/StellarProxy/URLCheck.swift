@@ -1,31 +1,26 @@
-import Glibc
-import NIOPosix
 package import StellarCore
 package import StellarNet
 package import StellarOrchestrator
 package import StellarPeers
 import StellarRuntime
 package import StellarState
+import StellarStore
 import StellarSystem
 
 /// Requests the URLs of an app that was just deployed through this node's proxy, and checks their DNS records and certificates.
 package struct URLCheck: Sendable {
     /// Further URLs are listed but not checked.
     private static let maximumChecks = 16
-    private static let lookupTimeout = Duration.seconds(3)
     /// The proxy learns of a new replica shortly after the replica is ready, so its errors are retried for this long.
     private static let retryPeriod = Duration.seconds(5)
     private static let retryInterval = Duration.milliseconds(50)
 
     package var proxy: NodeProxy
     package var cluster: ClusterOperations
-    /// The addresses of this host's interfaces.
-    var localAddresses: [IPv4Address]
 
-    package init(proxy: NodeProxy, cluster: ClusterOperations, localAddresses: [IPv4Address]) {
+    package init(proxy: NodeProxy, cluster: ClusterOperations) {
         self.proxy = proxy
         self.cluster = cluster
-        self.localAddresses = localAddresses
     }
 
     /// One report for each host and path that the proxy serves for the app, except for services without replicas.
@@ -69,6 +64,24 @@ package struct URLCheck: Sendable {
         }
         await client.shutdown()
         return reports
+    }
+
+    /// The addresses of each host name that the proxy serves. A name that does not resolve in time has none.
+    package func resolveHosts() async -> [String: Set<String>] {
+        let hosts = Set(await proxy.routes.routes.keys.map(\.host))
+        return await withTaskGroup(of: (String, Set<String>).self) { group in
+            var found: [String: Set<String>] = [:]
+            for (index, host) in hosts.enumerated() {
+                if index >= Self.maximumChecks, let done = await group.next() { found[done.0] = done.1 }
+                // Any unused name matches a wildcard record.
+                let name = host.hasPrefix("*.") ? "stellar-check\(host.dropFirst())" : host
+                group.addTask {
+                    (host, await HostResolver.addresses(of: name, includesIPv6: true, clock: cluster.clock))
+                }
+            }
+            for await (host, addresses) in group { found[host] = addresses }
+            return found
+        }
     }
 
     /// The response of one of the route's replicas; nil if there is none, or if it speaks only HTTP/2.
@@ -144,41 +157,12 @@ package struct URLCheck: Sendable {
 
     private func dnsProblem(of host: String) async -> URLReport.DNSProblem? {
         guard !PrivateDomain.contains(host), IPv4Address(host) == nil else { return nil }
-        let addresses = await resolve(host)
+        let addresses = await HostResolver.addresses(of: host, includesIPv6: false, clock: cluster.clock)
         guard !addresses.isEmpty else { return .unresolved }
         // Behind a CDN or load balancer, the name is not meant to point to a node.
         guard proxy.settings.trustedProxies.isEmpty else { return nil }
-        let nodes = await cluster.nodes().map { String($0.address.prefix { $0 != ":" }) }
-        return addresses.isDisjoint(with: nodes + localAddresses.map(\.description))
+        let nodes = cluster.store.rows(in: Tables.nodeAddresses).flatMap { $0.value.public + $0.value.local }
+        return addresses.isDisjoint(with: nodes + AddressDetection.candidates().map(\.address.description))
             ? .elsewhere(Array(addresses.sorted().prefix(4))) : nil
-    }
-
-    /// The IPv4 addresses of a name; empty if it has none or the resolver is too slow.
-    private func resolve(_ host: String) async -> Set<String> {
-        // getaddrinfo(3) blocks and cannot be cancelled, so it gets a thread of its own, which is not waited for.
-        let (results, continuation) = AsyncStream.makeStream(of: Set<String>.self)
-        let thread = NIOThreadPool(numberOfThreads: 1)
-        thread.start()
-        defer { thread.shutdownGracefully { _ in } }
-        thread.submit { _ in continuation.yield(Self.addresses(of: host)) }
-        async let _: Void = {
-            try? await cluster.clock.sleep(for: Self.lookupTimeout)
-            continuation.finish()
-        }()
-        return await results.first { _ in true } ?? []
-    }
-
-    private static func addresses(of host: String) -> Set<String> {
-        var hints = addrinfo()
-        hints.ai_family = AF_INET
-        var list: UnsafeMutablePointer<addrinfo>?
-        guard getaddrinfo(host, nil, &hints, &list) == 0, let first = list else { return [] }
-        defer { freeaddrinfo(first) }
-        let addresses = sequence(first: first) { $0.pointee.ai_next }.map { entry in
-            // In a sockaddr_in, the address follows the family and the port (ip(7)).
-            let raw = UnsafeRawPointer(entry.pointee.ai_addr).loadUnaligned(fromByteOffset: 4, as: UInt32.self)
-            return IPv4Address(rawValue: UInt32(bigEndian: raw)).description
-        }
-        return Set(addresses)
     }
 }

@@ -23,7 +23,10 @@ package enum AddressDetection {
         package var subnet: IPv4Subnet? { IPv4Subnet(containing: address, prefixLength: prefixLength) }
 
         /// Whether the interface's name suggests that a container engine created it.
-        package var isForContainers: Bool { AddressDetection.virtualPrefixes.contains { interface.hasPrefix($0) } }
+        package var isForContainers: Bool { ContainerInterfaces.namePrefixes.contains { interface.hasPrefix($0) } }
+
+        /// Whether other hosts could reach this one at the address.
+        package var isUsable: Bool { isUp && !isForContainers && AddressDetection.isGlobal(address) }
     }
 
     /// The address to use if no interface has one that other nodes could reach.
@@ -44,20 +47,15 @@ package enum AddressDetection {
     ) -> String {
         let found = candidates.first { candidate in
             if let interface { return candidate.interface == interface }
-            return candidate.isUp && isGlobal(candidate.address) && !excluding.contains(candidate.interface)
-                && !candidate.isForContainers
+            return candidate.isUsable && !excluding.contains(candidate.interface)
         }
         return found.map { $0.address.description } ?? fallback
     }
 
-    /// Prefixes of the interface names that container engines use on the host.
-    fileprivate static let virtualPrefixes = [
-        "docker", "br-", "cni", "veth", "virbr", "flannel", "stellar", "podman", "nerdctl", "lxcbr", "lxdbr", "incusbr",
-    ]
-
     private static func isGlobal(_ address: IPv4Address) -> Bool {
         let octets = address.octets
         return octets[0] != 127 && octets[0] != 0 && !(octets[0] == 169 && octets[1] == 254)
+            && !IPv4Subnet.tunnels.contains(address)
     }
 
     /// The offset of the address in a `sockaddr_in`, after the family and the port (ip(7)).

@@ -30,6 +30,10 @@ extension AppDecoder {
         }
         let retries = reader.integer(inner, "retries", "a number of retries", in: 0...UInt64(JobPolicy.maximumRetries))
         job.retries = Int(retries ?? 0)
+        if job.followsAddresses, job.timeZone != nil { report("timezone", of: inner, "has no effect with @addresses") }
+        if job.followsAddresses, job.retries > 0 {
+            report("retries", of: inner, "remove it: a job with @addresses runs again until it succeeds")
+        }
         job.timeout = reader.duration(inner, "timeout", in: Self.jobTimeouts) ?? job.timeout
         return job
     }

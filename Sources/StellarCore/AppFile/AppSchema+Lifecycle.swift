@@ -279,7 +279,13 @@ extension AppSchema {
     )
 
     static let job = JSONSchema.object([
-        ("schedule", .string.described("When to run, in crontab(5) syntax, such as `0 3 * * *`.")),
+        (
+            "schedule",
+            .string.described(
+                "When to run, in crontab(5) syntax, such as `0 3 * * *`. With `@addresses`, "
+                    + "the job runs whenever the healthy public addresses change."
+            )
+        ),
         ("timezone", .string.described("The schedule's IANA time zone, such as `Europe/Berlin`. Default: UTC.")),
         ("manual", .boolean.described("If true, the job runs only with `sctl jobs run`.")),
         (

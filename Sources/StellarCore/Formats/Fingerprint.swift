@@ -4,7 +4,7 @@ package func fingerprint(of text: String) -> String {
     return String(repeating: "0", count: 16 - digits.count) + digits
 }
 
-private func fnv1a(_ text: String) -> UInt64 {
+func fnv1a(_ text: String) -> UInt64 {
     text.utf8.reduce(0xCBF2_9CE4_8422_2325) { ($0 ^ UInt64($1)) &* 0x0000_0100_0000_01B3 }
 }
 

@@ -3,6 +3,8 @@
 /// The five fields are the minute, the hour, the day of the month, the month and the day of the week. Each is a list of
 /// values, ranges (`1-5`) or `*`; ranges and `*` can have a step (`*/15`). If neither day field starts with `*`, a day
 /// matches when either of them does.
+///
+/// The schedule `@addresses` has no times; see ``followsAddresses``.
 public struct CronSchedule: Sendable, Hashable, CustomStringConvertible {
     /// An error that describes an invalid cron schedule.
     public struct ParseError: Error, Hashable, CustomStringConvertible {
@@ -12,6 +14,8 @@ public struct CronSchedule: Sendable, Hashable, CustomStringConvertible {
 
     /// The text that the schedule was parsed from.
     public let description: String
+    /// Whether this is `@addresses`, which runs a job whenever the cluster's healthy public addresses change.
+    public let followsAddresses: Bool
 
     private let minutes: CronField.Values
     private let hours: CronField.Values
@@ -34,7 +38,8 @@ public struct CronSchedule: Sendable, Hashable, CustomStringConvertible {
     ///
     /// - Throws: ``ParseError`` if the syntax is invalid, or if no date matches, as with `0 0 30 2 *`.
     public init(_ text: String) throws(ParseError) {
-        let fields = try Self.fields(of: text)
+        followsAddresses = text.lowercased() == "@addresses"
+        let fields = try Self.fields(of: followsAddresses ? "* * * * *" : text)
         description = text
         minutes = try CronField.minute.parse(fields[0])
         hours = try CronField.hour.parse(fields[1])
@@ -56,7 +61,9 @@ public struct CronSchedule: Sendable, Hashable, CustomStringConvertible {
             return expanded.split(separator: " ")
         }
         guard fields.first?.hasPrefix("@") != true else {
-            throw ParseError(description: "use @hourly, @daily, @weekly, @monthly, @yearly, or five cron fields")
+            throw ParseError(
+                description: "use @hourly, @daily, @weekly, @monthly, @yearly, @addresses, or five cron fields"
+            )
         }
         guard fields.count == 5 else {
             throw ParseError(
@@ -74,7 +81,7 @@ public struct CronSchedule: Sendable, Hashable, CustomStringConvertible {
     /// and a time that repeats runs only the first time.
     package func next(after time: Int64, in zone: TimeZoneRules) -> Int64? {
         let supported = CivilDate.supportedTimes
-        guard time < supported.upperBound else { return nil }
+        guard !followsAddresses, time < supported.upperBound else { return nil }
         let time = max(time, supported.lowerBound)
         let limit = min(time + Self.searchLimit, supported.upperBound)
         let hasFixedTimes = !minutes.isWildcard && !hours.isWildcard

@@ -37,3 +37,10 @@ public struct Endpoint: Sendable, Hashable {
         self.http = http
     }
 }
+
+extension App {
+    /// The host names of the app's HTTP endpoints, in lower case.
+    package var domains: [String] {
+        services.flatMap(\.endpoints).filter { $0.protocol == .http }.compactMap { $0.host?.lowercased() }
+    }
+}

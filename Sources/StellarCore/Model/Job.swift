@@ -24,6 +24,9 @@ public struct JobPolicy: Sendable, Hashable {
 
     /// Whether a deploy that adds or changes the job runs it.
     public var runsOnDeploy: Bool { schedule == nil && !isManual }
+
+    /// Whether the job runs when the cluster's healthy public addresses change.
+    package var followsAddresses: Bool { schedule?.followsAddresses == true }
 }
 
 /// A command that must succeed before a new version of a service starts, such as a database migration.

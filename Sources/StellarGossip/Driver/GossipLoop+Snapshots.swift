@@ -35,7 +35,8 @@ extension GossipLoop {
             isSelf: member.name == configuration.name,
             stateAge: now - member.since,
             lastSeen: member.state == .alive ? .zero : now - member.lastSeen,
-            conflict: conflicts[member.name].flatMap { now - $0.noticed > Self.conflictMemory ? nil : $0.other }
+            conflict: conflicts[member.name].flatMap { now - $0.noticed > Self.conflictMemory ? nil : $0.other },
+            distance: member.distance
         )
     }
 

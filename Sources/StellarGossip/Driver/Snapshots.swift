@@ -1,3 +1,5 @@
+package import StellarCore
+
 // The state of a node and of its peers at one moment.
 
 /// The local view of one cluster member.
@@ -19,6 +21,7 @@ public struct MemberStatus: Sendable, Hashable {
     public var lastSeen: Duration
     /// The endpoint of another live node that uses the same name, if any.
     public var conflict: GossipEndpoint?
+    package var distance = NodeDistance()
 
     /// Whether the member takes part in the cluster: its state is `alive` or `suspect`.
     public var isPresent: Bool { state == .alive || state == .suspect }

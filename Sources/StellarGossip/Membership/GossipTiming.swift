@@ -28,6 +28,8 @@ public struct GossipTiming: Sendable, Hashable {
     /// Whether a node that does not respond over UDP is also pinged over TCP. Disable this to treat a node that is
     /// reachable only over TCP as dead.
     package var streamPings = true
+    /// Whether timeouts and the probe rate follow each member's distance. See ``allowDistantNodes()``.
+    var measuresDistance = false
 
     // MARK: Suspicion (SWIM section 4.2, Lifeguard section IV.B)
 
@@ -140,6 +142,16 @@ public struct GossipTiming: Sendable, Hashable {
 }
 
 extension GossipTiming {
+    /// The timeout for a ping to a new node or a new address. It allows for a relay between two long links.
+    var firstPingTimeout: Duration { measuresDistance ? max(probeTimeout, .milliseconds(700)) : probeTimeout }
+
+    /// Makes timeouts follow each member's round trip, and lengthens those that apply before the first measurement.
+    package mutating func allowDistantNodes() {
+        measuresDistance = true
+        // A push/pull takes three round trips, and each lost packet a second or more.
+        streamTimeout = max(streamTimeout, .seconds(5))
+    }
+
     /// Checks the public settings. Smaller values would cause a busy loop, and larger ones could overflow.
     func validate() throws {
         func check<Value>(_ name: String, _ value: Value, in range: ClosedRange<Value>) throws {

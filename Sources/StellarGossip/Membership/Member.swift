@@ -1,3 +1,5 @@
+package import StellarCore
+
 /// The local view of one cluster member.
 ///
 /// A simulation holds millions of these values, so the layout matters: the fields compared for every message come
@@ -20,6 +22,9 @@ package struct Member: Sendable, Hashable {
     package var lastSeen: GossipTime
     /// The round-trip time estimate, or nil until a ping is acknowledged.
     package var roundTrip: RoundTrip?
+    package var distance = NodeDistance()
+    /// How many of its turns in the probe order a distant member still skips.
+    var turnsToSkip: UInt8 = 0
     private var doubt = Doubt.none
 
     package init(

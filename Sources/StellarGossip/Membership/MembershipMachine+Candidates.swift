@@ -35,7 +35,7 @@ extension MembershipMachine {
             counters.refusedMembers += 1
             return
         }
-        let candidate = Candidate(claim: claim, sequence: nextSequence(), due: now + configuration.probeTimeout)
+        let candidate = Candidate(claim: claim, sequence: nextSequence(), due: now + configuration.firstPingTimeout)
         candidates[claim.node] = candidate
         candidateNames[candidate.sequence] = claim.node
         candidateOrder.append(candidate.sequence)
@@ -68,7 +68,7 @@ extension MembershipMachine {
             }
             candidateOrder.removeFirst()
             candidateOrder.append(sequence)
-            candidate.due = now + configuration.probeTimeout
+            candidate.due = now + configuration.firstPingTimeout
             if candidate.attempts + 1 < Self.maximumAttempts {
                 candidate.attempts += 1
                 ping(candidate)

@@ -1,3 +1,5 @@
+import StellarCore
+
 /// Handles alive, suspect and dead messages (SWIM section 4.2; memberlist, `state.go`). Their order of precedence is:
 ///
 ///     alive(i) < suspect(i) < dead(i) < alive(i + 1)
@@ -163,7 +165,8 @@ extension MembershipMachine {
             from: claim.from,
             start: now,
             nodes: presentCount,
-            configuration: configuration
+            configuration: configuration,
+            delay: member.distance.delay
         )
         member.incarnation = claim.incarnation
         member.state = .suspect

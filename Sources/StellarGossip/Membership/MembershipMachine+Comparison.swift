@@ -11,10 +11,14 @@ extension MembershipMachine {
         var due: GossipTime
     }
 
+    func isComparisonDue(now: GossipTime) -> Bool {
+        // Two intervals, so that the acknowledgement has at least one to arrive.
+        needsComparison && nextPushPull - now <= configuration.probeInterval * 2
+    }
+
     /// Returns the comparison for a probe that starts now, or nil if none is due.
     mutating func startComparison(now: GossipTime) -> Comparison? {
-        // Two intervals, so that the acknowledgement has at least one to arrive.
-        guard needsComparison, nextPushPull - now <= configuration.probeInterval * 2 else { return nil }
+        guard isComparisonDue(now: now) else { return nil }
         needsComparison = false
         return Comparison(view: viewChecksum, due: nextPushPull)
     }

@@ -44,7 +44,7 @@ extension MembershipMachine {
             claim: claim,
             holderSequence: holderPing.sequence,
             newcomerSequence: newcomerPing.sequence,
-            end: now + configuration.probeTimeout,
+            end: now + configuration.firstPingTimeout,
             holderAnswered: slot == ownSlot
         )
         let newcomer = GossipEndpoint(address: claim.address, port: claim.port)

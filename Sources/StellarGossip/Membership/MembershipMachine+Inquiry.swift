@@ -1,3 +1,5 @@
+import StellarCore
+
 /// Fast failure detection, an extension to SWIM.
 ///
 /// A SWIM suspicion lasts several probe intervals, because a missing acknowledgement may also mean that this node is
@@ -53,13 +55,14 @@ extension MembershipMachine {
     mutating func startInquiry(of probe: Probe, now: GossipTime, using random: inout some RandomNumberGenerator) {
         let target = self[probe.slot]
         guard inquiry == nil, target.state == .suspect else { return }
+        let duration = configuration.probeInterval + target.distance.delay * 4
         var started = Inquiry(
             slot: probe.slot,
             name: target.name,
             incarnation: target.incarnation,
             sequence: nextSequence(),
-            middle: now + configuration.probeInterval / 2,
-            end: now + configuration.probeInterval
+            middle: now + duration / 2,
+            end: now + duration
         )
         ping(target, started)
         started.evidence.expectedNacks = requestPings(

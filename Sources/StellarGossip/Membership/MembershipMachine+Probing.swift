@@ -1,3 +1,5 @@
+import StellarCore
+
 /// Failure detection by round-robin probing (SWIM section 3.1).
 extension MembershipMachine {
     /// The probe of one node.
@@ -29,15 +31,40 @@ extension MembershipMachine {
 
     mutating func startProbe(now: GossipTime, using random: inout some RandomNumberGenerator) {
         nextProbe = now + configuration.probeInterval
-        guard let slot = nextDoubted() ?? nextToProbe(now: now, using: &random) else { return }
+        if let slot = nextDoubted() { return startProbe(of: slot, now: now) }
+        guard let slot = nextToProbe(now: now, using: &random) else { return }
+        if self[slot].distance.isDistant, self[slot].state == .alive, !isComparisonDue(now: now) {
+            guard self[slot].turnsToSkip == 0 else {
+                self[slot].turnsToSkip -= 1
+                return
+            }
+            self[slot].turnsToSkip = UInt8.random(in: Self.skippedTurns, using: &random)
+        }
         startProbe(of: slot, now: now)
+    }
+
+    /// A distant member is probed in every fourth round on average, because its link may be metered. The number is random
+    /// so that the nodes do not all skip the same rounds.
+    private static let skippedTurns: ClosedRange<UInt8> = 1...5
+
+    /// Takes a sample from an acknowledgement, even a late one, unless it came through a helper.
+    mutating func measureDistance(_ ack: Acknowledgement, from source: GossipEndpoint, now: GossipTime) {
+        guard configuration.measuresDistance else { return }
+        guard let answered = probe?.sequence == ack.sequence ? probe : overdueProbe, answered.sequence == ack.sequence,
+            let target = slots[answered.slot], target.name == answered.name,
+            !answered.isIndirect || target.endpoint.isSame(as: source)
+        else { return }
+        if answered.isIndirect { overdueProbe = nil }
+        slots[answered.slot]?.distance.add(now - answered.sent)
     }
 
     /// Pings one node.
     mutating func startProbe(of slot: Int, now: GossipTime) {
         nextProbe = now + configuration.probeInterval
         let member = self[slot]
-        let interval = awareness.scale(configuration.probeInterval)
+        // Two round trips for the direct ping, and two for a ping through a helper or over TCP.
+        let delay = member.distance.delay
+        let interval = awareness.scale(configuration.probeInterval) + delay * 4
         let timeout = member.roundTrip?.timeout(limit: configuration.probeTimeout) ?? configuration.probeTimeout
         let comparison = startComparison(now: now)
         var ping = ownPing(to: member.name)
@@ -47,7 +74,7 @@ extension MembershipMachine {
             name: member.name,
             sequence: ping.sequence,
             sent: now,
-            indirect: now + min(timeout, interval),
+            indirect: now + min(timeout + delay * 2, interval),
             end: now + interval,
             comparison: comparison
         )
@@ -124,6 +151,7 @@ extension MembershipMachine {
             effects.append(.pingOnStream(ping, to: target.endpoint, deadline: current.end))
         }
         probe = current
+        overdueProbe = current
     }
 
     /// Asks several helpers to ping a member.
@@ -178,6 +206,8 @@ extension MembershipMachine {
             return
         }
         counters.failedProbes += 1
+        // If the uplink has failed, the other distant members are unreachable too.
+        if target.distance.isDistant { for slot in order { slots[slot]?.turnsToSkip = 0 } }
         let (evidence, isHealthy) = (current.evidence, awareness.score == 0)
         // Missing nacks point to a problem with this node's network, not the target's.
         awareness.apply(evidence.expectedNacks > 0 ? evidence.expectedNacks - evidence.nacks : 1)
@@ -221,13 +251,16 @@ extension MembershipMachine {
             return
         }
         let ping = ownPing(to: request.node)
+        let delay = member(named: request.node)?.distance.delay ?? .zero
+        let end = now + (relayTimeout + delay)
         relays[ping.sequence] = Relay(
             sequence: request.sequence,
             requester: Self.replyTo(request.sourceAddress, request.sourcePort, source),
             wantsNack: request.wantsNack,
-            end: now + relayTimeout
+            end: end
         )
-        relayOrder.append(ping.sequence)
+        let previous = relayOrder.lastIndex { (relays[$0]?.end ?? end) <= end }
+        relayOrder.insert(ping.sequence, at: (previous ?? -1) + 1)
         let target = GossipEndpoint(address: request.target, port: request.port)
         send([ping.encoded()], to: target, hasChecksum: false)
     }

@@ -21,6 +21,7 @@ extension MembershipMachine {
         relays = [:]
         relayOrder = []
         inquiry = nil
+        overdueProbe = nil
         nextProbe = now
         nextGossip = now
         nextPushPull = now

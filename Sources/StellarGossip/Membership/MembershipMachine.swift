@@ -58,6 +58,8 @@ package struct MembershipMachine: Sendable {
     var userQueue: BroadcastQueue
     var sequence: UInt32 = 0
     var probe: Probe?
+    /// The last probe whose direct ping timed out. A late acknowledgement still shows how far away the node is.
+    var overdueProbe: Probe?
     var inquiry: Inquiry?
     /// Members to be probed first, see ``doubt(_:now:)``.
     var doubted: [String] = []
@@ -232,7 +234,9 @@ package struct MembershipMachine: Sendable {
             acknowledge(ping, from: source, now: now)
             receivePing(of: ping.sourceNode, from: source, now: now, using: &random)
         case .indirectPing(let request): relay(request, from: source, now: now)
-        case .acknowledgement(let ack): receive(ack, now: now, using: &random)
+        case .acknowledgement(let ack):
+            measureDistance(ack, from: source, now: now)
+            receive(ack, now: now, using: &random)
         case .negativeAcknowledgement(let nack): receive(nack, now: now)
         case .alive(let claim): receive(claim, now: now, using: &random)
         case .suspect(let claim): receive(claim, now: now)

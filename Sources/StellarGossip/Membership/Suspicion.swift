@@ -15,14 +15,15 @@ struct Suspicion: Sendable, Hashable {
         from: String,
         start: GossipTime,
         nodes: Int,
-        configuration: GossipTiming
+        configuration: GossipTiming,
+        delay: Duration = .zero
     ) {
         let wanted = configuration.suspicionMultiplier - 2
         expected = nodes - 2 < wanted ? 0 : max(wanted, 0)
         minimum = Formulas.suspicionTimeout(
             multiplier: configuration.suspicionMultiplier,
             nodes: nodes,
-            interval: configuration.probeInterval
+            interval: configuration.probeInterval + delay * 2
         )
         maximum = minimum * configuration.suspicionMaximumMultiplier
         accusers = [from]

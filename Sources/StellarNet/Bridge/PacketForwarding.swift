@@ -16,6 +16,10 @@ enum PacketForwarding {
             try FileSystem.replace(record, with: Array(names.sorted().joined(separator: "\n").utf8))
             try FileSystem.write("1\n", to: path)
         }
+        return recordedInterfaces(in: record)
+    }
+
+    static func recordedInterfaces(in record: String) -> [String] {
         let recorded = ((try? FileSystem.read(record)) ?? "").split(separator: "\n").map(String.init)
         // iptables gives other characters a special meaning.
         return recorded.filter { $0.allSatisfy { $0.isLetter || $0.isNumber || "._-".contains($0) } }

@@ -10,6 +10,8 @@ struct Firewall: Sendable {
     private static let attempts = 3
 
     var rules: NodeFirewall
+    /// Whether to use `ip6tables`, which is in the same directory.
+    var isIPv6 = false
 
     /// Adds any missing rules and returns whether it changed anything.
     @discardableResult
@@ -24,7 +26,7 @@ struct Firewall: Sendable {
     }
 
     @discardableResult
-    private func apply(_ plan: (FirewallTables) -> [NodeFirewall.Change]) async throws -> Bool {
+    func apply(_ plan: (FirewallTables) -> [NodeFirewall.Change]) async throws -> Bool {
         var attempt = 1
         while true {
             let changes = plan(FirewallTables(try await run("-save", [], input: "")))
@@ -46,7 +48,8 @@ struct Firewall: Sendable {
     }
 
     private func run(_ suffix: String, _ arguments: [String], input: String) async throws -> String {
-        let program = try await BlockingThreads.run { try HostPrograms.requireIptables() + suffix }
+        let iptables = try await BlockingThreads.run { try HostPrograms.requireIptables() }
+        let program = (isIPv6 ? iptables.replacing("iptables", with: "ip6tables") : iptables) + suffix
         let command = ([program] + arguments).joined(separator: " ")
         return try await HostPrograms.run(program, arguments, input: input, command: command)
     }

@@ -12,6 +12,23 @@ extension NodeFirewall {
         )
     }
 
+    /// Lets other nodes reach this one inside WireGuard, and relay through it, on a host that drops traffic by default.
+    var tunnelChain: FirewallChain {
+        let device = Overlay(bridge: bridge).wireguardName
+        return FirewallChain(
+            name: "\(chain)-tun",
+            rules: guards.isEncrypted ? ["-j ACCEPT"] : [],
+            jumps: [
+                .init(builtin: "INPUT", condition: "-s \(IPv4Subnet.tunnels) -i \(device)", position: 1),
+                .init(
+                    builtin: "FORWARD",
+                    condition: "-i \(device) -o \(device) -m conntrack ! --ctstate DNAT",
+                    position: 1
+                ),
+            ]
+        )
+    }
+
     /// Drops the forwarded traffic that Stellar made possible but does not need: connections from outside the cluster to
     /// unpublished container ports, and connections through this host to its other networks.
     ///

@@ -83,7 +83,7 @@ struct NodeFirewall: Sendable, Hashable {
     /// Returns the changes that turn the current rules into the desired ones.
     func changes(from saved: FirewallTables) -> [Change] {
         let unserved = services.map { [unservedChain($0)] } ?? []
-        let filters = portGuards + [dnsChain, forwardChain, unreachableChain] + unserved
+        let filters = portGuards + [dnsChain, tunnelChain, forwardChain, unreachableChain] + unserved
         let ports = filters.flatMap { $0.steps(from: saved.filter) }
         let sizes = FirewallChain(name: chain, rules: segmentSizes, jumps: [.init(builtin: "FORWARD")])
         let mangle = sizes.steps(from: saved.mangle)
@@ -118,7 +118,9 @@ struct NodeFirewall: Sendable, Hashable {
     func removal(from saved: FirewallTables) -> String? {
         let names =
             [""]
-            + ["own", "api", "pub", "src", "lo", "wg", "dns", "fwd", "out", "svc", "self", "host"].map { "-\($0)" }
+            + ["own", "api", "pub", "src", "lo", "wg", "tun", "dns", "fwd", "out", "svc", "self", "host"].map {
+                "-\($0)"
+            }
         let tables = [("nat", saved.nat), ("filter", saved.filter), ("mangle", saved.mangle)]
         let sections = tables.compactMap { name, table -> String? in
             let steps = names.flatMap { FirewallChain.removal(of: chain + $0, from: table) }
@@ -127,7 +129,7 @@ struct NodeFirewall: Sendable, Hashable {
         return sections.isEmpty ? nil : sections.joined()
     }
 
-    private static func section(_ table: String, _ steps: [String]) -> String {
+    static func section(_ table: String, _ steps: [String]) -> String {
         "*\(table)\n" + steps.map { "\($0)\n" }.joined() + "COMMIT\n"
     }
 }

@@ -21,6 +21,8 @@ package struct NodeGuards: Sendable, Hashable {
     package var own: GuardedHost?
     /// The blocked ports of the other nodes.
     package var others: [GuardedHost]
+    /// The API port at each address that a node reports. The IPv6 rules guard these addresses.
+    package var apiPorts: [String: UInt16] = [:]
     /// The subnets of the other nodes, including those without a route.
     package var otherSubnets: [IPv4Subnet]
     /// The host's own networks inside the cluster network. Their hosts are not containers, even if another node claimed
@@ -98,7 +100,10 @@ extension NodeFirewall {
 
     var sourceGuard: FirewallChain {
         // `wg-+` also matches the tunnel of another daemon on this host.
-        let trusted = ["wg-+", bridge, "lo"].map { "-i \($0) -j RETURN" } + exceptions
+        let fromNodes = ["wg-+", "lo"].map { "-i \($0) -j RETURN" }
+        // Only nodes may use tunnel addresses, because the host's own firewall does not apply to them.
+        let tunnels = ["-s", "-d"].map { "\($0) \(IPv4Subnet.tunnels) -j DROP" }
+        let trusted = fromNodes + tunnels + ["-i \(bridge) -j RETURN"] + exceptions
         let forged = IPv4Subnet.merged(guards.otherSubnets + [subnet]).map { "-s \($0) -j DROP" }
         return FirewallChain(
             name: "\(chain)-wg",

@@ -21,12 +21,10 @@ extension Overlay {
                 try setUp(device, port: tunnel.port, in: &session)
             }
             return (device, mtu, isReplaced || isNew || isChanged)
-        case .wireguard:
+        case .wireguard(let carrierMTU):
             let isReplaced = try removeDevice(vxlanName, in: &session)
-            guard let device = try device(named: wireguardName, in: &session) else {
-                throw StellarError(.internalError, "interface \(wireguardName) was removed; it will be recreated")
-            }
-            let mtu = try carrierMTU(plan, local: nil, in: &session) - WireGuardTunnel.overheadBytes
+            let device = try wireGuardDevice(in: &session)
+            let mtu = max(min(carrierMTU ?? .max, Self.ordinaryMTU), Self.minimumCarrierMTU) - Self.wireGuardOverhead
             let isChanged = try set(device, mtu: mtu, in: &session) { try $0.setUp(device) }
             return (device, mtu, isReplaced || isChanged)
         }
@@ -94,16 +92,16 @@ extension Overlay {
     /// Returns the largest packet size that reaches every other node: the minimum MTU of the outgoing interfaces, their
     /// routes and the other hosts. With no other nodes, returns the MTU of the interface with this host's address.
     ///
-    /// - Parameter local: The required source address, or nil for any.
+    /// - Parameter local: The required source address.
     private func carrierMTU(
         _ plan: OverlayPlan,
-        local: IPv4Address?,
+        local: IPv4Address,
         in session: inout RouteSession
     ) throws -> UInt32 {
         let links = try session.links()
         let place = try session.addresses().first { $0.address == local }
         let own = links.first { $0.index == place?.link }
-        if let local, own == nil {
+        guard let own else {
             throw StellarError(
                 .failedPrecondition,
                 "\(local) is not assigned to any interface on this host: VXLAN needs a local address "
@@ -111,7 +109,7 @@ extension Overlay {
             )
         }
         var narrowest: (mtu: UInt32, what: String)?
-        for carrier in plan.carriers {
+        for carrier in plan.hops {
             // Skip nodes that currently have no route.
             guard let route = try session.route(to: carrier.remote),
                 let link = links.first(where: { $0.index == route.link })
@@ -119,7 +117,7 @@ extension Overlay {
             let mtu = min(link.mtu, route.mtu ?? .max, carrier.mtu ?? .max)
             if mtu < narrowest?.mtu ?? .max { narrowest = (mtu, "the route to \(carrier.remote) on \(link.name)") }
         }
-        let (mtu, what) = narrowest ?? (own?.mtu ?? Self.ordinaryMTU, own?.name ?? "")
+        let (mtu, what) = narrowest ?? (own.mtu, own.name)
         guard mtu >= Self.minimumCarrierMTU else {
             throw StellarError(
                 .failedPrecondition,
@@ -130,6 +128,8 @@ extension Overlay {
         return min(mtu, Self.maximumCarrierMTU)
     }
 
+    /// The outer IPv6 (40), UDP (8) and WireGuard (16) headers, and the tag (16). Any tunnel may move to IPv6.
+    private static let wireGuardOverhead: UInt32 = 80
     /// The Ethernet MTU.
     private static let ordinaryMTU: UInt32 = 1500
     /// Leaves containers more than the 576 bytes that every IPv4 host must take (RFC 791).

@@ -15,7 +15,7 @@ extension Overlay {
     /// key was last used.
     ///
     /// - Throws: `StellarError`.
-    package func publicKey() async throws -> WireGuardKey {
+    private func publicKey() async throws -> WireGuardKey {
         var status = stat()
         let isThere = stat(keyPath, &status) == 0
         let isOfTheFuture = isThere && status.st_mtim.tv_sec > Int(HostClock.system.unixSeconds) + Self.clockTolerance
@@ -38,22 +38,50 @@ extension Overlay {
         return key
     }
 
-    /// Creates the device and sets its key, port and peers.
+    /// Creates the device if it is missing, and sets its key, port and the node's tunnel addresses.
     ///
-    /// - Returns: Whether anything changed.
-    func ensure(_ tunnel: WireGuardTunnel, after earlier: OverlayPlan?) async throws -> Bool {
+    /// - Returns: The public key.
+    /// - Throws: `StellarError`.
+    package func setUpWireGuard(for node: String, port: UInt16) async throws -> WireGuardKey {
+        let key = try await publicKey()
         if try await RouteSession.open({ try device(named: wireguardName, in: &$0) }) == nil { try await makeDevice() }
-        let state = WireGuardState(dump: try await run("wg", ["show", wireguardName, "dump"]))
-        let changes = state.changes(
-            to: tunnel,
-            ownKey: try await publicKey(),
-            keyPath: keyPath,
-            earlier: earlier?.tunnel,
-            now: Int(HostClock.system.unixSeconds)
-        )
-        guard !changes.isEmpty else { return false }
-        _ = try await run("wg", ["set", wireguardName] + changes)
-        return true
+        let state = try await wireGuardState()
+        let isOutdated = state.publicKey != key.description || state.port != port
+        if isOutdated {
+            _ = try await run("wg", ["set", wireguardName, "private-key", keyPath, "listen-port", "\(port)"])
+        }
+        let wasUp = try await RouteSession.open { session in
+            let device = try wireGuardDevice(in: &session)
+            // The first address is the source of the host's own packets.
+            let own = [IPv4Address.tunnel(of: node), .tunnelProbe(of: node)]
+            for old in try session.addresses(of: device) where !own.contains(old.address) {
+                try session.deleteAddress(old)
+            }
+            for address in own {
+                try session.addAddress(address, prefixLength: IPv4Subnet.tunnels.prefixLength, to: device)
+            }
+            if !device.isUp { try session.setUp(device) }
+            return device.isUp
+        }
+        if isOutdated || !wasUp { try await enlargeReceiveBuffer() }
+        return key
+    }
+
+    package func wireGuardState() async throws -> WireGuardState {
+        WireGuardState(dump: try await run("wg", ["show", wireguardName, "dump"]))
+    }
+
+    /// Replaces the device's peers, without interrupting those that stay the same.
+    package func setPeers(_ peers: [WireGuardPeer]) async throws {
+        let changes = try await wireGuardState().changes(to: peers)
+        if !changes.isEmpty { _ = try await run("wg", ["set", wireguardName] + changes) }
+    }
+
+    func wireGuardDevice(in session: inout RouteSession) throws -> Link {
+        guard let device = try device(named: wireguardName, in: &session) else {
+            throw StellarError(.internalError, "interface \(wireguardName) was removed; it will be recreated")
+        }
+        return device
     }
 
     private func makeDevice() async throws {
@@ -74,7 +102,7 @@ extension Overlay {
     private static let (socketAttempts, socketPause) = (50, Duration.milliseconds(20))
 
     /// See ``WireGuardProcess/enlargeReceiveBuffer()``.
-    func enlargeReceiveBuffer() async throws {
+    private func enlargeReceiveBuffer() async throws {
         let name = wireguardName
         guard try await RouteSession.open({ try device(named: name, in: &$0) })?.kind == "tun",
             let process = try await BlockingThreads.run({ WireGuardProcess(device: name) })
@@ -102,12 +130,5 @@ extension Overlay {
             input: input,
             command: "\(program) \(arguments.first ?? "")"
         )
-    }
-}
-
-extension OverlayPlan {
-    var tunnel: WireGuardTunnel? {
-        guard case .wireguard(let tunnel) = device else { return nil }
-        return tunnel
     }
 }

@@ -51,18 +51,15 @@ package struct Overlay: Sendable, Hashable {
 
     /// Applies the plan. Failures of individual routes are reported in the outcome.
     ///
-    /// - Parameter earlier: The previously applied plan, if any.
     /// - Throws: `StellarError` if the plan as a whole cannot be applied.
-    package func apply(_ plan: OverlayPlan, after earlier: OverlayPlan? = nil) async throws -> Outcome {
-        guard let tunnel = plan.tunnel else { return try await RouteSession.open { try apply(plan, in: &$0) } }
+    package func apply(_ plan: OverlayPlan) async throws -> Outcome {
         try await RouteSession.open { session in
-            let state = OverlayState(routes: try session.routes())
-            for step in state.closingSteps(to: plan) { try perform(step, in: &session) }
+            if case .wireguard = plan.device {
+                let state = OverlayState(routes: try session.routes())
+                for step in state.closingSteps(to: plan) { try perform(step, in: &session) }
+            }
+            return try apply(plan, in: &session)
         }
-        let hasNewSettings = try await ensure(tunnel, after: earlier)
-        let outcome = try await RouteSession.open { try apply(plan, in: &$0) }
-        if earlier == nil || hasNewSettings || outcome.hasChanged { try await enlargeReceiveBuffer() }
-        return outcome
     }
 
     /// Removes the routes with this source, and the devices.

@@ -12,6 +12,8 @@ package enum OverlayMode: Sendable, Hashable {
     /// - Parameter port: This node's UDP port. Other nodes may use a different one.
     case wireguard(port: UInt16)
 
+    package var isWireGuard: Bool { if case .wireguard = self { true } else { false } }
+
     /// The name in configurations.
     package var name: String {
         switch self {
@@ -29,21 +31,17 @@ package struct OverlayPeer: Sendable, Hashable {
     package var address: IPv4Address
     /// The MTU of the peer's interface in bytes, if it reports one.
     package var mtu: UInt32?
-    /// The peer's WireGuard key and port, if it has them.
-    package var tunnel: WireGuardEnd?
 
     package init(
         node: String,
         subnet: IPv4Subnet,
         address: IPv4Address,
-        mtu: UInt32? = nil,
-        tunnel: WireGuardEnd? = nil
+        mtu: UInt32? = nil
     ) {
         self.node = node
         self.subnet = subnet
         self.address = address
         self.mtu = mtu
-        self.tunnel = tunnel
     }
 }
 
@@ -93,7 +91,8 @@ package struct OverlayPlan: Sendable, Hashable {
     /// This host's end of all tunnels.
     package enum Device: Sendable, Hashable {
         case vxlan(VXLANTunnel, hardwareAddress: [UInt8])
-        case wireguard(WireGuardTunnel)
+        /// The MTU is the smallest that a node reports. ``TunnelMesh`` decides the device's peers.
+        case wireguard(carrierMTU: UInt32?)
     }
 
     /// Ordered by destination. Routes to nodes do not overlap.
@@ -126,9 +125,8 @@ package struct OverlayPlan: Sendable, Hashable {
         guard let source = subnet.gateway else { return nil }
         self.source = source
         var taken = [subnet]
-        var tunnel = WireGuardTunnel(port: 0)
         for peer in peers.sorted(by: { ($0.subnet, $0.node) < ($1.subnet, $1.node) }) {
-            guard let gateway = peer.subnet.gateway, peer.address != address || peer.tunnel != nil,
+            guard let gateway = peer.subnet.gateway, peer.address != address || mode.isWireGuard,
                 !taken.contains(where: peer.subnet.overlaps)
             else { continue }
             taken.append(peer.subnet)
@@ -153,7 +151,6 @@ package struct OverlayPlan: Sendable, Hashable {
                 )
                 hops.append(hop)
             case .wireguard:
-                guard let end = peer.tunnel, tunnel.add(peer, end) else { continue }
                 routes.append(Wanted(destination: peer.subnet, gateway: gateway, isOnDevice: true, node: peer.node))
             }
         }
@@ -169,17 +166,10 @@ package struct OverlayPlan: Sendable, Hashable {
                 VXLANTunnel(networkID: networkID, port: port, local: address),
                 hardwareAddress: Self.hardwareAddress(of: subnet)
             )
-        case .wireguard(let port):
-            (tunnel.port, tunnel.isBehindNAT) = (port, mtu == nil)
-            device = .wireguard(tunnel)
+        case .wireguard:
+            device = .wireguard(carrierMTU: (peers.map(\.mtu) + [mtu]).compactMap(\.self).min())
             closed = claimed.filter { !$0.overlaps(subnet) }.sorted()
         }
-    }
-
-    /// The remote tunnel addresses and their MTUs.
-    var carriers: [(remote: IPv4Address, mtu: UInt32?)] {
-        guard case .wireguard(let tunnel) = device else { return hops.map { ($0.remote, $0.mtu) } }
-        return tunnel.peers.map { ($0.address, $0.mtu) }
     }
 
     /// Returns a locally administered MAC address (IEEE 802) that is unique to the subnet.

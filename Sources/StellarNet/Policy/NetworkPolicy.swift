@@ -21,22 +21,27 @@ struct NetworkPolicy: Sendable, Hashable {
     var otherSubnets: [IPv4Subnet]
     /// The containers of all nodes.
     var containers: [IPv4Address: NetworkAccess]
+    /// nil if containers have no IPv6.
+    var ipv6Guards: NodeGuards?
 
     /// The chain that all tables have, by which a removal of the rules is noticed.
     static let mainChain = "from-containers"
 
     func tables(bridge: String) -> [NFTable] {
         [
-            bridgeTable(name: "bridge stellar-\(bridge)"), ipTable(name: "ip stellar-\(bridge)"),
-            portTable(name: "inet stellar-\(bridge)"),
+            addingIPv6Bindings(to: bridgeTable(name: "bridge stellar-\(bridge)")),
+            ipTable(name: "ip stellar-\(bridge)"),
+            addingIPv6Guards(to: portTable(name: "inet stellar-\(bridge)"), bridge: bridge),
         ]
     }
+
+    private static let fromTunnel = #"iifname "wg-*""#
 
     private var gateway: IPv4Address { subnet.gateway ?? subnet.network }
 
     private var groups: String { "\(subnet.network.rawValue)-\(subnet.broadcast.rawValue)" }
 
-    private var local: [IPv4Address: NetworkAccess] {
+    var local: [IPv4Address: NetworkAccess] {
         containers.filter { subnet.contains($0.key) && !$0.value.isOnHost }
     }
 
@@ -101,6 +106,11 @@ struct NetworkPolicy: Sendable, Hashable {
 
         // After iptables, which refuses connections to dead nodes and holds those to services that are starting.
         table.chains[Self.mainChain] = .init(hook: "forward priority 10", rules: forwardRules)
+        // A relay may see only part of a connection, so it cannot track it. The nodes at both ends enforce the policy.
+        table.chains["relayed"] = .init(
+            hook: "prerouting priority -300",
+            rules: IPv4Subnet.merged(otherSubnets).map { "\(Self.fromTunnel) ip daddr \($0) notrack" }
+        )
         table.chains["to-node"] = .init(
             hook: "input priority 10",
             rules: [
@@ -119,6 +129,7 @@ struct NetworkPolicy: Sendable, Hashable {
         let others = IPv4Subnet.merged(otherSubnets).map(\.description)
         let cluster = "{ \(IPv4Subnet.merged(otherSubnets + [subnet]).map(\.description).joined(separator: ", ")) }"
         let rules = [
+            "ct state untracked \(Self.fromTunnel) ip daddr != \(subnet) accept",
             "ip saddr vmap @peers",
             "ip daddr vmap @peers",
             "ip saddr @internal-only ct state invalid,untracked drop",

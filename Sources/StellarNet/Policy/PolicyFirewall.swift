@@ -5,6 +5,7 @@ actor PolicyFirewall {
     private let bridge: String
     private let lock = AsyncLock()
     private var policy: NetworkPolicy?
+    private var ipv6Guards: NodeGuards?
     /// The tables in the kernel; nil if their contents are unknown.
     private var installed: [NFTable]?
 
@@ -13,6 +14,14 @@ actor PolicyFirewall {
     func apply(_ policy: NetworkPolicy) async throws {
         try await lock.withLock {
             guard exchange(&self.policy, with: policy) != policy || installed == nil else { return }
+            try await install(policy)
+        }
+    }
+
+    /// Adds the IPv6 rules to the current policy and to all later ones.
+    func allowIPv6(guards: NodeGuards) async throws {
+        try await lock.withLock {
+            guard exchange(&ipv6Guards, with: guards) != guards, let policy else { return }
             try await install(policy)
         }
     }
@@ -48,6 +57,8 @@ actor PolicyFirewall {
     }
 
     private func install(_ policy: NetworkPolicy) async throws {
+        var policy = policy
+        policy.ipv6Guards = ipv6Guards
         let tables = policy.tables(bridge: bridge)
         let update = installed.take().map { zip(tables, $0).flatMap { $0.commands(from: $1) } }
         // An update fails if another program has changed the tables.

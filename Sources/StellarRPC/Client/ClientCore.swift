@@ -176,14 +176,21 @@ final class ClientCore: LoopMailboxReceiver {
             let session = try connection.makeSession()
             let tlsHandler = try makeTLSHandler()
             let bound = NIOLoopBound((connection, session, tlsHandler), eventLoop: eventLoop)
+            var isName = false
+            if case .tcp(let host, let port) = address {
+                isName = (try? SocketAddress(ipAddress: host, port: port)) == nil
+            }
             let bootstrap = ClientBootstrap(group: eventLoop)
                 .connectTimeout(TimeAmount(configuration.connectTimeout))
-                .channelInitializer { channel in
+                .channelInitializer { [isName] channel in
                     channel.eventLoop.makeCompletedFuture {
                         let (connection, session, tlsHandler) = bound.value
                         let pipeline = channel.pipeline.syncOperations
-                        try pipeline.addHandler(tlsHandler ?? PlaintextProbe())
-                        try pipeline.addHandler(HTTP2ChannelHandler(session: session, connection: connection))
+                        func setUp() throws {
+                            try pipeline.addHandler(tlsHandler ?? PlaintextProbe())
+                            try pipeline.addHandler(HTTP2ChannelHandler(session: session, connection: connection))
+                        }
+                        if isName { try pipeline.addHandler(DeferredSetup(setUp)) } else { try setUp() }
                     }
                 }
             let channel =

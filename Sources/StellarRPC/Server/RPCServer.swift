@@ -211,6 +211,8 @@ public final class RPCServer: Sendable {
     /// A client that has disconnected already has no address.
     private static func text(of address: SocketAddress?) -> String {
         guard let address, let host = address.ipAddress, let port = address.port else { return "unknown" }
-        return RPCAddress.tcp(host: host, port: port).description
+        // A dual-stack socket reports IPv4 addresses as IPv6 ones (RFC 4291, section 2.5.5.2).
+        let isMapped = host.hasPrefix("::ffff:") && host.utf8.contains(UInt8(ascii: "."))
+        return RPCAddress.tcp(host: isMapped ? String(host.dropFirst(7)) : host, port: port).description
     }
 }

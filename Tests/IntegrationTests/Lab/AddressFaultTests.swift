@@ -33,6 +33,12 @@ struct AddressFaultTests {
             try await third.start()
             try await cluster.seeEachOther()
             try await hasAddresses(first, [(second, other), (third, "10.77.0.55"), (new, one)])
+
+            // A running daemon follows its host to a new address.
+            try await third.move(to: "10.77.0.56")
+            try await eventually("the new address is in use") {
+                try await first.listed().contains { $0.node.gossip_address == "10.77.0.56:7946" } ? true : nil
+            }
         }
     }
 

@@ -17,8 +17,12 @@ struct ComposeDirectory {
 
     /// Adds a line to a file, after each line that equals `anchor`.
     func insert(_ line: String, after anchor: String, in file: String = "compose.yaml") throws {
+        try replace("\n\(anchor)\n", with: "\n\(anchor)\n\(line)\n", in: file)
+    }
+
+    func replace(_ old: String, with new: String, in file: String = "compose.yaml") throws {
         let text = try String(contentsOfFile: "\(path)/\(file)", encoding: .utf8)
-        let edited = text.replacing("\n\(anchor)\n", with: "\n\(anchor)\n\(line)\n")
+        let edited = text.replacing(old, with: new)
         try #require(edited != text)
         try TemporaryDirectory.write(edited.utf8, to: "\(path)/\(file)")
     }

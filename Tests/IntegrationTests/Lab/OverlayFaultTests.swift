@@ -73,7 +73,7 @@ struct OverlayFaultTests {
             for node in [first, second] { try await send(node, to: cluster.nodes) }
             try await reachEachOther([first, second], "at first")
             let interface = try await first.exec("\(first.name).main.0", "cat", "/sys/class/net/eth0/mtu")
-            #expect(interface.output == "1440\n", "\(interface)")
+            #expect(interface.output == "1420\n", "\(interface)")
 
             try await third.start()
             try await third.holdsASubnet()

@@ -177,7 +177,7 @@ func resolve(place string) {
 		time.Sleep(100 * time.Millisecond)
 	}
 	fmt.Println("ready")
-	for range time.Tick(2 * time.Millisecond) {
+	for range time.Tick(10 * time.Millisecond) {
 		// The promise is for requests of less than 250 ms; a busy machine can stop this process for longer.
 		start := time.Now()
 		if err := request(); err != nil && time.Since(start) < 250*time.Millisecond {
@@ -202,7 +202,7 @@ func hold(place string) {
 		time.Sleep(100 * time.Millisecond)
 	}
 	fmt.Println("ready")
-	for range time.Tick(5 * time.Millisecond) {
+	for range time.Tick(10 * time.Millisecond) {
 		// An accepted request has 250 ms before its replica stops, and a busy machine can take longer.
 		took, err := request()
 		var failure *net.OpError

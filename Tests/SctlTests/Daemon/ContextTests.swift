@@ -24,6 +24,14 @@ struct ContextTests {
     @Test(arguments: ["ssh://-oProxyCommand=x", "ssh://", "ssh://a b", "ssh://h:99999", "root@h"])
     func noHosts(text: String) { #expect(SSHHost(text) == nil) }
 
+    @Test(arguments: [
+        ("127.0.0.1:9000", false, "sctl login"), ("127.0.0.1:9000", true, "sudo"), ("a.test:9000", true, "firewall"),
+    ])
+    func adviceFitsTheMachine(address: String, isNode: Bool, expected: String) {
+        let advice = Failure.connectionAdvice(for: address, needsSudo: isNode, isNode: isNode)
+        #expect(advice.contains(expected) && !advice.contains("stellar server"))
+    }
+
     /// Runs a shell script with a temporary home directory. `$0` is sctl, and `$1` is a daemon's address.
     private func shell(_ lines: String) async throws -> ChildProcess.Result {
         var result: ChildProcess.Result?

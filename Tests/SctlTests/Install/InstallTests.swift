@@ -23,19 +23,49 @@ struct InstallTests {
 
     @Test(arguments: [
         ("10.0.0.2/24", ["10.0.0.1", "10.0.0.3"], true), ("10.0.0.2/24", ["10.0.0.1", "10.0.1.1"], false),
+        ("10.0.0.2/24", ["10.0.0.2"], false),
         ("10.0.0.2/32", ["10.0.0.1"], false), ("203.0.113.2/24", ["203.0.113.1"], false),
     ])
     func usesWireGuardUnlessNodesSharePrivateNetwork(link: String, others: [String], isShared: Bool) throws {
-        let host = try host("link=\(link)")
-        let own = try #require(host.localAddress)
-        #expect(host.sharesPrivateLink(own, with: others.compactMap { IPv4Address($0) }) == isShared)
+        let address = try host("link=\(link) eth0").network.privateAddress(inSubnetOf: others)
+        #expect((address != nil) == isShared)
+    }
+
+    @Test(arguments: [
+        ("10.0.0.2/24 eth1", "10.0.0.2:7946"), ("172.17.0.1/16 docker0", nil), ("10.19.0.5/16 eth0", nil),
+    ])
+    func writesOnlyAnAddressThatTheDaemonWouldNotDetect(link: String, written: String?) throws {
+        let facts = try host("source=203.0.113.7\nlink=203.0.113.7/24 eth0\nlink=\(link)")
+        var configuration = facts.configuration
+        configuration.setAddress(facts.network.preferred, isChosen: false, on: facts.network)
+        #expect(configuration["GRPCAddress"] == "0.0.0.0:9000")
+        #expect(configuration["AdvertiseAddress"] == written)
+        #expect(configuration["ClusterAddress"] == written)
+    }
+
+    @Test func findsPublicAddresses() {
+        let links = ["2001:db8::7/64 a", "fd00::7/64 a", "100.64.0.7/10 b", "10.0.0.7/8 c", "192.0.2.7/24 d"]
+        #expect(ServerNetwork(links: links, source: nil).publicAddresses == ["192.0.2.7", "2001:db8::7"])
+    }
+
+    @Test func probeNeedsAllPortsAtOneAddress() {
+        var probe = PortProbe(ports: PortProbe.tunnel, addresses: ["10.0.0.1", "2001:db8::1"])
+        probe.received = ["2001:db8::1 9000/tcp"]
+        #expect(probe.problem(from: "b", to: "a") == "b cannot reach a (2001:db8::1) on 51820/udp")
+        probe.received.append("2001:db8::1 51820/udp")
+        #expect(probe.openAddress == "2001:db8::1")
+    }
+
+    @Test(arguments: [("port 22", "shop"), ("port 2222", "[shop]:2222"), ("port 2222\nhostkeyalias pi", "pi")])
+    func findsTheNameOfTheKnownHostKey(settings: String, name: String) {
+        #expect(SSHSettings(text: "hostname shop\n\(settings)").hostKeyName == name)
     }
 
     @Test func rejectsSSHAddressOfDifferentMachine() throws {
-        let host = try host("hostname=web-1\nlink=10.0.0.2/24")
-        try host.checkIsNode("web-1", at: "10.0.0.2:9000")
-        #expect(throws: Failure.self) { try host.checkIsNode("web-2", at: "10.0.0.2:9000") }
-        #expect(throws: Failure.self) { try host.checkIsNode("web-1", at: "10.0.0.22:9000") }
+        let host = try host("hostname=web-1\ncluster=abc")
+        try host.checkIsNode("web-1", of: "abc")
+        #expect(throws: Failure.self) { try host.checkIsNode("web-2", of: "abc") }
+        #expect(throws: Failure.self) { try host.checkIsNode("web-1", of: "def") }
     }
 
     @Test func newNodeInheritsOnlyClusterWideSettings() throws {

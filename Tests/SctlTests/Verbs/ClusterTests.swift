@@ -59,6 +59,17 @@ struct ClusterTests {
         #expect(!Self.absent(status).jsonText().contains("\"health\""))
     }
 
+    @Test func nodesShowHostAddressesAndConnections() {
+        var node = Self.nodes[0]
+        node.node.address = "248.0.0.2:9000"
+        node.node.localAddresses = ["192.168.1.5"]
+        node.node.apiPort = 9000
+        node.node.connection = "via hub"
+        for text in [ClusterNodes.table([node], now: 1000), node.jsonText()] {
+            #expect(text.contains("192.168.1.5:9000") && text.contains("via hub") && !text.contains("248."))
+        }
+    }
+
     @Test("nodes: a duplicate name is reported")
     func conflict() {
         var nodes = Self.nodes

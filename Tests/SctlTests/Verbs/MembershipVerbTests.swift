@@ -52,6 +52,7 @@ struct MembershipVerbTests {
         try await ScriptedDaemon.with { daemon in
             [
                 daemon.lists(nodes: ["a": "alive", "b": status]),
+                daemon.accepts(StellarMethods.Cluster.checkRemoval, ClusterCheckRemovalRequest.self),
                 daemon.unary(StellarMethods.Cluster.schedule) { (_: ClusterScheduleRequest) in
                     ClusterScheduleResponse.with { $0.replicas = status == "left" ? [.init()] : [] }
                 },
@@ -68,6 +69,31 @@ struct MembershipVerbTests {
                 transcript.error.contains(status == "left" ? "cannot be drained" : "still has the volumes shop.data")
             )
         }
+    }
+
+    @Test func obstaclesStopARemovalBeforeTheDrain() async throws {
+        try await ScriptedDaemon.with { daemon in
+            [
+                daemon.lists(nodes: ["a": "alive", "b": "alive"]),
+                daemon.unary(StellarMethods.Cluster.checkRemoval) { (_: ClusterCheckRemovalRequest) in
+                    ClusterCheckRemovalResponse.with { $0.obstacles = ["shop.example points only to b"] }
+                },
+            ]
+        } _: { address, _ in
+            let transcript = Transcript()
+            #expect(await transcript.sctl("-a", address, "node", "remove", "b") == .conflict)
+            #expect(transcript.error.contains("points only to b") && transcript.error.contains("--force"))
+        }
+    }
+
+    @Test func theLastRelayIsNeeded() {
+        var nodes = ["home", "hub", "shop"].map { name in ClusterNode.with { $0.id = name } }
+        nodes[1].publicAddresses = ["203.0.113.1"]
+        #expect(NodeRemove.stranded(without: nodes[1], among: nodes).isEmpty)
+        nodes[2].connection = "via hub"
+        #expect(NodeRemove.stranded(without: nodes[1], among: nodes) == ["shop"])
+        nodes[0].publicAddresses = ["203.0.113.2"]
+        #expect(NodeRemove.stranded(without: nodes[1], among: nodes).isEmpty)
     }
 
     /// Services pinned to the lost node are unpinned, and one failing app does not block the others.

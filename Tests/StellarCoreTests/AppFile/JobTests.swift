@@ -33,6 +33,7 @@ struct JobTests {
         (#""replicas": 2"#, #""job": {}, "replicas": 2"#, "one run at a time"),
         (#""replicas": 2"#, #""job": {}, "restart": "on-failure""#, #"use "retries""#),
         (#""replicas": 2"#, #""job": {"schedule": "61 * * * *"}"#, "job.schedule"),
+        (#""replicas": 2"#, #""job": {"schedule": "@addresses", "retries": 1}"#, "until it succeeds"),
         (#""replicas": 2"#, #""job": {"schedule": "@daily", "timezone": "../x"}"#, "invalid time zone"),
         (#""replicas": 2"#, #""job": null"#, "has no value"),
         (#""replicas": 2"#, #""pre_start": [{"user": "root"}]"#, "must be a command"),

@@ -152,9 +152,6 @@ struct OverlayPlanTests {
     func stepsConvergeOnPlan(seed: UInt64) throws {
         var generator = SplitMix64(seed: seed)
         let device = try #require(try Self.device())
-        let keys = (0..<12).compactMap {
-            WireGuardKey(String(repeating: Character("\($0 % 10)"), count: 42) + "\($0 / 10 * 4)=")
-        }
         func somePeers() -> [OverlayPeer] {
             (1..<12).filter { _ in Bool.random(using: &generator) }.compactMap { index in
                 let network = IPv4Address(172, 16, UInt8(index * 4), 0)
@@ -163,8 +160,7 @@ struct OverlayPlanTests {
                     OverlayPeer(
                         node: "n\(index)",
                         subnet: $0,
-                        address: IPv4Address(10, 0, 0, host),
-                        tunnel: WireGuardEnd(key: keys[index], port: 51820)
+                        address: IPv4Address(10, 0, 0, host)
                     )
                 }
             }

@@ -9,47 +9,27 @@ struct WireGuardTests {
         "cIC+l5ijK9dq5lwk0N8gYoM+zmt1c35kP5NTqhd+eHs=",
     ]
 
-    private func key(_ index: Int) throws -> WireGuardKey { try #require(WireGuardKey(Self.keys[index])) }
-
-    private func peer(_ index: Int, at host: UInt8) throws -> OverlayPeer {
-        OverlayPeer(
-            node: "n\(index)",
-            subnet: try #require(IPv4Subnet("172.16.\(index * 4).0/22")),
-            address: IPv4Address(10, 0, 0, host),
-            tunnel: WireGuardEnd(key: try key(index), port: 51820)
+    private func plan(_ mode: OverlayMode = .wireguard(port: 51820), claimed: [String] = []) throws -> OverlayPlan {
+        let subnet = try #require(IPv4Subnet("172.16.0.0/22"))
+        let others = claimed.compactMap { IPv4Subnet($0) }
+        return try #require(
+            OverlayPlan(mode, subnet: subnet, address: IPv4Address(10, 0, 0, 1), peers: [], claimed: others)
         )
     }
 
-    private func plan(_ peers: [OverlayPeer], claimed: [String] = [], mtu: UInt32? = 1500) throws -> OverlayPlan {
-        let plan = OverlayPlan(
-            .wireguard(port: 51820),
-            subnet: try #require(IPv4Subnet("172.16.0.0/22")),
-            address: IPv4Address(10, 0, 0, 1),
-            mtu: mtu,
-            peers: peers,
-            claimed: claimed.compactMap { IPv4Subnet($0) }
+    /// The arguments for `wg set`, for a device whose peer has this endpoint, or that has no peer.
+    private func changes(from endpoint: String?, answers: Bool) throws -> String {
+        let line = endpoint.map { "\(Self.keys[1])\t(none)\t\($0)\t248.0.0.2/32,172.16.4.0/22\t9\t1\t1\toff\n" }
+        let state = WireGuardState(dump: "private\t\(Self.keys[0])\t51820\toff\n" + (line ?? ""))
+        #expect(state.changes(to: []) == (endpoint == nil ? [] : ["peer", Self.keys[1], "remove"]))
+        let key = try #require(WireGuardKey(Self.keys[1]))
+        let peer = WireGuardPeer(
+            key: key,
+            endpoint: "10.0.0.2:51820",
+            answers: answers,
+            networks: ["172.16.4.0/22", "248.0.0.2/32"]
         )
-        return try #require(plan)
-    }
-
-    private func changes(_ dump: String, _ plan: OverlayPlan, after earlier: OverlayPlan? = nil) throws -> String {
-        let arguments = WireGuardState(dump: dump).changes(
-            to: try #require(plan.tunnel),
-            ownKey: try key(0),
-            keyPath: "/key",
-            earlier: earlier?.tunnel,
-            now: 1_000_000
-        )
-        return arguments.joined(separator: " ")
-    }
-
-    /// The lines that wg(8) prints for a device that has all settings, with a handshake some seconds ago.
-    private func dump(endpoint: String, secondsAgo: Int) -> String {
-        """
-        private\t\(Self.keys[0])\t51820\toff
-        \(Self.keys[1])\t(none)\t\(endpoint)\t172.16.4.0/22\t\(1_000_000 - secondsAgo)\t1\t1\toff
-
-        """
+        return state.changes(to: [peer]).dropFirst(2).joined(separator: " ")
     }
 
     @Test func rejectsMalformedWireGuardKeys() {
@@ -64,60 +44,28 @@ struct WireGuardTests {
         }
     }
 
-    @Test func newDeviceIsFullyConfigured() throws {
-        let plan = try plan([try peer(1, at: 2)])
+    @Test func onlyAPeerThatAnswersKeepsItsLearnedEndpoint() throws {
         #expect(
-            try changes("(none)\t(none)\t0\toff\n", plan)
-                == "private-key /key listen-port 51820 peer \(Self.keys[1]) endpoint 10.0.0.2:51820 allowed-ips 172.16.4.0/22"
+            try changes(from: nil, answers: true) == "endpoint 10.0.0.2:51820 allowed-ips 172.16.4.0/22,248.0.0.2/32"
         )
-        #expect(try changes(dump(endpoint: "10.0.0.2:51820", secondsAgo: 9), plan) == "")
-        #expect(
-            try changes(dump(endpoint: "10.0.0.2:51820", secondsAgo: 9), self.plan([])) == "peer \(Self.keys[1]) remove"
-        )
+        #expect(try changes(from: "10.0.0.2:51820", answers: false) == "")
+        #expect(try changes(from: "198.51.100.7:4242", answers: true) == "")
+        #expect(try changes(from: "198.51.100.7:4242", answers: false) == "endpoint 10.0.0.2:51820")
     }
 
-    /// The device follows a peer whose packets come from elsewhere, as behind a NAT. The daemon leaves that alone while the peer
-    /// answers, and corrects it when the peer itself says that it moved.
-    @Test func aPeerThatAnswersKeepsItsEndpoint() throws {
-        let plan = try plan([try peer(1, at: 2)])
-        let back = "peer \(Self.keys[1]) endpoint 10.0.0.2:51820"
-        #expect(try changes(dump(endpoint: "198.51.100.7:4242", secondsAgo: 60), plan) == "")
-        #expect(try changes(dump(endpoint: "198.51.100.7:4242", secondsAgo: 600), plan) == back)
-        let earlier = try self.plan([try peer(1, at: 9)])
-        #expect(try changes(dump(endpoint: "10.0.0.9:51820", secondsAgo: 1), plan, after: earlier) == back)
-    }
-
-    @Test func sendsKeepalivesBehindNAT() throws {
-        let plan = try plan([try peer(1, at: 2)], mtu: nil)
-        #expect(
-            try changes(dump(endpoint: "10.0.0.2:51820", secondsAgo: 9), plan)
-                == "peer \(Self.keys[1]) persistent-keepalive 25"
-        )
-    }
-
-    /// A node with a missing or duplicate key gets no tunnel, but its subnet is still made unreachable.
-    @Test func withoutATunnelThereIsNoRoute() throws {
-        var (plain, copy) = (try peer(2, at: 3), try peer(3 - 1, at: 4))
-        plain.tunnel = nil
-        copy.subnet = try #require(IPv4Subnet("172.16.12.0/22"))
-        copy.tunnel = WireGuardEnd(key: try key(1), port: 51820)
-        let claimed = ["172.16.4.0/22", "172.16.8.0/22", "172.16.12.0/22", "172.16.16.0/22"]
-        let plan = try plan([try peer(1, at: 2), plain, copy], claimed: claimed)
-        #expect(plan.routes.map(\.destination.description) == ["172.16.4.0/22"])
-        #expect(plan.closed.map(\.description) == claimed)
-        #expect(plan.tunnel?.peers.count == 1)
-        let steps = OverlayState().closingSteps(to: plan)
-        #expect(steps.count == 4)
-        // A subnet that was given up stays closed in this mode, and in no other.
+    @Test func subnetsWithoutARouteAreUnreachable() throws {
+        let steps = OverlayState().closingSteps(to: try plan(claimed: ["172.16.4.0/22", "172.16.8.0/22"]))
         let closed = steps.compactMap { if case .setRoute(let route, _) = $0 { route } else { nil } }
-        #expect(OverlayState(routes: closed).closingSteps(to: try self.plan([])) == [])
-        let open = OverlayPlan(
-            .routes,
-            subnet: try #require(IPv4Subnet("172.16.0.0/22")),
-            address: plan.source,
-            peers: []
-        )
-        #expect(OverlayState(routes: closed).closingSteps(to: try #require(open)).count == 4)
+        #expect(closed.map(\.destination.description) == ["172.16.4.0/22", "172.16.8.0/22"])
+        // A subnet that was given up stays closed in this mode, and in no other.
+        #expect(OverlayState(routes: closed).closingSteps(to: try plan()) == [])
+        #expect(OverlayState(routes: closed).closingSteps(to: try plan(.routes)).count == 2)
+    }
+
+    @Test func truncatedEchoesAreIgnored() {
+        let reply: [UInt8] = [0x45] + Array(repeating: 0, count: 11) + [248, 0, 0, 3, 248, 0, 0, 5, 0]
+        #expect(TunnelPinger.Echo(packet: reply)?.source == IPv4Address(248, 0, 0, 3))
+        #expect(reply.indices.allSatisfy { TunnelPinger.Echo(packet: Array(reply[..<$0])) == nil })
     }
 
     @Test func setuidProcessReportsRealUser() {

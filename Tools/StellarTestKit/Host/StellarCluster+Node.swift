@@ -92,7 +92,7 @@ extension StellarCluster {
             state.withLock { $0.registryHosts = folder }
         }
 
-        /// Gives the host another address. Its daemon must be stopped.
+        /// Gives the host another address.
         package func move(to new: String) async throws {
             try await ChildProcess.check("ip", ["-n", namespace, "address", "flush", "dev", "eth0"])
             try await ChildProcess.check("ip", ["-n", namespace, "address", "add", "\(new)/24", "dev", "eth0"])

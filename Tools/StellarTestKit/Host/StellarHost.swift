@@ -217,18 +217,20 @@ package final class StellarHost {
 
     /// Removes the firewall rules of this host, which are in chains that are named after its bridge.
     private func removeRules() async {
-        for family in ["ip", "bridge"] {
+        for family in ["ip", "inet", "bridge"] {
             _ = try? await ChildProcess.run("nft", ["delete", "table", family, "stellar-\(bridge)"])
         }
         let chain = "STELLAR-\(bridge)"
-        for table in ["nat", "filter", "mangle"] {
-            let listed = try? await ChildProcess.run("iptables", ["-t", table, "-S"]).output
-            let lines = (listed ?? "").split(separator: "\n").map { $0.split(separator: " ").map(String.init) }
-            // Declarations (-N) come before the jumps (-A), and both end with the chain's name.
-            for words in lines.reversed() {
-                guard let name = words.last, name == chain || name.hasPrefix("\(chain)-") else { continue }
-                let steps = words[0] == "-N" ? [["-F", name], ["-X", name]] : [["-D"] + words.dropFirst()]
-                for step in steps { _ = try? await ChildProcess.run("iptables", ["-t", table] + step) }
+        for tool in ["iptables", "ip6tables"] {
+            for table in ["nat", "filter", "mangle"] {
+                let listed = try? await ChildProcess.run(tool, ["-t", table, "-S"]).output
+                let lines = (listed ?? "").split(separator: "\n").map { $0.split(separator: " ").map(String.init) }
+                // Declarations (-N) come before the jumps (-A), and both end with the chain's name.
+                for words in lines.reversed() {
+                    guard let name = words.last, name == chain || name.hasPrefix("\(chain)-") else { continue }
+                    let steps = words[0] == "-N" ? [["-F", name], ["-X", name]] : [["-D"] + words.dropFirst()]
+                    for step in steps { _ = try? await ChildProcess.run(tool, ["-t", table] + step) }
+                }
             }
         }
     }

@@ -107,23 +107,14 @@ package struct ImageBuilder: Sendable {
         var layerDescriptors: [OCILayout.Descriptor] = []
         var diffIDs: [String] = []
         for (number, entries) in layers.enumerated() {
-            let root = "\(directory)/root.\(number)"
-            let archive = "\(directory)/layer.\(number).tar"
-            try Self.write(entries, under: root)
-            try await ChildProcess.check(
-                "tar",
-                ["-C", root, "--sort=name", "--mtime=@0", "--numeric-owner", "-cf", archive, "."]
-            )
-            diffIDs.append(try await OCILayout.digest(of: archive))
-            let (file, suffix) = try await compress(archive)
-            if number == layers.count - 1 { try spoil?(file) }
+            let layer = try await addLayer(entries, to: layout, isTop: number == layers.count - 1)
+            diffIDs.append(layer.diffID)
+            let suffix = layer.suffix
             let type =
                 format == .oci
                 ? "application/vnd.oci.image.layer.v1.tar" + (suffix.isEmpty ? "" : "+\(suffix)")
                 : "application/vnd.docker.image.rootfs.diff.tar" + (suffix.isEmpty ? "" : ".\(suffix)")
-            layerDescriptors.append(try await layout.add(file: file, mediaType: type))
-            TemporaryDirectory.remove(root)
-            TemporaryDirectory.remove(archive)
+            layerDescriptors.append(OCILayout.Descriptor(mediaType: type, digest: layer.digest, size: layer.size))
         }
         var manifests: [OCILayout.Descriptor] = []
         for platform in platforms ?? [plainPlatform] {
@@ -167,6 +158,38 @@ package struct ImageBuilder: Sendable {
         )
     }
 
+    /// A layer whose blob has been written.
+    struct Layer: Codable {
+        var diffID: String
+        var digest: String
+        var size: Int
+        /// The name of the compression in the media type; empty for none.
+        var suffix: String
+    }
+
+    private func addLayer(_ entries: [Entry], to layout: OCILayout, isTop: Bool) async throws -> Layer {
+        var cache: LayerCache?
+        if !isTop || spoil == nil {
+            cache = try await LayerCache.of(entries, compression: compression, scratch: "\(layout.directory)/recipe")
+        }
+        if let cached = try cache?.restore(to: layout) { return cached }
+        let root = "\(layout.directory)/root.new"
+        let archive = "\(layout.directory)/layer.new.tar"
+        defer { for path in [root, archive] { TemporaryDirectory.remove(path) } }
+        try await Self.write(entries, under: root)
+        try await ChildProcess.check(
+            "tar",
+            ["-C", root, "--sort=name", "--mtime=@0", "--numeric-owner", "-cf", archive, "."]
+        )
+        let diffID = try await OCILayout.digest(of: archive)
+        let (file, suffix) = try await compress(archive)
+        if isTop { try spoil?(file) }
+        let blob = try await layout.add(file: file, mediaType: "")
+        let layer = Layer(diffID: diffID, digest: blob.digest, size: blob.size, suffix: suffix)
+        try cache?.save(layer, from: layout)
+        return layer
+    }
+
     private func compress(_ archive: String) async throws -> (file: String, suffix: String) {
         switch compression {
         case .none: return (archive, "")
@@ -206,7 +229,7 @@ package struct ImageBuilder: Sendable {
         return .object(configuration)
     }
 
-    private static func write(_ entries: [Entry], under root: String) throws {
+    private static func write(_ entries: [Entry], under root: String) async throws {
         let files = FileManager.default
         try files.createDirectory(atPath: root, withIntermediateDirectories: true)
         for entry in entries {
@@ -222,11 +245,7 @@ package struct ImageBuilder: Sendable {
                 try files.createSymbolicLink(atPath: path, withDestinationPath: target)
                 continue
             case .random(let count):
-                var generator = SystemRandomNumberGenerator()
-                var bytes: [UInt64] = []
-                bytes.reserveCapacity(count / 8 + 1)
-                for _ in 0...(count / 8) { bytes.append(generator.next()) }
-                try bytes.withUnsafeBytes { try TemporaryDirectory.write($0.prefix(count), to: path) }
+                try await ChildProcess.check("sh", ["-c", #"head -c "$0" /dev/urandom > "$1""#, "\(count)", path])
             }
             guard chmod(path, entry.mode) == 0, chown(path, entry.owner, entry.owner) == 0 else {
                 throw FileFailure(path: path, operation: "chmod or chown", number: errno)

@@ -6,24 +6,28 @@ package import StellarRPC
 package struct LoginFile: Sendable, Equatable {
     package var cluster: String
     package var addresses: [RPCAddress]
+    /// DNS names that may still lead to the cluster after all of its nodes were replaced.
+    var domains: [String]
 
     /// The maximum file size. It is enough for three certificates, a key, and the addresses of several hundred nodes.
     package static let maximumBytes = 64 << 10
 
     private static let (clusterMark, addressMark) = ("stellar cluster: ", "address: ")
+    private static let domainMark = "domain: "
 
     package static func text(_ response: AccessGrantResponse) -> String {
         let identity = response.credential
         let header =
             ["stellar login of \(identity.name), \(identity.role)", clusterMark + response.cluster]
             + response.addresses.map { addressMark + $0 }
+        let domains = response.domains.map { domainMark + $0 }
         let blocks = [response.certificate, response.authorityCertificate, response.key]
-        return (header.map { $0 + "\n" } + blocks).joined()
+        return (header + domains).joined(separator: "\n") + "\n" + blocks.joined()
     }
 
     /// Replaces the addresses in the text of a login file.
     package static func text(_ text: String, movedTo address: RPCAddress) -> String {
-        text.split(separator: "\n").filter { !$0.hasPrefix(addressMark) }
+        text.split(separator: "\n").filter { !$0.hasPrefix(addressMark) && !$0.hasPrefix(domainMark) }
             .map { $0.hasPrefix(clusterMark) ? "\($0)\n\(addressMark)\(address)\n" : "\($0)\n" }.joined()
     }
 
@@ -40,7 +44,9 @@ package struct LoginFile: Sendable, Equatable {
             return nil
         }
         self.cluster = cluster
-        addresses = values(Self.addressMark).compactMap { RPCAddress($0) }
+        domains = values(Self.domainMark)
+        // A Unix socket has no TLS, so it could not prove which cluster it leads to.
+        addresses = values(Self.addressMark).compactMap { RPCAddress($0) }.filter { $0.authority == $0.description }
         guard !addresses.isEmpty else { return nil }
     }
 

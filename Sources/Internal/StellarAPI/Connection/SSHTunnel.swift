@@ -41,6 +41,17 @@ package struct SSHHost: Sendable, Equatable, CustomStringConvertible {
         return words + [destination]
     }
 
+    /// The destination without the user.
+    var hostName: String { destination.split(separator: "@").last.map { String($0) } ?? destination }
+
+    /// Returns the address of another host with the same user, port and socket.
+    func moved(to name: String) -> SSHHost? {
+        let user = destination.dropLast(hostName.count)
+        let host = name.contains(":") ? "[\(name)]" : name
+        let path = socket == StellarEndpoint.defaultSocket ? "" : socket
+        return SSHHost("ssh://\(user)\(host)\(port.map { ":" + $0 } ?? "")\(path)")
+    }
+
     /// Creates a private directory whose path is short enough for a Unix socket.
     package static func makeControlDirectory() throws(StellarError) -> String {
         var template = Array("/tmp/sctl-XXXXXX".utf8CString)
@@ -66,7 +77,7 @@ package final class SSHTunnel: @unchecked Sendable {  // why: the FILE is only p
     package static func keepAllOpen() { shared.withLock { $0 = [:] } }
 
     /// The tunnel to a host that an earlier connection has left open.
-    static func existing(to host: SSHHost) -> SSHTunnel? {
+    private static func existing(to host: SSHHost) -> SSHTunnel? {
         shared.withLock { $0?["\(host)"] }.flatMap { $0.hasExited ? nil : $0 }
     }
 
@@ -82,17 +93,33 @@ package final class SSHTunnel: @unchecked Sendable {  // why: the FILE is only p
         (self.host, self.folder, self.input) = (host, folder, input)
     }
 
-    /// - Throws: `StellarError` if ssh exits. ssh prints the reason to standard error.
-    static func open(_ host: SSHHost) async throws -> SSHTunnel {
+    /// Opens a tunnel. With `mayPrompt`, ssh prints its errors to standard error. Otherwise they become part of the error.
+    ///
+    /// - Throws: `StellarError` if ssh exits. Its code is `unauthenticated` if a prompt might have helped.
+    static func open(_ host: SSHHost, mayPrompt: Bool) async throws -> SSHTunnel {
         if let tunnel = existing(to: host) { return tunnel }
         let folder = try SSHHost.makeControlDirectory()
         var words = ["ssh", "-o", "ExitOnForwardFailure=yes", "-o", "ControlPath=none"]
+        // The cluster may have supplied this host.
+        words += ["-o", "ForwardAgent=no", "-o", "ForwardX11=no"]
+        if !mayPrompt { words += ["-o", "BatchMode=yes"] }
+        // Opened now, because the directory is deleted when ssh exits.
+        let log = try FileDescriptor.open(
+            FilePath("\(folder)/log"),
+            .readOnly,
+            options: [.create, .closeOnExec],
+            permissions: .ownerReadWrite
+        )
+        defer { try? log.close() }
         // The remote command prints "ready" when the tunnel is open.
         words += ["-L", "\(folder)/socket:\(host.socket)"] + host.arguments + ["echo ready; exec cat"]
         let command = words.map(\.shellQuoted).joined(separator: " ")
         // Redirect ssh's output, because stdout is reserved for results. The shell cleans up even if sctl is killed.
-        let script = "trap : INT TERM HUP; \(command) > '\(folder)/ready'; rm -rf '\(folder)'"
+        let errors = mayPrompt ? "2>&3" : "2> \(folder)/log"
+        let start = "echo $$ > \(folder)/pid; exec \(command) > \(folder)/ready \(errors) 3>&-"
+        let script = "trap : INT TERM HUP; exec 3>&2 2> /dev/null; /bin/sh -c \(start.shellQuoted); rm -rf '\(folder)'"
         guard let input = popen(script, "w") else {
+            unlink("\(folder)/log")
             rmdir(folder)
             throw StellarError(.invalidArgument, "cannot start ssh: \(Errno(rawValue: errno))")
         }
@@ -100,8 +127,9 @@ package final class SSHTunnel: @unchecked Sendable {  // why: the FILE is only p
         _ = fcntl(fileno(input), F_SETFD, FD_CLOEXEC)
         let tunnel = SSHTunnel(to: host, folder: folder, input: input)
         do {
-            try await tunnel.waitUntilReady()
+            try await tunnel.waitUntilReady(log: log)
         } catch {
+            tunnel.abort()
             tunnel.close()
             throw error
         }
@@ -115,9 +143,32 @@ package final class SSHTunnel: @unchecked Sendable {  // why: the FILE is only p
         return poll(&state, 1, 0) == 1 && state.revents & Int16(POLLERR) != 0
     }
 
-    private func waitUntilReady() async throws {
+    /// Stops an ssh that is still connecting, and therefore does not notice that its input closes.
+    private func abort() {
+        for attempt in 0..<100 where !hasExited {
+            let bytes = (try? FileBytes.read("\(folder)/pid", limit: 32)) ?? []
+            let text = String(decoding: bytes, as: UTF8.self)
+            // SIGTERM lets ssh restore the terminal, but it may have inherited that signal as ignored.
+            if text.hasSuffix("\n"), let pid = pid_t(text.dropLast()) { kill(pid, attempt < 10 ? SIGTERM : SIGKILL) }
+            usleep(5000)
+        }
+    }
+
+    private func failure(log: FileDescriptor) -> StellarError {
+        var bytes = [UInt8](repeating: 0, count: 4096)
+        let count = (try? bytes.withUnsafeMutableBytes { try log.read(into: $0) }) ?? 0
+        let lines = String(decoding: bytes.prefix(count), as: UTF8.self).split(whereSeparator: \.isNewline)
+        let reason = lines.last.map { ": \($0)" } ?? ""
+        let needsPrompt = reason.contains("Permission denied") || reason.contains("Host key verification")
+        return StellarError(
+            needsPrompt ? .unauthenticated : .unavailable,
+            "\(host) cannot be reached through ssh\(reason)"
+        )
+    }
+
+    private func waitUntilReady(log: FileDescriptor) async throws {
         while (try? FileBytes.read("\(folder)/ready", limit: 4096))?.isEmpty ?? true {
-            guard !hasExited else { throw StellarError(.unavailable, "\(host) cannot be reached through ssh") }
+            guard !hasExited else { throw failure(log: log) }
             try await Task.sleep(for: Self.interval)
         }
     }

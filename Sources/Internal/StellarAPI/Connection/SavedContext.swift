@@ -4,7 +4,8 @@ import SystemPackage
 
 /// A saved connection to a cluster: a file in `~/.config/stellar/contexts` that holds a login or an address.
 ///
-/// The symlink `~/.config/stellar/login` points to the current context.
+/// The symlink `~/.config/stellar/login` points to the current context. The addresses that a context learns are kept
+/// in `~/.config/stellar/addresses`, so that updating them cannot damage a login's key or the user's own entries.
 package struct SavedContext: Sendable {
     package enum Content: Sendable, Equatable {
         case login(LoginFile)
@@ -20,35 +21,86 @@ package struct SavedContext: Sendable {
     package var path: String
     package var content: Content
     /// The SSH address of each node that was installed from this machine, by node name.
-    package var nodes: [String: SSHHost] = [:]
+    package var ownNodes: [String: SSHHost] = [:]
+
+    /// The SSH address of each node, by name. The user's own entries override the cluster's.
+    package var nodes: [String: SSHHost] {
+        let learned = learned
+        return learned.ssh.merging(learned.unshared) { $1 }.compactMapValues { SSHHost($0) }.merging(ownNodes) { $1 }
+    }
+
+    /// Whether the context has a client certificate.
+    package var isLogin: Bool {
+        if case .login = content { true } else { false }
+    }
+
+    /// The cluster's ID; empty if it is not known.
+    package var cluster: String {
+        if case .login(let login) = content { login.cluster } else { learned.cluster }
+    }
 
     /// The context's address, for display.
     package var target: String {
         switch content {
-        case .login(let login): "\(login.addresses[0])"
-        case .address(let address): address
+        case .login(let login): learned.last ?? "\(login.addresses[0])"
+        case .address(let address): learned.last ?? address
         }
     }
 
-    package func endpoint() throws(StellarError) -> StellarEndpoint {
-        switch content {
-        case .login(let login): return StellarEndpoint.of(login, path: path)
-        case .address(let address):
-            var endpoint = try StellarEndpoint(address)
-            endpoint.otherHosts = nodes.sorted { $0.key < $1.key }.map(\.value).filter { $0 != endpoint.ssh }
-            return endpoint
-        }
-    }
+    package func endpoint() throws(StellarError) -> StellarEndpoint { try .of(self) }
 
-    /// Records a node's SSH address, or forgets it if `host` is nil. The context must have been saved with an address.
+    /// Records a node's SSH address, or forgets it if `host` is nil. The next connection tells the cluster a new address.
     package func setHost(_ host: SSHHost?, of node: String) throws(StellarError) {
+        let old = self.nodes[node]?.description
+        var learned = self.learned
+        if learned.last == old || learned.last == learned.ssh[node] { learned.last = nil }
+        learned.ssh[node] = nil
+        learned.unshared = learned.unshared.filter { $0.value != host?.description }
+        learned.unshared[node] = host?.description
+        try remember(learned)
         guard case .address(var address) = content, let folder = Self.folder else { return }
-        var nodes = nodes.filter { $0.value != host }
-        nodes[node] = host
-        let sorted = nodes.sorted { $0.key < $1.key }
-        if address == self.nodes[node]?.description { address = (host ?? sorted.first?.value)?.description ?? address }
+        var own = ownNodes.filter { $0.value != host }
+        own[node] = host
+        let sorted = own.sorted { $0.key < $1.key }
+        if address == old {
+            address = (host ?? sorted.first?.value)?.description ?? learned.ssh.values.min() ?? address
+        }
         let lines = [Self.header, Self.mark + address] + sorted.map { "\(Self.nodeMark)\($0.value) \($0.key)" }
         try Self.write(Array((lines.joined(separator: "\n") + "\n").utf8), name, in: "\(folder)/contexts")
+    }
+
+    // MARK: Learned addresses
+
+    /// Enough for the longest lists that ``LearnedAddresses`` accepts.
+    private static let maximumLearnedBytes = 4 << 20
+
+    /// Read on every access, because each connection may change the file.
+    var learned: LearnedAddresses {
+        guard let folder = Self.folder,
+            let bytes = try? FileBytes.read("\(folder)/addresses/\(name)", limit: Self.maximumLearnedBytes),
+            let addresses = try? JSONDecoder().decode(LearnedAddresses.self, from: Data(bytes))
+        else { return LearnedAddresses() }
+        return addresses
+    }
+
+    func remember(_ addresses: LearnedAddresses) throws(StellarError) {
+        guard addresses != learned, let folder = Self.folder, let data = try? JSONEncoder().encode(addresses) else {
+            return
+        }
+        mkdir("\(folder)/addresses", 0o700)
+        try Self.write(Array(data), name, in: "\(folder)/addresses")
+    }
+
+    /// Saves the addresses that the node at `source` has listed.
+    package func learn(_ listing: AccessAddressesResponse, from source: String) throws(StellarError) {
+        var addresses = learned
+        addresses.update(with: listing, from: source)
+        try remember(addresses)
+    }
+
+    /// Forgets what a context has learned, including the ID of its cluster.
+    package static func forgetCluster(of name: String) {
+        if let folder { unlink("\(folder)/addresses/\(name)") }
     }
 
     // MARK: Files
@@ -64,7 +116,7 @@ package struct SavedContext: Sendable {
         var context = SavedContext(name: name, path: path, content: .address(String(line.dropFirst(mark.count))))
         for line in lines where line.hasPrefix(nodeMark) {
             let words = line.split(separator: " ", maxSplits: 2)
-            if words.count == 3 { context.nodes[String(words[2])] = SSHHost(String(words[1])) }
+            if words.count == 3 { context.ownNodes[String(words[2])] = SSHHost(String(words[1])) }
         }
         return context
     }
@@ -112,6 +164,7 @@ package struct SavedContext: Sendable {
         guard let folder else { throw StellarError(.invalidArgument, "cannot save the context: HOME is not set") }
         prepare(folder)
         try write(bytes, name, in: "\(folder)/contexts")
+        forgetCluster(of: name)
         try use(name)
     }
 
@@ -136,8 +189,8 @@ package struct SavedContext: Sendable {
 
     private static func write(_ bytes: [UInt8], _ name: String, in folder: String) throws(StellarError) {
         // Context names cannot start with a dot, so the temporary file cannot collide with one.
-        let (path, new) = ("\(folder)/\(name)", "\(folder)/.new")
-        unlink(new)
+        let (path, new) = ("\(folder)/\(name)", "\(folder)/.new-\(UInt64.random(in: 0...UInt64.max))")
+        defer { unlink(new) }
         let descriptor = open(new, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0o600)
         guard descriptor >= 0 else {
             throw StellarError(.invalidArgument, "cannot write \(path): \(Errno(rawValue: errno))")
@@ -170,6 +223,7 @@ package struct SavedContext: Sendable {
         guard unlink(path) == 0 else {
             throw StellarError(.invalidArgument, "cannot remove \(path): \(Errno(rawValue: errno))")
         }
+        Self.forgetCluster(of: name)
         if isCurrent, let folder = Self.folder {
             unlink("\(folder)/login")
             unlink("\(folder)/contexts/\(name)")

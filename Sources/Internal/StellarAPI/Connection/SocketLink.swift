@@ -34,6 +34,17 @@ package enum SocketLink {
         return link
     }
 
+    /// Replaces the links for the addresses that a NAT forwards to `host`.
+    package static func setAliases(_ aliases: [String], of host: String, port: Int, to socket: String) {
+        let prefix = prefix(port: port)
+        let kept = (aliases + [host]).map { prefix + $0 }
+        for old in names(startingWith: prefix) where !kept.contains(old) {
+            let path = "\(directory)/\(old)"
+            if (try? FileManager.default.destinationOfSymbolicLink(atPath: path)) == socket { unlink(path) }
+        }
+        for alias in aliases { _ = symlink(socket, "\(directory)/\(prefix)\(alias)") }
+    }
+
     /// The socket of the daemon at `address`; nil unless it runs on this host and this user may connect.
     static func socket(for address: RPCAddress) -> RPCAddress? {
         guard case .tcp(let host, let port) = address else { return nil }
@@ -52,7 +63,8 @@ package enum SocketLink {
         return Set(((try? System.enumerateDevices()) ?? []).compactMap { $0.address?.ipAddress } + ["127.0.1.1"])
     }
 
-    private static func resolve(_ host: String) -> Set<String> {
+    /// The IP addresses of a host name; empty if it has none.
+    package static func resolve(_ host: String) -> Set<String> {
         var list: UnsafeMutablePointer<addrinfo>?
         guard getaddrinfo(host, nil, nil, &list) == 0, let list else { return [] }
         defer { freeaddrinfo(list) }

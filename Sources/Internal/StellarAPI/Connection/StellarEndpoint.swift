@@ -16,7 +16,7 @@ public struct StellarEndpoint: Sendable, Equatable, CustomStringConvertible {
     /// The address of the local daemon's socket, or `nil` if it is missing or this user cannot access it.
     package static var socket: String? { access(defaultSocket, R_OK | W_OK) == 0 ? "unix://\(defaultSocket)" : nil }
 
-    package let address: RPCAddress
+    package private(set) var address: RPCAddress
     /// Other nodes of the same cluster, to try if ``address`` is unreachable.
     private(set) var others: [RPCAddress] = []
     /// The TLS configuration, or `nil` for plaintext.
@@ -25,7 +25,19 @@ public struct StellarEndpoint: Sendable, Equatable, CustomStringConvertible {
     /// The SSH host to tunnel through, if any. ``address`` is then a socket on that host.
     package private(set) var ssh: SSHHost?
     /// Other nodes of the same cluster, for when ``ssh`` or its daemon is down.
-    var otherHosts: [SSHHost] = []
+    private(set) var otherHosts: [SSHHost] = []
+
+    /// The saved context that learns addresses from the connection.
+    private(set) var contextName: String?
+    /// The ID of the cluster that an SSH host must belong to; empty to accept any.
+    private(set) var cluster = ""
+    /// Whether the user asked for this particular node.
+    private(set) var isChosenNode = true
+    /// Whether to use the credentials of the saved context whose cluster responds at ``address``.
+    private(set) var looksForLogin = false
+
+    /// All API addresses to try, in order.
+    package var addresses: [RPCAddress] { [address] + others }
 
     /// The address of the first node to try, or its `ssh://` URL.
     public var description: String { ssh.map { "\($0)" } ?? "\(address)" }
@@ -79,17 +91,22 @@ public struct StellarEndpoint: Sendable, Equatable, CustomStringConvertible {
         return try context.endpoint()
     }
 
-    /// Returns the endpoint for an address, using the current context's client certificate if the address belongs to
-    /// its cluster.
+    /// Returns the endpoint for an address, which uses the saved context of the cluster that responds there.
     package static func known(
         _ address: String,
         tls: ClientTLS = ClientTLS()
     ) throws(StellarError) -> StellarEndpoint {
-        let endpoint = try StellarEndpoint(address, tls: tls)
-        guard !address.hasPrefix("unix:"), let context = SavedContext.current(),
-            case .login(let login) = context.content
-        else { return endpoint }
-        return endpoint.using(login, path: context.path)
+        var endpoint = try StellarEndpoint(address, tls: tls)
+        guard endpoint.tls == nil, case .tcp = endpoint.address else { return endpoint }
+        // A known address needs no extra connection, and must never fall back to plaintext.
+        if let context = SavedContext.current(), case .login(let login) = context.content {
+            let current = try context.endpoint()
+            if (current.addresses + login.addresses).contains(endpoint.address) {
+                return current.limited(to: endpoint.address)
+            }
+        }
+        endpoint.looksForLogin = true
+        return endpoint
     }
 
     /// Returns the endpoint of a saved context, as listed by `sctl context list`.
@@ -109,35 +126,62 @@ public struct StellarEndpoint: Sendable, Equatable, CustomStringConvertible {
         StellarEndpoint(address: address, others: [], tls: tls)
     }
 
-    /// Returns an endpoint that reaches the same daemon through an open tunnel.
-    func through(_ tunnel: SSHTunnel) -> StellarEndpoint {
-        StellarEndpoint(address: .unix(path: tunnel.socket), others: [], tls: tls)
+    /// Returns an endpoint for all of the nodes in a login file that has not been saved as a context.
+    package static func of(_ login: LoginFile, path: String) -> StellarEndpoint {
+        of(login, path: path, at: LearnedAddresses().candidates(for: login, domains: []))
     }
 
-    /// Returns an endpoint for all of the nodes in a login file.
-    ///
-    /// - Parameter path: The path of the login file.
-    static func of(_ login: LoginFile, path: String) -> StellarEndpoint {
-        StellarEndpoint(
-            address: login.addresses[0],
-            others: Array(login.addresses.dropFirst()),
+    private static func of(_ login: LoginFile, path: String, at addresses: [RPCAddress]) -> StellarEndpoint {
+        var endpoint = StellarEndpoint(
+            address: addresses[0],
+            others: Array(addresses.dropFirst()),
             tls: LoginFile.tls(login.cluster, path: path)
         )
+        endpoint.isChosenNode = false
+        return endpoint
     }
 
-    /// Adds the login's client certificate if the endpoint has no TLS settings and its address is in the login file.
-    private func using(_ login: LoginFile, path: String) -> StellarEndpoint {
-        guard tls == nil, login.addresses.contains(address) else { return self }
-        return StellarEndpoint(address: address, others: [], tls: LoginFile.tls(login.cluster, path: path))
+    /// Returns an endpoint for all of the nodes that a context knows.
+    static func of(_ context: SavedContext, domains: [String] = []) throws(StellarError) -> StellarEndpoint {
+        let learned = context.learned
+        var endpoint: StellarEndpoint
+        switch context.content {
+        case .login(let login):
+            endpoint = of(login, path: context.path, at: learned.candidates(for: login, domains: domains))
+        case .address(let address):
+            endpoint = try StellarEndpoint(address)
+            guard let first = endpoint.ssh else { return endpoint }
+            let hosts = learned.candidates(startingWith: first, own: context.ownNodes)
+            endpoint.ssh = hosts.first
+            endpoint.otherHosts = Array(hosts.dropFirst())
+            endpoint.cluster = learned.cluster
+            endpoint.isChosenNode = false
+        }
+        endpoint.contextName = context.name
+        return endpoint
+    }
+
+    /// Returns an endpoint that also tries these DNS names, if it is a saved login.
+    package func trying(domains: [String]) throws(StellarError) -> StellarEndpoint {
+        guard let contextName, isOfLogin, !isChosenNode, !domains.isEmpty else { return self }
+        return try Self.of(SavedContext.named(contextName), domains: domains)
+    }
+
+    /// Returns an endpoint for one node of the same cluster, with the same credentials.
+    package func limited(to node: RPCAddress) -> StellarEndpoint {
+        var endpoint = self
+        if let ssh, case .tcp(let name, _) = node {
+            endpoint.ssh = ([ssh] + otherHosts).first { $0.hostName == name } ?? ssh.moved(to: name)
+        }
+        endpoint.address = node
+        endpoint.others = []
+        endpoint.otherHosts = []
+        endpoint.isChosenNode = true
+        return endpoint
     }
 
     /// Whether the endpoint uses a login, so that nodes are verified by their identity instead of their address.
     package var isOfLogin: Bool { tls?.serverURI != nil }
-
-    /// The next node to try; nil after the last.
-    var next: StellarEndpoint? {
-        others.first.map { StellarEndpoint(address: $0, others: Array(others.dropFirst()), tls: tls) }
-    }
 
     /// Returns the address of `host` on the default port.
     private static func withDefaultPort(_ host: String) -> RPCAddress? {

@@ -26,6 +26,16 @@ extension APIClient {
             try await client.call(StellarMethods.Access.login, request)
         }
 
+        /// Returns the current addresses of the cluster, so that a client can use another node when one is down.
+        public func addresses(_ request: Google_Protobuf_Empty = .init()) async throws -> AccessAddressesResponse {
+            try await client.call(StellarMethods.Access.addresses, request)
+        }
+
+        /// Records a node's SSH address for other admins. The cluster itself never uses it.
+        public func setSSHAddress(_ request: AccessSetSSHAddressRequest) async throws {
+            try await client.send(StellarMethods.Access.setSSHAddress, request)
+        }
+
         /// Returns the admission window, the hosts that are waiting to join, and the tokens.
         public func status(_ request: Google_Protobuf_Empty = .init()) async throws -> AccessStatusResponse {
             try await client.call(StellarMethods.Access.status, request)
@@ -293,6 +303,16 @@ extension APIClient {
         /// Cordons, uncordons or drains a node, or reports the progress of a drain.
         public func schedule(_ request: ClusterScheduleRequest) async throws -> ClusterScheduleResponse {
             try await client.call(StellarMethods.Cluster.schedule, request)
+        }
+
+        /// Sets and removes labels of a node, which may be down. The changes override the node's configuration.
+        public func label(_ request: ClusterLabelRequest) async throws {
+            try await client.send(StellarMethods.Cluster.label, request)
+        }
+
+        /// Checks whether removing a node would take a domain offline, or leave a volume without a standby copy.
+        public func checkRemoval(_ request: ClusterCheckRemovalRequest) async throws -> ClusterCheckRemovalResponse {
+            try await client.call(StellarMethods.Cluster.checkRemoval, request)
         }
     }
 
@@ -874,6 +894,16 @@ extension APIClient {
         /// Returns the gossip keys, for a node that missed a rotation.
         package func gossipKeys(_ request: Google_Protobuf_Empty = .init()) async throws -> PeerNodeGossipKeysResponse {
             try await client.call(StellarMethods.PeerNode.gossipKeys, request)
+        }
+
+        /// Exchanges WireGuard settings with a node that has no working tunnel. This call travels outside the tunnel.
+        package func exchangeTunnels(_ request: PeerNodeTunnel) async throws -> PeerNodeTunnel {
+            try await client.call(StellarMethods.PeerNode.exchangeTunnels, request)
+        }
+
+        /// Returns the caller's IP address, and calls back to check that the caller is reachable there.
+        package func checkAddress(_ request: PeerNodeCheckAddressRequest) async throws -> PeerNodeCheckAddressResponse {
+            try await client.call(StellarMethods.PeerNode.checkAddress, request)
         }
 
         /// Runs one step of a CA rotation.

@@ -11,6 +11,8 @@ public enum StellarMethods {
         public static let authority = RPCMethod(serviceName, "Authority")
         public static let join = RPCMethod(serviceName, "Join")
         public static let login = RPCMethod(serviceName, "Login")
+        public static let addresses = RPCMethod(serviceName, "Addresses")
+        public static let setSSHAddress = RPCMethod(serviceName, "SetSSHAddress")
         public static let status = RPCMethod(serviceName, "Status")
         public static let admit = RPCMethod(serviceName, "Admit")
         public static let changeWindow = RPCMethod(serviceName, "ChangeWindow")
@@ -78,6 +80,8 @@ public enum StellarMethods {
         public static let quarantine = RPCMethod(serviceName, "Quarantine")
         public static let changeQuarantine = RPCMethod(serviceName, "ChangeQuarantine")
         public static let schedule = RPCMethod(serviceName, "Schedule")
+        public static let label = RPCMethod(serviceName, "Label")
+        public static let checkRemoval = RPCMethod(serviceName, "CheckRemoval")
     }
 
     /// `stellar.services.dashboard.v1.Dashboard`.
@@ -251,6 +255,8 @@ public enum StellarMethods {
         package static let waitingHosts = RPCMethod(serviceName, "WaitingHosts")
         package static let admit = RPCMethod(serviceName, "Admit")
         package static let gossipKeys = RPCMethod(serviceName, "GossipKeys")
+        package static let exchangeTunnels = RPCMethod(serviceName, "ExchangeTunnels")
+        package static let checkAddress = RPCMethod(serviceName, "CheckAddress")
         package static let changeAuthority = RPCMethod(serviceName, "ChangeAuthority")
         package static let usage = RPCMethod(serviceName, "Usage")
         package static let history = RPCMethod(serviceName, "History")

@@ -64,6 +64,69 @@ public nonisolated struct AccessAuthorityResponse: Sendable {
   /// The CA certificate, in PEM format.
   public var certificate: String = String()
 
+  /// The cluster ID.
+  public var cluster: String = String()
+
+  public var unknownFields = SwiftProtobuf.UnknownStorage()
+
+  public init() {}
+}
+
+/// The response from Access.Addresses.
+public nonisolated struct AccessAddressesResponse: Sendable {
+  // SwiftProtobuf.Message conformance is added in an extension below. See the
+  // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
+  // methods supported on all messages.
+
+  /// The cluster ID. Empty for an open cluster.
+  public var cluster: String = String()
+
+  /// Up to 32 API addresses, as host:port. Public addresses come first.
+  public var addresses: [String] = []
+
+  /// Up to 8 DNS names that may lead to a node, such as the host names of apps.
+  public var domains: [String] = []
+
+  /// The nodes that have not been removed.
+  public var nodes: [AccessNodeEntry] = []
+
+  /// Whether this is a rehearsal of a restore, which has the same ID and CA as the original cluster.
+  public var rehearsal: Bool = false
+
+  public var unknownFields = SwiftProtobuf.UnknownStorage()
+
+  public init() {}
+}
+
+/// A node in the response from Access.Addresses.
+public nonisolated struct AccessNodeEntry: Sendable {
+  // SwiftProtobuf.Message conformance is added in an extension below. See the
+  // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
+  // methods supported on all messages.
+
+  /// The node's name.
+  public var name: String = String()
+
+  /// The node's SSH address. Empty if none is recorded, or the caller is not an admin.
+  public var ssh: String = String()
+
+  public var unknownFields = SwiftProtobuf.UnknownStorage()
+
+  public init() {}
+}
+
+/// The request for Access.SetSSHAddress.
+public nonisolated struct AccessSetSSHAddressRequest: Sendable {
+  // SwiftProtobuf.Message conformance is added in an extension below. See the
+  // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
+  // methods supported on all messages.
+
+  /// The name of a node of the cluster.
+  public var node: String = String()
+
+  /// `ssh://[USER@]HOST[:PORT]`, in fewer than 300 bytes.
+  public var address: String = String()
+
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
   public init() {}
@@ -123,6 +186,13 @@ public nonisolated struct AccessJoinRequest: Sendable {
 
     /// A join token; empty if the host has none.
     public var token: String = String()
+
+    /// Whether the host's overlay is WireGuard. This must match the cluster.
+    public var usesWireguard: Bool = false
+
+    /// The IPv4 addresses of the host's interfaces; empty if it advertises the address of a NAT. A cluster without
+    /// WireGuard refuses a request that comes from another address.
+    public var addresses: [String] = []
 
     public var unknownFields = SwiftProtobuf.UnknownStorage()
 
@@ -417,6 +487,9 @@ public nonisolated struct AccessCreateTokenResponse: Sendable {
   /// Clears the value of `token`. Subsequent reads from it will return its default value.
   public mutating func clearToken() {self._token = nil}
 
+  /// For a join token: the other arguments of `stellar server` that a new node needs, such as --peer and its value.
+  public var joinFlags: [String] = []
+
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
   public init() {}
@@ -564,7 +637,7 @@ public nonisolated struct AccessGrantResponse: @unchecked Sendable {
     set {_uniqueStorage()._authorityCertificate = newValue}
   }
 
-  /// The API addresses of the live nodes, as host:port.
+  /// Up to 32 API addresses, as host:port. Public addresses come first.
   public var addresses: [String] {
     get {_storage._addresses}
     set {_uniqueStorage()._addresses = newValue}
@@ -580,6 +653,12 @@ public nonisolated struct AccessGrantResponse: @unchecked Sendable {
   public var bearerToken: String {
     get {_storage._bearerToken}
     set {_uniqueStorage()._bearerToken = newValue}
+  }
+
+  /// Up to 8 DNS names that may lead to a node, for when none of the addresses responds.
+  public var domains: [String] {
+    get {_storage._domains}
+    set {_uniqueStorage()._domains = newValue}
   }
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -719,7 +798,7 @@ nonisolated extension AccessRemoveNodeRequest: SwiftProtobuf.Message, SwiftProto
 
 nonisolated extension AccessAuthorityResponse: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".AuthorityResponse"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}certificate\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}certificate\0\u{1}cluster\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -728,6 +807,7 @@ nonisolated extension AccessAuthorityResponse: SwiftProtobuf.Message, SwiftProto
       // enabled. https://github.com/apple/swift-protobuf/issues/1034
       switch fieldNumber {
       case 1: try { try decoder.decodeSingularStringField(value: &self.certificate) }()
+      case 2: try { try decoder.decodeSingularStringField(value: &self.cluster) }()
       default: break
       }
     }
@@ -737,11 +817,135 @@ nonisolated extension AccessAuthorityResponse: SwiftProtobuf.Message, SwiftProto
     if !self.certificate.isEmpty {
       try visitor.visitSingularStringField(value: self.certificate, fieldNumber: 1)
     }
+    if !self.cluster.isEmpty {
+      try visitor.visitSingularStringField(value: self.cluster, fieldNumber: 2)
+    }
     try unknownFields.traverse(visitor: &visitor)
   }
 
   public static func ==(lhs: AccessAuthorityResponse, rhs: AccessAuthorityResponse) -> Bool {
     if lhs.certificate != rhs.certificate {return false}
+    if lhs.cluster != rhs.cluster {return false}
+    if lhs.unknownFields != rhs.unknownFields {return false}
+    return true
+  }
+}
+
+nonisolated extension AccessAddressesResponse: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
+  public static let protoMessageName: String = _protobuf_package + ".AddressesResponse"
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}cluster\0\u{1}addresses\0\u{1}domains\0\u{1}nodes\0\u{1}rehearsal\0")
+
+  public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
+    while let fieldNumber = try decoder.nextFieldNumber() {
+      // The use of inline closures is to circumvent an issue where the compiler
+      // allocates stack space for every case branch when no optimizations are
+      // enabled. https://github.com/apple/swift-protobuf/issues/1034
+      switch fieldNumber {
+      case 1: try { try decoder.decodeSingularStringField(value: &self.cluster) }()
+      case 2: try { try decoder.decodeRepeatedStringField(value: &self.addresses) }()
+      case 3: try { try decoder.decodeRepeatedStringField(value: &self.domains) }()
+      case 4: try { try decoder.decodeRepeatedMessageField(value: &self.nodes) }()
+      case 5: try { try decoder.decodeSingularBoolField(value: &self.rehearsal) }()
+      default: break
+      }
+    }
+  }
+
+  public func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
+    if !self.cluster.isEmpty {
+      try visitor.visitSingularStringField(value: self.cluster, fieldNumber: 1)
+    }
+    if !self.addresses.isEmpty {
+      try visitor.visitRepeatedStringField(value: self.addresses, fieldNumber: 2)
+    }
+    if !self.domains.isEmpty {
+      try visitor.visitRepeatedStringField(value: self.domains, fieldNumber: 3)
+    }
+    if !self.nodes.isEmpty {
+      try visitor.visitRepeatedMessageField(value: self.nodes, fieldNumber: 4)
+    }
+    if self.rehearsal != false {
+      try visitor.visitSingularBoolField(value: self.rehearsal, fieldNumber: 5)
+    }
+    try unknownFields.traverse(visitor: &visitor)
+  }
+
+  public static func ==(lhs: AccessAddressesResponse, rhs: AccessAddressesResponse) -> Bool {
+    if lhs.cluster != rhs.cluster {return false}
+    if lhs.addresses != rhs.addresses {return false}
+    if lhs.domains != rhs.domains {return false}
+    if lhs.nodes != rhs.nodes {return false}
+    if lhs.rehearsal != rhs.rehearsal {return false}
+    if lhs.unknownFields != rhs.unknownFields {return false}
+    return true
+  }
+}
+
+nonisolated extension AccessNodeEntry: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
+  public static let protoMessageName: String = _protobuf_package + ".NodeEntry"
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0\u{1}ssh\0")
+
+  public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
+    while let fieldNumber = try decoder.nextFieldNumber() {
+      // The use of inline closures is to circumvent an issue where the compiler
+      // allocates stack space for every case branch when no optimizations are
+      // enabled. https://github.com/apple/swift-protobuf/issues/1034
+      switch fieldNumber {
+      case 1: try { try decoder.decodeSingularStringField(value: &self.name) }()
+      case 2: try { try decoder.decodeSingularStringField(value: &self.ssh) }()
+      default: break
+      }
+    }
+  }
+
+  public func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
+    if !self.name.isEmpty {
+      try visitor.visitSingularStringField(value: self.name, fieldNumber: 1)
+    }
+    if !self.ssh.isEmpty {
+      try visitor.visitSingularStringField(value: self.ssh, fieldNumber: 2)
+    }
+    try unknownFields.traverse(visitor: &visitor)
+  }
+
+  public static func ==(lhs: AccessNodeEntry, rhs: AccessNodeEntry) -> Bool {
+    if lhs.name != rhs.name {return false}
+    if lhs.ssh != rhs.ssh {return false}
+    if lhs.unknownFields != rhs.unknownFields {return false}
+    return true
+  }
+}
+
+nonisolated extension AccessSetSSHAddressRequest: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
+  public static let protoMessageName: String = _protobuf_package + ".SetSSHAddressRequest"
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}node\0\u{1}address\0")
+
+  public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
+    while let fieldNumber = try decoder.nextFieldNumber() {
+      // The use of inline closures is to circumvent an issue where the compiler
+      // allocates stack space for every case branch when no optimizations are
+      // enabled. https://github.com/apple/swift-protobuf/issues/1034
+      switch fieldNumber {
+      case 1: try { try decoder.decodeSingularStringField(value: &self.node) }()
+      case 2: try { try decoder.decodeSingularStringField(value: &self.address) }()
+      default: break
+      }
+    }
+  }
+
+  public func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
+    if !self.node.isEmpty {
+      try visitor.visitSingularStringField(value: self.node, fieldNumber: 1)
+    }
+    if !self.address.isEmpty {
+      try visitor.visitSingularStringField(value: self.address, fieldNumber: 2)
+    }
+    try unknownFields.traverse(visitor: &visitor)
+  }
+
+  public static func ==(lhs: AccessSetSSHAddressRequest, rhs: AccessSetSSHAddressRequest) -> Bool {
+    if lhs.node != rhs.node {return false}
+    if lhs.address != rhs.address {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }
@@ -811,7 +1015,7 @@ nonisolated extension AccessJoinRequest: SwiftProtobuf.Message, SwiftProtobuf._M
 
 nonisolated extension AccessJoinRequest.Hello: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = AccessJoinRequest.protoMessageName + ".Hello"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0\u{3}public_key\0\u{1}commitment\0\u{1}token\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0\u{3}public_key\0\u{1}commitment\0\u{1}token\0\u{3}uses_wireguard\0\u{1}addresses\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -823,6 +1027,8 @@ nonisolated extension AccessJoinRequest.Hello: SwiftProtobuf.Message, SwiftProto
       case 2: try { try decoder.decodeSingularBytesField(value: &self.publicKey) }()
       case 3: try { try decoder.decodeSingularBytesField(value: &self.commitment) }()
       case 4: try { try decoder.decodeSingularStringField(value: &self.token) }()
+      case 5: try { try decoder.decodeSingularBoolField(value: &self.usesWireguard) }()
+      case 6: try { try decoder.decodeRepeatedStringField(value: &self.addresses) }()
       default: break
       }
     }
@@ -841,6 +1047,12 @@ nonisolated extension AccessJoinRequest.Hello: SwiftProtobuf.Message, SwiftProto
     if !self.token.isEmpty {
       try visitor.visitSingularStringField(value: self.token, fieldNumber: 4)
     }
+    if self.usesWireguard != false {
+      try visitor.visitSingularBoolField(value: self.usesWireguard, fieldNumber: 5)
+    }
+    if !self.addresses.isEmpty {
+      try visitor.visitRepeatedStringField(value: self.addresses, fieldNumber: 6)
+    }
     try unknownFields.traverse(visitor: &visitor)
   }
 
@@ -849,6 +1061,8 @@ nonisolated extension AccessJoinRequest.Hello: SwiftProtobuf.Message, SwiftProto
     if lhs.publicKey != rhs.publicKey {return false}
     if lhs.commitment != rhs.commitment {return false}
     if lhs.token != rhs.token {return false}
+    if lhs.usesWireguard != rhs.usesWireguard {return false}
+    if lhs.addresses != rhs.addresses {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }
@@ -1250,7 +1464,7 @@ nonisolated extension AccessCreateTokenRequest: SwiftProtobuf.Message, SwiftProt
 
 nonisolated extension AccessCreateTokenResponse: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".CreateTokenResponse"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}text\0\u{1}token\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}text\0\u{1}token\0\u{3}join_flags\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -1260,6 +1474,7 @@ nonisolated extension AccessCreateTokenResponse: SwiftProtobuf.Message, SwiftPro
       switch fieldNumber {
       case 1: try { try decoder.decodeSingularStringField(value: &self.text) }()
       case 2: try { try decoder.decodeSingularMessageField(value: &self._token) }()
+      case 3: try { try decoder.decodeRepeatedStringField(value: &self.joinFlags) }()
       default: break
       }
     }
@@ -1276,12 +1491,16 @@ nonisolated extension AccessCreateTokenResponse: SwiftProtobuf.Message, SwiftPro
     try { if let v = self._token {
       try visitor.visitSingularMessageField(value: v, fieldNumber: 2)
     } }()
+    if !self.joinFlags.isEmpty {
+      try visitor.visitRepeatedStringField(value: self.joinFlags, fieldNumber: 3)
+    }
     try unknownFields.traverse(visitor: &visitor)
   }
 
   public static func ==(lhs: AccessCreateTokenResponse, rhs: AccessCreateTokenResponse) -> Bool {
     if lhs.text != rhs.text {return false}
     if lhs._token != rhs._token {return false}
+    if lhs.joinFlags != rhs.joinFlags {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }
@@ -1447,7 +1666,7 @@ nonisolated extension AccessGrantRequest: SwiftProtobuf.Message, SwiftProtobuf._
 
 nonisolated extension AccessGrantResponse: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".GrantResponse"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}credential\0\u{1}certificate\0\u{1}key\0\u{3}authority_certificate\0\u{1}addresses\0\u{1}cluster\0\u{3}bearer_token\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}credential\0\u{1}certificate\0\u{1}key\0\u{3}authority_certificate\0\u{1}addresses\0\u{1}cluster\0\u{3}bearer_token\0\u{1}domains\0")
 
   fileprivate class _StorageClass {
     var _credential: AccessCredential? = nil
@@ -1457,6 +1676,7 @@ nonisolated extension AccessGrantResponse: SwiftProtobuf.Message, SwiftProtobuf.
     var _addresses: [String] = []
     var _cluster: String = String()
     var _bearerToken: String = String()
+    var _domains: [String] = []
 
       // This property is used as the initial default value for new instances of the type.
       // The type itself is protecting the reference to its storage via CoW semantics.
@@ -1474,6 +1694,7 @@ nonisolated extension AccessGrantResponse: SwiftProtobuf.Message, SwiftProtobuf.
       _addresses = source._addresses
       _cluster = source._cluster
       _bearerToken = source._bearerToken
+      _domains = source._domains
     }
   }
 
@@ -1499,6 +1720,7 @@ nonisolated extension AccessGrantResponse: SwiftProtobuf.Message, SwiftProtobuf.
         case 5: try { try decoder.decodeRepeatedStringField(value: &_storage._addresses) }()
         case 6: try { try decoder.decodeSingularStringField(value: &_storage._cluster) }()
         case 7: try { try decoder.decodeSingularStringField(value: &_storage._bearerToken) }()
+        case 8: try { try decoder.decodeRepeatedStringField(value: &_storage._domains) }()
         default: break
         }
       }
@@ -1532,6 +1754,9 @@ nonisolated extension AccessGrantResponse: SwiftProtobuf.Message, SwiftProtobuf.
       if !_storage._bearerToken.isEmpty {
         try visitor.visitSingularStringField(value: _storage._bearerToken, fieldNumber: 7)
       }
+      if !_storage._domains.isEmpty {
+        try visitor.visitRepeatedStringField(value: _storage._domains, fieldNumber: 8)
+      }
     }
     try unknownFields.traverse(visitor: &visitor)
   }
@@ -1548,6 +1773,7 @@ nonisolated extension AccessGrantResponse: SwiftProtobuf.Message, SwiftProtobuf.
         if _storage._addresses != rhs_storage._addresses {return false}
         if _storage._cluster != rhs_storage._cluster {return false}
         if _storage._bearerToken != rhs_storage._bearerToken {return false}
+        if _storage._domains != rhs_storage._domains {return false}
         return true
       }
       if !storagesAreEqual {return false}

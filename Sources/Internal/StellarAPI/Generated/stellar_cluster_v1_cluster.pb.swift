@@ -151,7 +151,7 @@ public nonisolated struct ClusterNode: Sendable {
   /// The gRPC address, as host:port; empty if the node advertises none.
   public var address: String = String()
 
-  /// The labels that the node advertises.
+  /// The labels that the node advertises, with the changes made by Label.
   public var labels: Dictionary<String,String> = [:]
 
   /// alive; suspect (it missed a probe, but can still refute that); dead (declared down by gossip); left (it left
@@ -180,6 +180,19 @@ public nonisolated struct ClusterNode: Sendable {
   /// cordoned (it gets no new replicas), draining (its replicas are moving to other nodes), or empty. Set only by Nodes
   /// and Health.
   public var scheduling: String = String()
+
+  /// The IP addresses at which visitors and clients reach the node, IPv4 first. Empty if it accepts no connections from
+  /// outside its network. This and the next two fields are set only by Nodes and Health.
+  public var publicAddresses: [String] = []
+
+  /// The IP addresses of the node's interfaces. The preferred one is first.
+  public var localAddresses: [String] = []
+
+  /// The TCP port of the node's API; 0 if the node has not reported its addresses yet.
+  public var apiPort: UInt32 = 0
+
+  /// How the answering node reaches this one: "direct" or "via NODE". Empty for itself and for a node that is down.
+  public var connection: String = String()
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
@@ -339,6 +352,57 @@ public nonisolated struct ClusterNodeOutcome: Sendable {
 
   /// Why the call failed or the node was skipped; empty if the call succeeded.
   public var error: String = String()
+
+  public var unknownFields = SwiftProtobuf.UnknownStorage()
+
+  public init() {}
+}
+
+/// The request for Cluster.Label.
+public nonisolated struct ClusterLabelRequest: Sendable {
+  // SwiftProtobuf.Message conformance is added in an extension below. See the
+  // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
+  // methods supported on all messages.
+
+  /// The node's name. Required.
+  public var node: String = String()
+
+  /// The labels to add or change. A node can have 64, each with at most 256 bytes in its key and value.
+  public var labels: Dictionary<String,String> = [:]
+
+  /// The keys of the labels to remove.
+  public var removedKeys: [String] = []
+
+  public var unknownFields = SwiftProtobuf.UnknownStorage()
+
+  public init() {}
+}
+
+/// The request for Cluster.CheckRemoval.
+public nonisolated struct ClusterCheckRemovalRequest: Sendable {
+  // SwiftProtobuf.Message conformance is added in an extension below. See the
+  // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
+  // methods supported on all messages.
+
+  /// The node's name.
+  public var node: String = String()
+
+  public var unknownFields = SwiftProtobuf.UnknownStorage()
+
+  public init() {}
+}
+
+/// The response from Cluster.CheckRemoval.
+public nonisolated struct ClusterCheckRemovalResponse: Sendable {
+  // SwiftProtobuf.Message conformance is added in an extension below. See the
+  // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
+  // methods supported on all messages.
+
+  /// The reasons not to remove the node yet, each with a remedy.
+  public var obstacles: [String] = []
+
+  /// The volumes that may need a new standby copy. The cluster creates it when the node is drained.
+  public var standbyVolumes: [String] = []
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
@@ -1268,7 +1332,7 @@ nonisolated extension ClusterImagesResponse: SwiftProtobuf.Message, SwiftProtobu
 
 nonisolated extension ClusterNode: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".Node"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}id\0\u{1}address\0\u{1}labels\0\u{2}a\u{1}status\0\u{3}last_seen\0\u{1}conflict\0\u{1}reason\0\u{3}gossip_address\0\u{1}scheduling\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}id\0\u{1}address\0\u{1}labels\0\u{2}a\u{1}status\0\u{3}last_seen\0\u{1}conflict\0\u{1}reason\0\u{3}gossip_address\0\u{1}scheduling\0\u{3}public_addresses\0\u{3}local_addresses\0\u{3}api_port\0\u{1}connection\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -1285,6 +1349,10 @@ nonisolated extension ClusterNode: SwiftProtobuf.Message, SwiftProtobuf._Message
       case 103: try { try decoder.decodeSingularStringField(value: &self.reason) }()
       case 104: try { try decoder.decodeSingularStringField(value: &self.gossipAddress) }()
       case 105: try { try decoder.decodeSingularStringField(value: &self.scheduling) }()
+      case 106: try { try decoder.decodeRepeatedStringField(value: &self.publicAddresses) }()
+      case 107: try { try decoder.decodeRepeatedStringField(value: &self.localAddresses) }()
+      case 108: try { try decoder.decodeSingularUInt32Field(value: &self.apiPort) }()
+      case 109: try { try decoder.decodeSingularStringField(value: &self.connection) }()
       default: break
       }
     }
@@ -1322,6 +1390,18 @@ nonisolated extension ClusterNode: SwiftProtobuf.Message, SwiftProtobuf._Message
     if !self.scheduling.isEmpty {
       try visitor.visitSingularStringField(value: self.scheduling, fieldNumber: 105)
     }
+    if !self.publicAddresses.isEmpty {
+      try visitor.visitRepeatedStringField(value: self.publicAddresses, fieldNumber: 106)
+    }
+    if !self.localAddresses.isEmpty {
+      try visitor.visitRepeatedStringField(value: self.localAddresses, fieldNumber: 107)
+    }
+    if self.apiPort != 0 {
+      try visitor.visitSingularUInt32Field(value: self.apiPort, fieldNumber: 108)
+    }
+    if !self.connection.isEmpty {
+      try visitor.visitSingularStringField(value: self.connection, fieldNumber: 109)
+    }
     try unknownFields.traverse(visitor: &visitor)
   }
 
@@ -1335,6 +1415,10 @@ nonisolated extension ClusterNode: SwiftProtobuf.Message, SwiftProtobuf._Message
     if lhs.reason != rhs.reason {return false}
     if lhs.gossipAddress != rhs.gossipAddress {return false}
     if lhs.scheduling != rhs.scheduling {return false}
+    if lhs.publicAddresses != rhs.publicAddresses {return false}
+    if lhs.localAddresses != rhs.localAddresses {return false}
+    if lhs.apiPort != rhs.apiPort {return false}
+    if lhs.connection != rhs.connection {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }
@@ -1575,6 +1659,111 @@ nonisolated extension ClusterNodeOutcome: SwiftProtobuf.Message, SwiftProtobuf._
   public static func ==(lhs: ClusterNodeOutcome, rhs: ClusterNodeOutcome) -> Bool {
     if lhs.node != rhs.node {return false}
     if lhs.error != rhs.error {return false}
+    if lhs.unknownFields != rhs.unknownFields {return false}
+    return true
+  }
+}
+
+nonisolated extension ClusterLabelRequest: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
+  public static let protoMessageName: String = _protobuf_package + ".LabelRequest"
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}node\0\u{1}labels\0\u{3}removed_keys\0")
+
+  public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
+    while let fieldNumber = try decoder.nextFieldNumber() {
+      // The use of inline closures is to circumvent an issue where the compiler
+      // allocates stack space for every case branch when no optimizations are
+      // enabled. https://github.com/apple/swift-protobuf/issues/1034
+      switch fieldNumber {
+      case 1: try { try decoder.decodeSingularStringField(value: &self.node) }()
+      case 2: try { try decoder.decodeMapField(fieldType: SwiftProtobuf._ProtobufMap<SwiftProtobuf.ProtobufString,SwiftProtobuf.ProtobufString>.self, value: &self.labels) }()
+      case 3: try { try decoder.decodeRepeatedStringField(value: &self.removedKeys) }()
+      default: break
+      }
+    }
+  }
+
+  public func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
+    if !self.node.isEmpty {
+      try visitor.visitSingularStringField(value: self.node, fieldNumber: 1)
+    }
+    if !self.labels.isEmpty {
+      try visitor.visitMapField(fieldType: SwiftProtobuf._ProtobufMap<SwiftProtobuf.ProtobufString,SwiftProtobuf.ProtobufString>.self, value: self.labels, fieldNumber: 2)
+    }
+    if !self.removedKeys.isEmpty {
+      try visitor.visitRepeatedStringField(value: self.removedKeys, fieldNumber: 3)
+    }
+    try unknownFields.traverse(visitor: &visitor)
+  }
+
+  public static func ==(lhs: ClusterLabelRequest, rhs: ClusterLabelRequest) -> Bool {
+    if lhs.node != rhs.node {return false}
+    if lhs.labels != rhs.labels {return false}
+    if lhs.removedKeys != rhs.removedKeys {return false}
+    if lhs.unknownFields != rhs.unknownFields {return false}
+    return true
+  }
+}
+
+nonisolated extension ClusterCheckRemovalRequest: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
+  public static let protoMessageName: String = _protobuf_package + ".CheckRemovalRequest"
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}node\0")
+
+  public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
+    while let fieldNumber = try decoder.nextFieldNumber() {
+      // The use of inline closures is to circumvent an issue where the compiler
+      // allocates stack space for every case branch when no optimizations are
+      // enabled. https://github.com/apple/swift-protobuf/issues/1034
+      switch fieldNumber {
+      case 1: try { try decoder.decodeSingularStringField(value: &self.node) }()
+      default: break
+      }
+    }
+  }
+
+  public func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
+    if !self.node.isEmpty {
+      try visitor.visitSingularStringField(value: self.node, fieldNumber: 1)
+    }
+    try unknownFields.traverse(visitor: &visitor)
+  }
+
+  public static func ==(lhs: ClusterCheckRemovalRequest, rhs: ClusterCheckRemovalRequest) -> Bool {
+    if lhs.node != rhs.node {return false}
+    if lhs.unknownFields != rhs.unknownFields {return false}
+    return true
+  }
+}
+
+nonisolated extension ClusterCheckRemovalResponse: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
+  public static let protoMessageName: String = _protobuf_package + ".CheckRemovalResponse"
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}obstacles\0\u{3}standby_volumes\0")
+
+  public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
+    while let fieldNumber = try decoder.nextFieldNumber() {
+      // The use of inline closures is to circumvent an issue where the compiler
+      // allocates stack space for every case branch when no optimizations are
+      // enabled. https://github.com/apple/swift-protobuf/issues/1034
+      switch fieldNumber {
+      case 1: try { try decoder.decodeRepeatedStringField(value: &self.obstacles) }()
+      case 2: try { try decoder.decodeRepeatedStringField(value: &self.standbyVolumes) }()
+      default: break
+      }
+    }
+  }
+
+  public func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
+    if !self.obstacles.isEmpty {
+      try visitor.visitRepeatedStringField(value: self.obstacles, fieldNumber: 1)
+    }
+    if !self.standbyVolumes.isEmpty {
+      try visitor.visitRepeatedStringField(value: self.standbyVolumes, fieldNumber: 2)
+    }
+    try unknownFields.traverse(visitor: &visitor)
+  }
+
+  public static func ==(lhs: ClusterCheckRemovalResponse, rhs: ClusterCheckRemovalResponse) -> Bool {
+    if lhs.obstacles != rhs.obstacles {return false}
+    if lhs.standbyVolumes != rhs.standbyVolumes {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }

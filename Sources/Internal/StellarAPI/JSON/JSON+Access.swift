@@ -24,7 +24,9 @@ extension AccessToken: JSONMessage {
 }
 
 extension AccessCreateTokenResponse: JSONMessage {
-    package var members: KeyValuePairs<String, any JSONValue> { ["text": text, "token": hasToken ? token : nil] }
+    package var members: KeyValuePairs<String, any JSONValue> {
+        ["text": text, "token": hasToken ? token : nil, "join_flags": joinFlags]
+    }
 }
 
 extension AccessCredential: JSONMessage {

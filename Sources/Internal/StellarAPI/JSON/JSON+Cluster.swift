@@ -3,9 +3,10 @@
 extension ClusterNode: JSONMessage {
     package var members: KeyValuePairs<String, any JSONValue> {
         [
-            "id": id, "address": address, "labels": labels, "status": status,
+            "id": id, "address": hostAddress, "labels": labels, "status": status,
             "last_seen": hasLastSeen ? lastSeen : nil, "conflict": conflict, "reason": reason,
-            "gossip_address": gossipAddress, "scheduling": scheduling,
+            "gossip_address": gossipAddress, "scheduling": scheduling, "public_addresses": publicAddresses,
+            "local_addresses": localAddresses, "api_port": apiPort, "connection": connection,
         ]
     }
 }

@@ -11,6 +11,8 @@ package protocol ProbePort: Sendable {
     func run(_ check: HealthCheck, _ id: ContainerID, at address: IPv4Address?) async -> ProbeResult
     /// The listening TCP sockets in the network namespace of a process.
     func listeningSockets(ofProcess pid: UInt32) async -> [Listener]
+    /// Whether a node's proxy answers `/healthz` at an IPv4 or IPv6 address.
+    func proxyAnswers(at address: String) async -> Bool
 }
 
 /// The result of one health check.

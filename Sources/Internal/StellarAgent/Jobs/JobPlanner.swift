@@ -18,6 +18,17 @@ struct JobPlanner {
     /// The replicas of the jobs that are on this node, or are moving off it.
     var jobs: [ContainerID] { desired.ids(on: node).filter { desired.app.service(named: $0.service)?.job != nil } }
 
+    func followsAddresses(_ job: ContainerID) -> Bool {
+        desired.app.service(named: job.service)?.job?.followsAddresses == true
+    }
+
+    /// Whether this node is entitled to a job's schedule.
+    func owns(_ job: ContainerID, machines: [String]) -> Bool {
+        let needsMajority = desired.app.service(named: job.service)?.runsOnce == true
+        return desired.assignment[job] == node
+            && (!needsMajority || available.count * 2 > available.union(machines).count)
+    }
+
     /// The run of a service that is in progress on a reachable node.
     func activeRun(of service: String) -> JobRun? {
         runs.last { $0.replica.service == service && $0.state == .running && available.contains($0.node) }
@@ -75,9 +86,10 @@ struct JobPlanner {
         }
         do {
             let next = try desired.nextRun(of: job.service, runs: runs, now: now)
+            let idle = followsAddresses(job) ? "waiting for a proxy to serve at a public address" : "not run yet"
             let reason =
                 next.map { "next run at \(WallClock.rfc3339($0))" }
-                ?? last.map { "run \($0.number) \($0.state.rawValue)" } ?? "not run yet"
+                ?? last.map { "run \($0.number) \($0.state.rawValue)" } ?? idle
             return SlotStatus(state: .stopped, isOver: true, reason: reason)
         } catch {
             return SlotStatus(state: .failed, reason: StellarError(of: error).message)
@@ -85,12 +97,13 @@ struct JobPlanner {
     }
 
     /// The runs that this node removes from the history: the oldest of each service that it ran last. The latest scheduled run
-    /// always stays, because the next one is computed from it.
+    /// always stays, because the next one is computed from it. So does the run that last published addresses.
     var expiredRuns: [JobRun] {
         Dictionary(grouping: runs, by: \.replica.service).sorted { $0.key < $1.key }.flatMap { _, runs -> [JobRun] in
             guard runs.last?.node == node else { return [] }
             let scheduled = runs.last { $0.trigger == .schedule }
-            return runs.dropLast(JobRun.historyLimit).filter { $0 != scheduled }
+            let published = runs.last { $0.addresses != nil && $0.state == .succeeded }
+            return runs.dropLast(JobRun.historyLimit).filter { $0 != scheduled && $0 != published }
         }
     }
 }

@@ -12,8 +12,13 @@ actor JobRunner {
     private static let handoverDelay = Duration.seconds(5)
     /// The longest pause while this node has a schedule, so that a change of the wall clock is noticed.
     private static let period = Duration.seconds(30)
+    /// How often the node of an `@addresses` job looks for changes. This causes no traffic while all addresses are healthy.
+    private static let addressPeriod = Duration.seconds(3)
 
     private nonisolated let controller: Controller
+    /// A separate loop, so that slow probes do not delay other jobs.
+    private nonisolated let addressController: Controller
+    private var addressTriggers: [ContainerID: AddressTrigger] = [:]
     /// Held from choosing a run's number until its record is written.
     private let lock = KeyedLock<String>()
     /// The runs in progress on this node, by container. An alarm wakes the run's supervisor.
@@ -26,13 +31,19 @@ actor JobRunner {
 
     init(clock: HostClock, logger: Logger) {
         controller = Controller(failure: "cannot run jobs", clock: clock, logger: logger)
+        addressController = Controller(failure: "cannot run @addresses jobs", clock: clock, logger: logger)
     }
 
     /// Runs until cancelled.
     nonisolated func run(_ agent: Reconciler) async {
         await agent.receiveRecords(within: agent.recordsWait)
-        await controller.run(on: [agent.cache.changes(), agent.store.changes(in: Tables.jobRuns)]) {
-            try await self.reconcile(agent)
+        await withDiscardingTaskGroup { group in
+            group.addTask {
+                await self.addressController.run(on: [agent.cache.changes()]) { try await self.followAddresses(agent) }
+            }
+            await controller.run(on: [agent.cache.changes(), agent.store.changes(in: Tables.jobRuns)]) {
+                try await self.reconcile(agent)
+            }
         }
     }
 
@@ -64,11 +75,22 @@ actor JobRunner {
     func start(_ job: ContainerID, _ agent: Reconciler) async throws -> JobRun {
         try await lock.withUncancelledLock(job.app) {
             let name = "\(job.app).\(job.service)"
-            guard let planner = await self.planner(job.app, agent), let run = planner.newRun(of: job, .manual) else {
+            guard let planner = await self.planner(job.app, agent), var run = planner.newRun(of: job, .manual) else {
                 throw StellarError(.failedPrecondition, "\(name) is stopped, or is not a job")
             }
             if let obstacle = planner.obstacle(to: job) {
                 throw StellarError(.failedPrecondition, "cannot start \(name): \(obstacle)")
+            }
+            if planner.followsAddresses(job) {
+                let addresses = await agent.surveyAddresses(for: job).healthy
+                guard !addresses.isEmpty else {
+                    let advice = "deploy an app with a domain, and check the nodes' PublicAddress settings"
+                    throw StellarError(
+                        .failedPrecondition,
+                        "cannot start \(name): no proxy serves at a public address; \(advice)"
+                    )
+                }
+                run.addresses = addresses
             }
             try await self.begin(run, agent)
             return run
@@ -138,11 +160,7 @@ actor JobRunner {
             return false
         }
         let now = agent.clock.now
-        let machines = planner.available.union(agent.store.machines)
-        let needsMajority = planner.desired.app.service(named: job.service)?.runsOnce == true
-        let isOwner =
-            planner.desired.assignment[job] == agent.node.id
-            && (!needsMajority || planner.available.count * 2 > machines.count)
+        let isOwner = planner.owns(job, machines: agent.store.machines)
         ownedSince[job] = isOwner ? ownedSince[job] ?? now : nil
         if let since = ownedSince[job], now - since >= Self.handoverDelay, next <= planner.now,
             planner.obstacle(to: job) == nil
@@ -152,6 +170,40 @@ actor JobRunner {
         let wait = Duration.seconds(next) - .milliseconds(agent.clock.unixMilliseconds)
         controller.wake(after: wait > .zero ? min(wait, Self.period) : .seconds(1))
         return false
+    }
+
+    private func followAddresses(_ agent: Reconciler) async throws {
+        var jobs: [ContainerID] = []
+        for desired in agent.cache.current.apps.values {
+            for service in desired.app.services where service.job?.followsAddresses == true {
+                let job = ContainerID(app: desired.app.name, service: service.name, replica: 0)
+                if desired.assignment[job] == agent.node.id { jobs.append(job) }
+            }
+        }
+        addressTriggers = addressTriggers.filter { jobs.contains($0.key) }
+        for job in jobs.sorted() {
+            let survey = await agent.surveyAddresses(for: job)
+            guard !survey.mayBeCutOff else { continue }
+            try await lock.withLock(job.app) { try await self.publish(survey.healthy, with: job, agent) }
+        }
+        if !jobs.isEmpty { addressController.wake(after: Self.addressPeriod) }
+    }
+
+    /// Starts a run of an `@addresses` job if one is due.
+    private func publish(_ addresses: [String], with job: ContainerID, _ agent: Reconciler) async throws {
+        guard let planner = await planner(job.app, agent), planner.followsAddresses(job),
+            planner.owns(job, machines: agent.store.machines), planner.obstacle(to: job) == nil,
+            var run = planner.newRun(of: job, .schedule)
+        else { return }
+        run.addresses = addresses
+        let runs = planner.runs.filter { $0.replica == job }
+        let trigger = addressTriggers[job] ?? AddressTrigger(known: runs)
+        addressTriggers[job] = trigger
+        guard trigger.isDue(run, after: runs, scheduledSince: planner.desired.scheduledSince[job.service]) else {
+            return
+        }
+        try await begin(run, agent)
+        addressTriggers[job] = AddressTrigger(known: runs)
     }
 
     private func begin(_ run: JobRun, _ agent: Reconciler) async throws {

@@ -93,7 +93,7 @@ struct RunSupervisor {
     }
 
     private func start(_ spec: Service) async throws {
-        var slot = Slot(id: run.container, service: spec)
+        var slot = Slot(id: run.container, service: run.addresses.map { spec.with(publicAddresses: $0) } ?? spec)
         slot.volumeOwner = run.replica
         try await agent.prepare(temporary: slot) {}
         try await agent.volumes.using(spec.volumeIDs(of: run.replica), starting: spec) { [agent, slot] in

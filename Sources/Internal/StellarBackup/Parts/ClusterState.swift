@@ -45,7 +45,9 @@ struct ClusterState: Sendable, Codable {
         cluster = context.access?.identity.own.cluster
         authorityFile = try context.access?.identity.authority.file
         keys = await context.cluster.keyring.keys.map { Data($0.bytes) }
-        for node in await context.cluster.nodes() where node.belongs { nodes[node.id] = node.address }
+        for node in await context.cluster.nodes() where node.belongs {
+            nodes[node.id] = context.cluster.store.outsideAddress(of: node.id, announced: node.address)
+        }
     }
 
     /// The live records, with the stamps that ``AppRecords`` needs to merge them.

@@ -93,8 +93,8 @@ struct SaveVolumes: BackupTask {
                 progress: progress
             )
         }
-        if let parent = try? String(contentsOfFile: parentFile(of: volume, in: session), encoding: .utf8),
-            (8...Self.maximumIDLength).contains(parent.count), parent.allSatisfy(\.isHexDigit)
+        if let text = try? String(contentsOfFile: parentFile(of: volume, in: session), encoding: .utf8),
+            let parent = try? ResticRepository.validated(text)
         {
             do {
                 return try await save("--parent", parent)

@@ -266,7 +266,7 @@ struct ResticRepository: Sendable {
         do { return try decoder.decode(type, from: data) } catch { throw unexpectedOutput }
     }
 
-    private static func validated(_ snapshot: String) throws -> String {
+    static func validated(_ snapshot: String) throws -> String {
         guard (8...64).contains(snapshot.utf8.count), snapshot.allSatisfy({ $0.isASCII && $0.isHexDigit }) else {
             throw StellarError(.invalidArgument, "invalid snapshot id: expected 8 to 64 hexadecimal digits")
         }

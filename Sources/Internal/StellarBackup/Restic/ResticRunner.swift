@@ -60,8 +60,7 @@ struct ResticRunner: Sendable {
     let url: StorageURL
     let node: String
     let workspace: ResticWorkspace
-    /// The search path for restic. A version in /usr/local/bin overrides the distribution's.
-    var searchPath = "/usr/local/bin:/usr/bin:/bin"
+    var searchPath = BackupContext.resticSearchPath
 
     func credential(_ key: StorageURL.Credential) -> String? { location.credentials[key.rawValue] }
 

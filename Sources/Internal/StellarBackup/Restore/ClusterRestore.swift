@@ -107,8 +107,9 @@ private struct ClusterRestore {
     private func checkIsGone(_ state: ClusterState) async throws {
         session.step("Checking that the old nodes are gone")
         let authority = state.authority
+        let own = store.outsideAddress(of: context.own, announced: context.cluster.own.address)
         let living = await withTaskGroup(of: [String].self) { group in
-            for (name, address) in state.nodes where address != context.cluster.own.address {
+            for (name, address) in state.nodes where address != own {
                 group.addTask { await Self.isNode(at: address, of: authority) ? ["\(name) (\(address))"] : [] }
             }
             return await group.reduce([], +).sorted()

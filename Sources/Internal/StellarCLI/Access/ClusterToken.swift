@@ -62,6 +62,10 @@ struct ClusterTokenCreate: Verb {
             try await $0.access.createToken(lifetime: lifetime, uses: uses, login: login)
         }
         render(response) { response.text + "\n" }
+        guard !response.joinFlags.isEmpty else { return }
+        // Standard error often ends up in logs, so it does not repeat the token.
+        let flags = response.joinFlags.joined(separator: " ").singleLine
+        console.note("To join, run this on the new node: stellar server \(flags) --join TOKEN")
     }
 }
 

@@ -1,7 +1,9 @@
 import ArgumentParser
 import StellarAPI
+import StellarCore
 import StellarPlatform
 import StellarRPC
+import SwiftProtobuf
 
 struct Login: Verb {
     static let configuration = CommandConfiguration.verb(
@@ -11,8 +13,9 @@ struct Login: Verb {
         discussion: """
             Get a login file from 'sctl cluster access grant', or a token from 'sctl cluster token create --role'. \
             sctl saves the login in your home directory and makes it the current context. Later commands connect to \
-            the first node that responds. With a file, --addr replaces the addresses in it, for example after the \
-            cluster was restored on a new server.
+            any node that responds, and learn the addresses of new nodes. With a file, --addr or STELLAR_ADDR replaces \
+            the addresses in it, for example after the cluster was restored on a new server. A failed login does not \
+            change the saved contexts.
 
             EXAMPLES:
               sctl login alice.login
@@ -33,19 +36,47 @@ struct Login: Verb {
 
     func run() async throws {
         let bytes = try file.hasPrefix(JoinToken.mark) ? await redeem(JoinToken(file)) : readdressed(read())
-        guard LoginFile(String(decoding: bytes, as: UTF8.self)) != nil else {
+        guard let login = LoginFile(String(decoding: bytes, as: UTF8.self)) else {
             throw Failure(
                 "\(file) is not a login file; create one on a node with: sctl cluster access grant NAME --role ROLE"
             )
         }
-        try SavedContext.save(name, bytes)
-        let endpoint = try SavedContext.named(name).endpoint()
-        let nodes = try await withClient(endpoint) { try await $0.cluster.nodes() }
-        report(name, "logged in", "logged in to a cluster of \(nodes.count.nodes)")
+        // Saving may replace the only copy of another login's key, so test the new login first.
+        let path = try SavedContext.temporaryFile(bytes, for: name)
+        defer { unlink(path) }
+        let endpoint = StellarEndpoint.of(login, path: path)
+        do {
+            let (listing, source) = try await withClient(endpoint) {
+                (try await $0.access.addresses(), $0.rpc.address.description)
+            }
+            try SavedContext.save(name, bytes)
+            try SavedContext.named(name).learn(listing, from: source)
+            report(name, "logged in", "logged in to a cluster of \(listing.nodes.count.nodes)")
+        } catch let error as StellarError
+            where error.code == .unavailable && givenAddress == nil && replacesNoOther(bytes)
+        {
+            // A CI secret can outlive all the servers in it. The deploy may still find the cluster.
+            if SavedContext.all().isEmpty { try SavedContext.save(name, bytes) }
+            console.note("Warning: \(error)".singleLine)
+            report(name, "saved", "saved the login without testing it; sctl deploy also tries the project's domains")
+        } catch {
+            throw Failure(error, endpoint: endpoint)
+        }
+    }
+
+    /// Whether this machine has no context, or already uses this login.
+    private func replacesNoOther(_ bytes: [UInt8]) -> Bool {
+        guard let current = SavedContext.current() else { return SavedContext.all().isEmpty }
+        return current.name == name && (try? FileBytes.read(current.path, limit: LoginFile.maximumBytes)) == bytes
+    }
+
+    /// A socket or an SSH address in the environment is meant for other commands.
+    private var givenAddress: String? {
+        globals.addr ?? environmentVariable("STELLAR_ADDR").flatMap { $0.contains("/") ? nil : $0 }
     }
 
     private func readdressed(_ bytes: [UInt8]) throws -> [UInt8] {
-        guard let address = try globals.addr.map({ try StellarEndpoint($0).address }) else { return bytes }
+        guard let address = try givenAddress.map({ try StellarEndpoint($0).address }) else { return bytes }
         guard case .tcp = address else { throw Failure("a login needs the address of a node: --addr HOST[:PORT]") }
         return Array(LoginFile.text(String(decoding: bytes, as: UTF8.self), movedTo: address).utf8)
     }
@@ -61,7 +92,7 @@ struct Login: Verb {
 
     /// Exchanges a token for a login file. The token is sent only after the node's CA has been checked against it.
     private func redeem(_ token: JoinToken) async throws -> [UInt8] {
-        guard let node = try globals.addr.map({ try StellarEndpoint($0) }), case .tcp = node.address else {
+        guard let node = try givenAddress.map({ try StellarEndpoint($0) }), case .tcp = node.address else {
             throw Failure("a token needs the address of a node: sctl login --addr HOST TOKEN")
         }
         let announced = try await withClient(node.with(.init(skipVerification: true))) {
@@ -73,7 +104,7 @@ struct Login: Verb {
         defer { unlink(path) }
         let verified = node.with(.init(trustRoots: .file(path), serverURI: AccessIdentity.scheme))
         var login = try await withClient(verified) { try await $0.access.login(token: token.text) }
-        // Put the address that we used first. A node behind NAT does not know its external address.
+        // Put the address that we used first. The node may not know it.
         login.addresses = ["\(node.address)"] + login.addresses.filter { $0 != "\(node.address)" }
         return Array(LoginFile.text(login).utf8)
     }

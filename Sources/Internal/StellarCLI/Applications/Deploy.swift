@@ -83,6 +83,12 @@ struct Deploy: Verb {
     func deploy(likeOriginal: Bool) async throws {
         // Validate all files before deploying any of them.
         let projects = try input.projects(console: console)
+        var command = self
+        command.globals.domains = projects.flatMap(\.app.domains)
+        try await command.deploy(projects, likeOriginal: likeOriginal)
+    }
+
+    private func deploy(_ projects: [ComposeProject], likeOriginal: Bool) async throws {
         let requests = try projects.map { try $0.request(buildsImages: !noBuild, recordsOptions: !likeOriginal) }
         for (request, _) in requests where !likeOriginal { try await confirm(AppSpec(request: request)) }
         for (project, (var request, builds)) in zip(projects, requests) {

@@ -18,12 +18,8 @@ enum DeployWarnings {
                 warnings.append("\(new.name) was deployed with '\(before)', but this deploy uses '\(now)'")
             }
         }
-        let lost = hosts(of: old).subtracting(hosts(of: new)).sorted()
+        let lost = Set(old.domains).subtracting(new.domains).sorted()
         if !lost.isEmpty { warnings.append("\(new.name) would no longer be served at \(lost.joined(separator: ", "))") }
         return warnings
-    }
-
-    private static func hosts(of app: App) -> Set<String> {
-        Set(app.services.flatMap(\.endpoints).filter { $0.protocol == .http }.compactMap { $0.host?.lowercased() })
     }
 }

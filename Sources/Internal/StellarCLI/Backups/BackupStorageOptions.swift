@@ -26,7 +26,6 @@ struct BackupStorageOptions: ParsableArguments {
     func storage(at url: String, needsPassword: Bool) throws -> BackupStorage {
         var storage = BackupStorage()
         storage.url = url
-        if url == "off", !needsPassword { return storage }
         let location: StorageURL
         do {
             location = try StorageURL(url, endpoint: variable("AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL"))

@@ -19,6 +19,9 @@ struct ClusterNodes: Verb {
               unreachable   The node is alive, but its API does not respond
               waiting       The host needs approval; see 'sctl cluster admit'
 
+            PUBLIC and CONNECTION appear if a node has a public address or uses WireGuard. CONNECTION shows how the \
+            contacted node reaches each node: 'direct', or 'via' the node that relays the traffic.
+
             'name also at ADDRESS' means that two live nodes have the same name. Rename one with 'stellar server \
             --node-name'.
             """
@@ -38,21 +41,28 @@ struct ClusterNodes: Verb {
 
     /// Formats the node table. `now` is in seconds since 1970.
     static func table(_ nodes: [ClusterNodeHealth], now: Int64) -> String {
-        var table = Table("NAME", "ADDR", "OS", "UPTIME", "CPUS", "MEMORY (USED)", "STATUS", "LAST SEEN")
+        var header = ["NAME", "ADDR", "OS", "UPTIME", "CPUS", "MEMORY (USED)", "STATUS", "LAST SEEN"]
+        if nodes.contains(where: { $0.node.hasTunnelAddress || !$0.node.publicAddresses.isEmpty }) {
+            header += ["PUBLIC", "CONNECTION"]
+        }
+        var table = Table(header)
+        func add(_ cells: String...) { table.add(Array(cells.prefix(header.count))) }
         for node in nodes {
-            table.add(
+            add(
                 node.node.id,
-                node.node.address,
+                node.node.hostAddress,
                 node.health.operatingSystem,
                 node.health.uptime(now: now),
                 node.hasHealth ? "\(node.health.cpus)" : "",
                 node.health.memory,
                 node.node.statusAndConflict,
-                node.node.lastSeen(now: now)
+                node.node.lastSeen(now: now),
+                node.node.publicAddresses.first ?? "-",
+                node.node.connection.isEmpty ? "-" : node.node.connection
             )
         }
         for host in nodes.flatMap(\.health.waiting) {
-            table.add(host.name, host.address, "", "", "", "", "waiting", "")
+            add(host.name, host.address, "", "", "", "", "waiting", "", "", "")
         }
         return table.text
     }

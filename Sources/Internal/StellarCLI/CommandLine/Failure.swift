@@ -1,6 +1,7 @@
 import StellarAPI
 import StellarCompose
 import StellarCore
+import StellarPlatform
 import StellarRPC
 
 /// A command's error: the messages for stderr and the exit code.
@@ -39,6 +40,10 @@ struct Failure: Error, Equatable, JSONMessage {
         case let error as RPCError where error.tls != nil: self = .insecure(error, endpoint)
         case let error as RPCError where error.isAboutTheConnection(to: endpoint):
             self = .unreachable(error.message, endpoint)
+        case let error as RPCError
+        where error.code == .unauthenticated && endpoint?.description == StellarEndpoint.defaultAddress
+            && Self.needsSudo:
+            self.init(Self.sudoAdvice, status: .denied)
         case let error as RPCError: self.init(error)
         default: self.init("\(error)".singleLine)
         }
@@ -74,25 +79,44 @@ struct Failure: Error, Equatable, JSONMessage {
         let advice =
             mayBeRefused
             ? "the node may be down, or your login may no longer be valid; retry, or use another node with --addr"
-            : endpoint?.description == StellarEndpoint.defaultAddress
-                ? "set up a server or connect to one with \"sctl cluster init USER@HOST\", or start a daemon here with \"stellar server\""
-                : "start the daemon with \"stellar server\", or choose another node with --addr"
+            : connectionAdvice(for: endpoint?.description ?? "", needsSudo: needsSudo, isNode: isNode)
         return Failure("\(reason.singleLine) (\(advice))", status: .unavailable)
+    }
+
+    private static let sudoAdvice = "this user may not use the daemon on this machine; run the command with sudo"
+
+    private static var needsSudo: Bool { access(StellarEndpoint.defaultSocket, R_OK | W_OK) != 0 && errno == EACCES }
+
+    private static var isNode: Bool { ["/etc/stellar.json", "/var/lib/stellar"].contains { (path: String) in access(path, F_OK) == 0 } }
+
+    /// Says what to do about a daemon that does not respond at `address`. The flags describe this machine.
+    static func connectionAdvice(for address: String, needsSudo: Bool, isNode: Bool) -> String {
+        let isSocket = address.hasPrefix("unix:")
+        guard isSocket || address == StellarEndpoint.defaultAddress else {
+            return
+                "check that the node is up and that its firewall allows this port, or choose another node with --addr"
+        }
+        if needsSudo, !isSocket || address.hasSuffix(StellarEndpoint.defaultSocket) { return sudoAdvice }
+        return isSocket || isNode
+            ? "start the daemon with \"systemctl start stellar\" or \"stellar server\", or choose another node with --addr"
+            : "set up a server or connect to one with \"sctl cluster init USER@HOST\", or log in with \"sctl login FILE\""
     }
 }
 
 extension Failure {
     /// Returns the failure for a TLS error, with advice on which command-line options would fix it.
     fileprivate static func insecure(_ error: RPCError, _ endpoint: StellarEndpoint?) -> Failure {
+        // An address without TLS options uses TLS only if a saved login was found for it.
+        let usesLogin = endpoint.map { $0.isOfLogin || $0.tls == nil } ?? false
         let fix: String? =
             switch error.tls?.code {
-            case .untrusted? where endpoint?.isOfLogin == true:
+            case .untrusted? where usesLogin:
                 "the cluster may have a new CA; get a new login file with sctl cluster access grant"
             case .untrusted?: "pass the daemon's CA certificate with --ca FILE, or with --cert FILE and no --key"
             case .wrongName?: "use a name from the certificate in --addr, or issue a certificate for this name"
             case .expired?: "check the clock, or renew the daemon's certificate; no restart is needed"
             case .certificateRequired?: "pass a client certificate with --cert FILE --key FILE"
-            case .refusedAsExpired? where endpoint?.isOfLogin == true:
+            case .refusedAsExpired? where usesLogin:
                 "get a new login file with sctl cluster access grant, and log in again"
             case .refused? where endpoint?.tls?.identity != nil, .refusedAsExpired?:
                 "pass a valid client certificate from the daemon's --tls-client-ca with --cert and --key"
@@ -115,7 +139,7 @@ extension RPCError {
     /// is unavailable. Only the client's own errors include the endpoint's address.
     fileprivate func isAboutTheConnection(to endpoint: StellarEndpoint?) -> Bool {
         guard let endpoint else { return false }
-        return code == .unavailable && message.contains("\(endpoint)")
+        return code == .unavailable && endpoint.addresses.contains { message.contains("\($0)") }
     }
 }
 

@@ -73,13 +73,16 @@ struct GlobalOptions: ParsableArguments {
 
     /// The address of a node to contact instead of the chosen one, with the same credentials.
     var otherNode = ""
+    /// DNS names at which a login also looks for its cluster.
+    var domains: [String] = []
 
     /// Returns the daemon to connect to, based on the options and the environment.
     ///
     /// - Throws: `Failure` if the options conflict or the address is invalid.
     func endpoint() throws -> StellarEndpoint {
         let chosen = try chosenEndpoint()
-        guard !otherNode.isEmpty else { return chosen }
+        guard !otherNode.isEmpty else { return try chosen.trying(domains: domains) }
+        if chosen.isOfLogin { return chosen.limited(to: try StellarEndpoint(otherNode).address) }
         return try chosen.tls.map(StellarEndpoint(otherNode).with) ?? .known(otherNode)
     }
 

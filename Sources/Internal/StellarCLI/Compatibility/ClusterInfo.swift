@@ -31,7 +31,7 @@ struct ClusterInfo: Verb {
         ]
         for node in nodes {
             lines.append("  - ID:\t\t\(node.node.id.singleLine)")
-            lines.append("    Addr:\t\t\(node.node.address.singleLine)")
+            lines.append("    Addr:\t\t\(node.node.hostAddress.singleLine)")
             lines.append("    OS:\t\t\(node.health.operatingSystem.singleLine)")
             lines.append("    CPU:\t\(node.health.cpus)")
             lines.append("    Memory:\t\(size(node.health.memoryTotal))")

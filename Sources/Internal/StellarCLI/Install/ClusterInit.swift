@@ -6,7 +6,7 @@ struct ClusterInit: Verb {
         commandName: "init",
         abstract: "Install Stellar on a server over SSH, and create a cluster.",
         usage:
-            "sctl cluster init [--context <name>] [--name <name>] [--advertise-addr <ip>] [--binary <file>] <[user@]host>\n"
+            "sctl cluster init [--context <name>] [options] <[user@]host>\n"
             + "sctl cluster init --restore <url> [--at <id|time>] [--rehearsal] <[user@]host>",
         discussion: """
             The server needs Debian 12 or later, or Ubuntu 22.04 or later. Connect as root or as a user who can run \
@@ -56,11 +56,13 @@ struct ClusterInit: Verb {
         let storage = try restore.map { try storageOptions.storage(at: $0, needsPassword: true) }
         var installer = try NodeInstaller(options)
         let (node, target) = (installer.name, installer.host.target)
-        let known = SavedContext.all().first { $0.nodes.values.contains(target) }
+        let known = SavedContext.all().first { $0.ownNodes.values.contains(target) }
         let name = globals.context ?? known?.name ?? node
         let existing = try? SavedContext.named(name)
         // A reinstalled server may replace its own context, unless other nodes are still in that one.
-        if let existing, !existing.nodes.values.contains(target) || installer.isNew && existing.nodes.count > 1 {
+        if let existing,
+            existing.isLogin || !existing.nodes.values.contains(target) || installer.isNew && existing.nodes.count > 1
+        {
             throw Failure(
                 "this machine already has a cluster named \(name); choose another name with --context, or add the server "
                     + "to that cluster with: sctl node add \(options.host)",
@@ -69,6 +71,10 @@ struct ClusterInit: Verb {
         }
         try SavedContext.check(name)
         try installer.install()
+        installer.configureFirstNode()
+        installer.setAddress(installer.facts.network.preferred)
+        try installer.findPublicAddress()
+        installer.noteAddresses()
         try installer.start()
         let previous = SavedContext.current()?.name
         if existing == nil || installer.isNew { try SavedContext.save(name, address: "\(target)") }
@@ -100,6 +106,8 @@ struct ClusterInit: Verb {
         request.at = at ?? ""
         request.rehearsal = rehearsal
         func call() async throws -> BackupEvent {
+            // A restore changes the ID of the server's cluster.
+            SavedContext.forgetCluster(of: context)
             let progress = BackupProgress(console)
             defer { progress.finish() }
             var last = BackupEvent()

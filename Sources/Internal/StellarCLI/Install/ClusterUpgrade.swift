@@ -10,16 +10,14 @@ struct ClusterUpgrade: Verb {
         discussion: """
             Update Stellar on this machine first, because the command installs the stellar binary from the same \
             directory as sctl. Containers keep running. If a node is not healthy within two minutes, it rolls back \
-            and the upgrade stops. Nodes that are up to date are skipped, so it is safe to run this command again.
+            and the upgrade stops. Nodes that are up to date or offline are skipped. Run this command again when \
+            the offline nodes are back.
 
             EXAMPLES:
               sctl cluster upgrade
               sctl cluster upgrade --binary arm64/stellar pi-1 pi-2
             """
     )
-
-    /// How long the other nodes may take to see a restarted one, in seconds.
-    private static let settleTime = 30
 
     @OptionGroup var binary: BinaryOption
     @Argument(
@@ -31,65 +29,87 @@ struct ClusterUpgrade: Verb {
 
     func run() async throws {
         let (context, binary) = (try globals.managedContext(), try binary.load())
-        let members = try await withClient(context.endpoint()) { try await $0.cluster.nodes() }
+        let hosts = try await ClusterHosts(self, context: context)
+        let members = hosts.nodes
         if let unknown = nodes.first(where: { name in !members.contains { $0.id == name } }) {
             throw Failure("there is no node \(unknown); see: sctl cluster nodes", status: .notFound)
         }
         let chosen = members.filter { nodes.isEmpty || nodes.contains($0.id) }.sorted { $0.id < $1.id }
         // Upgrade nodes that are down first, because the new version may fix them.
         let ordered = chosen.filter { $0.nodeStatus != .alive } + chosen.filter { $0.nodeStatus == .alive }
-        let outdated = try ordered.compactMap { node in
-            try connectIfOutdated(node, at: try context.host(of: node.id), binary: binary).map {
-                (node: node, host: $0)
+        var outdated: [(node: ClusterNode, host: RemoteHost)] = []
+        var offline: [String] = []
+        // Nodes that must be up before a working one restarts, because the new version may be why they are down.
+        var awaited: [String] = []
+        for node in ordered {
+            let isUp = node.nodeStatus == .alive
+            // A node that is up, or that the user named, is never skipped.
+            if !isUp, nodes.isEmpty, try hosts.connectIfReachable(to: node.id) == nil {
+                offline.append(node.id)
+                continue
             }
+            let host = try hosts.connect(to: node.id)
+            if try isOutdated(node, on: host, binary: binary) { outdated.append((node, host)) }
+            if !isUp { awaited.append(node.id) }
         }
+        var count = 0
         for (index, (node, host)) in outdated.enumerated() {
             do {
-                if node.nodeStatus == .alive { try await waitForAllNodes(context) }
+                if node.nodeStatus == .alive {
+                    try await hosts.waitUntilUp(awaited)
+                    awaited = []
+                    if nodes.isEmpty, hosts.nodes.contains(where: { $0.id == node.id && $0.nodeStatus == .dead }) {
+                        offline.append(node.id)
+                        continue
+                    }
+                }
                 console.note("Upgrading \(node.id) (\(index + 1) of \(outdated.count))".singleLine)
+                let down = hosts.nodes.filter { $0.nodeStatus != .alive && $0.id != node.id }.map(\.id)
                 try host.upload(binary)
-                try host.run("upgrade", [binary.checksum])
+                try host.run("upgrade", [binary.checksum] + down)
+                awaited.append(node.id)
+                count += 1
             } catch var failure as Failure {
                 failure.notes.append(
-                    "The upgrade stopped at \(node.id). \(index) of \(outdated.count) nodes were upgraded."
+                    "The upgrade stopped at \(node.id). \(count) of \(outdated.count) nodes were upgraded."
                 )
                 throw failure
             }
         }
-        guard !outdated.isEmpty else {
-            return report("", "unchanged", "Nothing to upgrade: the nodes already have this binary.")
+        if count > 0 { try await hosts.waitUntilUp(awaited) }
+        reportOutcome(upgraded: count, offline: offline)
+    }
+
+    private func reportOutcome(upgraded count: Int, offline: [String]) {
+        if count > 0 {
+            report("", "upgraded", "Upgraded \(count.nodes).")
+        } else {
+            let subject = offline.isEmpty ? "the nodes" : "the nodes that are online"
+            report("", "unchanged", "Nothing to upgrade: \(subject) already have this binary.")
         }
-        try await waitForAllNodes(context)
-        report("", "upgraded", "Upgraded \(outdated.count.nodes).")
+        for node in offline {
+            report(
+                node,
+                "skipped",
+                "Skipped \(node), which is offline. Run this command again when it is back.".singleLine
+            )
+        }
     }
 
     /// Checks a host, so that a problem stops the upgrade before it changes the first node.
-    private func connectIfOutdated(_ node: ClusterNode, at target: SSHHost, binary: NodeBinary) throws -> RemoteHost? {
-        let host = try RemoteHost.connect(to: target)
+    private func isOutdated(_ node: ClusterNode, on host: RemoteHost, binary: NodeBinary) throws -> Bool {
         let facts = try host.facts()
-        try facts.checkIsNode(node.id, at: node.address)
         guard !facts.isUpgrading else {
             throw Failure(
                 "\(node.id) is still checking an earlier upgrade; try again in two minutes",
                 status: .conflict
             )
         }
-        guard facts.checksum != binary.checksum else { return nil }
+        guard facts.checksum != binary.checksum else { return false }
         guard !facts.isPackaged else {
             throw Failure("\(host.name) has Stellar's Debian package; upgrade it there with apt", status: .conflict)
         }
         try binary.checkRuns(on: facts)
-        return host
-    }
-
-    private func waitForAllNodes(_ context: SavedContext) async throws {
-        var down: [String] = []
-        for _ in 0..<Self.settleTime {
-            let nodes = try await withClient(context.endpoint()) { try await $0.cluster.nodes() }
-            down = nodes.filter { $0.nodeStatus != .alive }.map { "\($0.id) is \($0.statusText)" }
-            guard !down.isEmpty else { return }
-            try await Task.sleep(for: .seconds(1))
-        }
-        throw Failure("\(down.joined(separator: ", ")); start or remove it, and try again", status: .unavailable)
+        return true
     }
 }

@@ -49,29 +49,17 @@ struct HostDescription {
 
     /// Guards against an SSH address that now leads to another machine.
     ///
-    /// - Parameter address: The node's address in the cluster, with or without a port.
-    func checkIsNode(_ name: String, at address: String) throws {
-        let own = links.map(\.address) + [configuration.address].compactMap(\.self)
-        let expected = IPv4Address(ignoringPort: address)
-        if nodeName == name, expected.map(own.contains) ?? true { return }
+    /// - Parameter expected: The checksum of the cluster's CA certificate; nil if it has none.
+    func checkIsNode(_ name: String, of expected: String?) throws {
+        if nodeName == name, cluster == expected ?? "unknown" { return }
         throw Failure(
             "\(host) is not the node \(name) any more; to record its new SSH address, run: sctl node add USER@HOST",
             status: .conflict
         )
     }
 
-    private var links: [(address: IPv4Address, subnet: IPv4Subnet)] {
-        (values["link"] ?? []).compactMap(IPv4Subnet.parseInterface)
-    }
-
-    /// The address of the interface that leads to the other nodes.
-    var localAddress: IPv4Address? { self["source"].flatMap { IPv4Address($0) } ?? links.first?.address }
-
-    func hasInterface(with address: IPv4Address) -> Bool { links.contains { $0.address == address } }
-
-    /// Whether the interface with the address `own` is on a private network that also has all of `others`.
-    func sharesPrivateLink(_ own: IPv4Address, with others: [IPv4Address]) -> Bool {
-        own.isPrivate && links.contains { link in link.address == own && others.allSatisfy(link.subnet.contains) }
+    var network: ServerNetwork {
+        ServerNetwork(links: values["link"] ?? [], source: self["source"].flatMap { IPv4Address($0) })
     }
 
     /// The name of the process that listens on a TCP port.

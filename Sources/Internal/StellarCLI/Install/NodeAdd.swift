@@ -6,11 +6,11 @@ struct NodeAdd: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "add",
         abstract: "Install Stellar on a server over SSH, and add it to the cluster.",
-        usage: "sctl [global options] node add [--name <name>] [--advertise-addr <ip>] [--binary <file>] <[user@]host>",
+        usage: "sctl [global options] node add [options] <[user@]host>",
         discussion: """
-            The nodes must be able to reach each other on ports 9000/tcp, 7946/tcp and 7946/udp. Unless they all \
-            share a private network, they also need 51820/udp. In that case the whole cluster switches to WireGuard, \
-            which interrupts traffic between nodes for a few seconds.
+            Nodes that all share a private network must reach each other on 9000/tcp, 7946/tcp and 7946/udp. \
+            Otherwise the whole cluster switches to WireGuard, which briefly interrupts traffic between nodes. The \
+            server then needs no inbound ports, but must reach one node on 9000/tcp and 51820/udp.
 
             It is safe to run this command again. If the server is already in the cluster, it only saves the SSH \
             address.
@@ -27,50 +27,34 @@ struct NodeAdd: Verb {
     func run() async throws {
         var enrollment = try await Enrollment(self, context: try globals.managedContext())
         try await enrollment.run()
+        // Connecting tells the cluster the new SSH address.
+        try? await withClient { _ in }
         let installer = enrollment.installer
         let outcome =
             installer.isNew ? "joined the cluster" : "is already in the cluster, and its SSH address is recorded"
         let network = enrollment.overlay == "routes" ? "direct routing" : "overlay \(enrollment.overlay)"
-        let text = "\(installer.name) \(outcome) (address \(installer.address), \(network))."
+        let text = "\(installer.name) \(outcome) (\(network))."
         report(installer.name, installer.isNew ? "added" : "unchanged", text.singleLine)
     }
 }
 
 /// The steps of `node add`.
 private struct Enrollment {
-    private static let ports = ["9000/tcp", "7946/tcp", "7946/udp"]
-    private static let wireGuardPort = "51820/udp"
-
     private let command: NodeAdd
     private let context: SavedContext
-    /// The node through which the new one joins.
-    private let peer: NetworkClaim
-    /// The other nodes' subnets, addresses and overlays.
-    private let others: [NetworkClaim]
-    private var connections: [String: RemoteHost] = [:]
+    private let hosts: ClusterHosts
     private(set) var installer: NodeInstaller
     private(set) var overlay: String
 
-    /// Connects to the new server and to one node, and checks them.
+    /// Connects to the new server, and checks it.
     init(_ command: NodeAdd, context: SavedContext) async throws {
         (self.command, self.context) = (command, context)
-        let (nodes, network) = try await command.withClient(context.endpoint()) {
-            (try await $0.cluster.nodes(), try await $0.network.overview())
-        }
-        let live = Set(nodes.filter { $0.nodeStatus == .alive }.map(\.id))
-        let candidates = network.claims.filter { live.contains($0.node) && context.nodes[$0.node] != nil }
-        let target = try SSHHost(argument: command.options.host)
-        guard let peer = candidates.first(where: { context.nodes[$0.node] != target }) ?? candidates.first,
-            let address = IPv4Address(peer.address)
-        else { throw Failure("no node with a known SSH address is up; see: sctl cluster health", status: .unavailable) }
-        let connection = try RemoteHost.connect(to: try context.host(of: peer.node))
-        let cluster = try connection.facts()
-        try cluster.checkIsNode(peer.node, at: peer.address)
-        let installer = try NodeInstaller(command.options, joining: (address, cluster.configuration))
-        (self.peer, self.installer, connections[peer.node]) = (peer, installer, connection)
-        others = network.claims.filter { $0.node != installer.name }
-        let isListed = nodes.contains { $0.id == installer.name }
-        if !installer.isNew, installer.facts.cluster != cluster.cluster || !isListed {
+        let hosts = try await ClusterHosts(command, context: context)
+        let installer = try NodeInstaller(command.options)
+        self.hosts = hosts
+        self.installer = installer
+        let isListed = hosts.nodes.contains { $0.id == installer.name }
+        if !installer.isNew, installer.facts.cluster != hosts.cluster ?? "unknown" || !isListed {
             throw Failure(
                 "\(installer.host.name) belongs to another cluster, or was removed from this one",
                 status: .conflict,
@@ -82,110 +66,176 @@ private struct Enrollment {
         }
         if installer.isNew, isListed {
             let name = installer.name
-            let advice = live.contains(name) ? "" : ", or remove that node with: sctl node remove --gone \(name)"
+            let advice =
+                hosts.live.map(\.id).contains(name) ? "" : ", or remove that node with: sctl node remove --gone \(name)"
             throw Failure(
                 "the cluster already has a node \(name); choose another name with --name\(advice)",
                 status: .conflict
             )
         }
-        let isDirect = installer.facts.sharesPrivateLink(
-            installer.address,
-            with: others.compactMap { IPv4Address($0.address) }
-        )
         // An interrupted switch to WireGuard leaves nodes with both overlays.
-        let isRouted = network.claims.allSatisfy { $0.overlay == "routes" }
-        overlay =
-            network.claims.contains { $0.overlay == "wireguard" } || isRouted && installer.isNew && !isDirect
-            ? "wireguard" : network.overlay
+        let overlays = hosts.claims.map(\.overlay).filter { !$0.isEmpty }
+        overlay = overlays.contains("wireguard") ? "wireguard" : overlays.first ?? "routes"
+        hosts.use(installer.host, for: installer.name)
     }
 
     private var console: Console { command.console }
 
     mutating func run() async throws {
         try installer.install()
+        let name = installer.name
+        var peer = hosts.live.first { $0.id != name }?.id
         if installer.isNew {
-            console.note("Checking the ports between \(installer.name) and \(peer.node)".singleLine)
-            try check(Self.ports + (overlay == "wireguard" ? [Self.wireGuardPort] : []), with: peer)
+            peer = try configureNewNode()
+            if overlay == "wireguard" { try await hosts.switchToWireGuard() }
             installer.configuration["JoinToken"] = try await command.withClient(context.endpoint()) {
                 try await $0.access.createToken(lifetime: .seconds(3600), uses: 1, login: nil).text
             }
+        } else {
+            installer.setAddress(nil)
+            try installer.findPublicAddress()
         }
-        try applyOverlay()
+        installer.noteAddresses()
+        try installer.start()
         try context.setHost(installer.host.target, of: installer.name)
         installer.configuration["JoinToken"] = nil
         try installer.save()
-        guard peer.node != installer.name, try await !containersReachPeer() else { return }
+        if !installer.isNew, overlay == "wireguard" { try await hosts.switchToWireGuard() }
+        if let peer { try await connectContainers(to: peer) }
+    }
+
+    // MARK: Finding a way into the cluster
+
+    /// A node through which the new one can join.
+    private struct Peer {
+        let name: String
+        let host: RemoteHost
+        let address: String
+    }
+
+    /// Chooses the overlay, the addresses and a peer, and returns the peer's name.
+    private mutating func configureNewNode() throws -> String {
+        console.note("Checking the ports between \(installer.name) and the cluster".singleLine)
+        let peer: Peer
+        if overlay != "wireguard", let direct = try findDirectPeer() {
+            peer = direct
+        } else {
+            overlay = "wireguard"
+            peer = try findTunnelPeer()
+            let shared = installer.facts.network.privateAddress(inSubnetOf: [peer.address])
+            installer.setAddress(shared)
+        }
+        let settings = try peer.host.facts().configuration
+        let peerName = overlay == "wireguard" ? settings.publicName : nil
+        installer.configuration.inherit(from: settings)
+        installer.configuration.setPeer(peer.address, name: peerName)
+        if installer.configuration["Overlay"] ?? "routes" != overlay { installer.configuration["Overlay"] = overlay }
+        try installer.findPublicAddress(witness: peer.host)
+        guard overlay == "wireguard" else { return peer.name }
+        let inbound = PortProbe(
+            ports: PortProbe.tunnel,
+            addresses: installer.publicAddresses + [installer.localAddress]
+        )
+        if let problem = try inbound.run(from: peer.host, to: installer.host).problem(
+            from: peer.name,
+            to: installer.name
+        ) {
+            console.note("\(installer.name) is hidden, and will only connect outward: \(problem)".singleLine)
+            try installer.dropUnreachablePublicAddresses(witness: peer.host)
+        }
+        return peer.name
+    }
+
+    /// Returns a peer if the new node can join without WireGuard, and then also sets the new node's address.
+    private mutating func findDirectPeer() throws -> Peer? {
+        let others = hosts.claims.map(\.address).filter { !$0.isEmpty }
+        let shared = installer.facts.network.privateAddress(inSubnetOf: others)
+        if overlay == "routes", shared == nil || installer.chosenAddress ?? shared != shared { return nil }
+        let ports = [PortProbe.api] + PortProbe.gossip
+        for node in hosts.live {
+            guard let address = hosts.claim(of: node.id)?.address, let host = try hosts.connectIfReachable(to: node.id)
+            else { continue }
+            let outbound = try PortProbe(ports: ports, addresses: [address]).run(from: installer.host, to: host)
+            // The server may be at another site that uses the same private range.
+            guard outbound.respondingAddress != nil else { return nil }
+            let own = try shared ?? installer.host.facts(reaching: IPv4Address(address)).network.source
+            installer.setAddress(own)
+            let inbound = try PortProbe(ports: ports, addresses: [installer.localAddress]).run(
+                from: host,
+                to: installer.host
+            )
+            guard inbound.respondingAddress != nil else { return nil }
+            let problems = [
+                outbound.problem(from: installer.name, to: node.id), inbound.problem(from: node.id, to: installer.name),
+            ].compactMap { $0 }
+            guard problems.isEmpty else { throw Failure(problems, status: .unavailable, notes: [PortProbe.advice]) }
+            return Peer(name: node.id, host: host, address: address)
+        }
+        return nil
+    }
+
+    /// Returns a node that accepts a tunnel from the new one.
+    private func findTunnelPeer() throws -> Peer {
+        // A hidden node on the same LAN would respond, but does not connect the new one to the rest of the cluster.
+        let exposed = hosts.live.filter { !$0.publicAddresses.isEmpty }
+        var problems: [String] = []
+        for node in exposed.isEmpty ? hosts.live : exposed {
+            guard let host = try hosts.connectIfReachable(to: node.id) else {
+                problems.append(
+                    "cannot connect to \(node.id) over SSH; to record its address, run: sctl node add USER@HOST"
+                )
+                continue
+            }
+            let near = node.localAddresses.filter { installer.facts.network.privateAddress(inSubnetOf: [$0]) != nil }
+            let probe = try PortProbe(
+                ports: PortProbe.tunnel,
+                addresses: near + node.publicAddresses + node.localAddresses
+            )
+            .run(from: installer.host, to: host)
+            if let address = probe.openAddress { return Peer(name: node.id, host: host, address: address) }
+            if let problem = probe.problem(from: installer.name, to: node.id) { problems.append(problem) }
+        }
+        var notes = [PortProbe.advice]
+        if exposed.isEmpty {
+            problems.append("no node that is up has a public address, so servers outside their network cannot join")
+            notes = [
+                "Forward or allow 9000/tcp and 51820/udp to one node, and run: sctl node add USER@NODE --public-addr ADDRESS",
+                "Or create the cluster on a public server, and add the hidden machines to it.",
+            ]
+        }
+        throw Failure(problems, status: .unavailable, notes: notes)
+    }
+
+    // MARK: Checking the container network
+
+    /// Checks that containers reach the peer, and switches to WireGuard if direct routing does not work.
+    private mutating func connectContainers(to peer: String) async throws {
+        guard try await !containersReach(peer) else { return }
         let advice = "\(installer.name) has joined. To keep apps off it meanwhile: sctl node drain \(installer.name)"
         if overlay == "routes" {
             // Many cloud networks drop packets from addresses that they did not assign.
             console.note("This network cannot route container traffic directly")
             overlay = "wireguard"
-            do { try applyOverlay() } catch var failure as Failure {
+            try await hosts.refresh()
+            do { try await hosts.switchToWireGuard() } catch var failure as Failure {
                 failure.notes.append(advice)
                 throw failure
             }
-            guard try await !containersReachPeer() else { return }
+            guard try await !containersReach(peer) else { return }
         }
         throw Failure(
-            "containers on \(installer.name) cannot reach containers on \(peer.node); see: sctl cluster health",
+            "containers on \(installer.name) cannot reach containers on \(peer); see: sctl cluster health",
             status: .unavailable,
             notes: [advice]
         )
     }
 
-    /// Runs the new node with the chosen overlay, after switching the nodes that use another one.
-    private mutating func applyOverlay() throws {
-        let outdated = others.filter { $0.overlay != overlay }
-        // Check every node before changing the first, because nodes with different overlays cannot reach each other.
-        for node in outdated { try check([Self.wireGuardPort], with: node) }
-        for node in outdated {
-            console.note("Switching \(node.node) to the overlay \(overlay)".singleLine)
-            let host = try connection(to: node.node)
-            let facts = try host.facts()
-            try facts.checkIsNode(node.node, at: node.address)
-            var configuration = facts.configuration
-            configuration["Overlay"] = overlay
-            try host.write(configuration)
-            try host.run("start", ["restart"])
-        }
-        if installer.configuration["Overlay"] ?? "routes" != overlay { installer.configuration["Overlay"] = overlay }
-        try installer.start()
-    }
-
-    /// Tests ports between the new node and another one, in both directions.
-    private mutating func check(_ ports: [String], with node: NetworkClaim) throws {
-        let other = (host: try connection(to: node.node), name: node.node, address: IPv4Address(node.address))
-        let new = (host: installer.host, name: installer.name, address: Optional(installer.address))
-        var problems: [String] = []
-        for (from, to) in [(new, other), (other, new)] {
-            guard let address = to.address else { continue }
-            let blocked = try from.host.blockedPorts(ports, of: to.host, at: address)
-            guard !blocked.isEmpty else { continue }
-            problems.append("\(from.name) cannot reach \(to.name) (\(address)) on \(blocked.joined(separator: ", "))")
-        }
-        guard !problems.isEmpty else { return }
-        throw Failure(
-            problems,
-            status: .unavailable,
-            notes: [
-                "Allow these ports in the servers' and the provider's firewalls, and run this command again.",
-                "For a node behind NAT, set its public address with: sctl node add USER@HOST --advertise-addr IP",
-            ]
-        )
-    }
-
-    private mutating func connection(to node: String) throws -> RemoteHost {
-        let host = try connections[node] ?? RemoteHost.connect(to: try context.host(of: node))
-        connections[node] = host
-        return host
-    }
-
     /// Waits until the new node has a subnet, and then pings the peer's subnet from it.
-    private func containersReachPeer() async throws -> Bool {
+    private func containersReach(_ peer: String) async throws -> Bool {
         for _ in 0..<60 {
-            let claims = try await command.withClient(context.endpoint()) { try await $0.network.overview().claims }
-            if let own = claims.first(where: { $0.node == installer.name && $0.claimState == .held }) {
-                return try installer.host.run("reach", [own.gateway, peer.gateway]).hasSuffix("yes\n")
+            try await hosts.refresh()
+            if let own = hosts.claim(of: installer.name), own.claimState == .held, let other = hosts.claim(of: peer) {
+                return try installer.host.run("reach", [own.gateway, other.gateway]).hasSuffix("yes\n")
             }
             try await Task.sleep(for: .seconds(1))
         }

@@ -8,7 +8,7 @@ struct NodeConfiguration: Equatable {
     /// The settings that a new node does not inherit from the cluster.
     private static let perNode = [
         "NodeID", "NodeLabels", "GRPCAddress", "ClusterAddress", "AdvertiseAddress", "Peers", "JoinToken", "DataDir",
-        "StateDir", "GatewayAddress", "EventsAddress", "EventsClusterAddress", "EventsHTTPAddress",
+        "StateDir", "GatewayAddress", "EventsAddress", "EventsClusterAddress", "EventsHTTPAddress", "PublicAddress",
     ]
 
     private var members: [JSONNode.Member] = []
@@ -33,15 +33,30 @@ struct NodeConfiguration: Equatable {
         (self["AdvertiseAddress"] ?? self["ClusterAddress"]).flatMap { IPv4Address(ignoringPort: $0) }
     }
 
-    /// - Parameter local: The address to listen on, which differs from `advertised` behind NAT.
-    mutating func setAddresses(advertised: IPv4Address, local: IPv4Address) {
-        self["GRPCAddress"] = "\(local):\(Self.apiPort)"
-        self["ClusterAddress"] = "\(local):\(Self.gossipPort)"
-        self["AdvertiseAddress"] = "\(advertised):\(Self.gossipPort)"
+    /// Sets the address at which other nodes reach this one. An address that the daemon detects is left out unless the user
+    /// chose it, so that it may change.
+    mutating func setAddress(_ address: IPv4Address?, isChosen: Bool, on network: ServerNetwork) {
+        self["GRPCAddress"] = "0.0.0.0:\(Self.apiPort)"
+        self["ClusterAddress"] = nil
+        self["AdvertiseAddress"] = nil
+        guard let address, isChosen || address != network.detected else { return }
+        self["AdvertiseAddress"] = "\(address):\(Self.gossipPort)"
+        // Behind NAT, no interface has the advertised address.
+        let local = network.addresses.contains("\(address)") ? address : network.source
+        if let local, local != network.detected { self["ClusterAddress"] = "\(local):\(Self.gossipPort)" }
     }
 
-    mutating func setPeer(_ address: IPv4Address?) {
-        set("Peers", to: address.map { JSONNode(.array([JSONNode(.string("\($0):\(Self.gossipPort)"))])) })
+    /// The `PublicAddress` setting, if it is a DNS name.
+    var publicName: String? {
+        guard let text = self["PublicAddress"], text.contains("."), !text.contains(":") else { return nil }
+        return IPv4Address(text) == nil ? text : nil
+    }
+
+    /// - Parameter name: The peer's DNS name, which still leads to it after its address has changed.
+    mutating func setPeer(_ address: String?, name: String? = nil) {
+        let hosts: [String] = [address, name].compactMap { $0 }.map { $0.contains(":") ? "[\($0)]" : $0 }
+        let peers = hosts.map { JSONNode(.string("\($0):\(Self.gossipPort)")) }
+        set("Peers", to: address.map { _ in JSONNode(.array(peers)) })
     }
 
     /// Copies another node's settings, except the node-specific ones.

@@ -13,18 +13,31 @@ struct InstallOptions: ParsableArguments {
 
     @Option(
         help: ArgumentHelp(
-            "The IPv4 address that other nodes use to reach this node, such as its public address behind NAT. "
-                + "(default: detected)",
+            "The IPv4 address that nearby nodes use to reach this node. (default: detected)",
             valueName: "ip"
         )
     )
     var advertiseAddr: String?
+
+    @Option(
+        help: ArgumentHelp(
+            "The IP address or DNS name at which visitors, clients and distant nodes reach this node, or 'none'. "
+                + "(default: detected)",
+            valueName: "address"
+        )
+    )
+    var publicAddr: String?
 
     @OptionGroup var binary: BinaryOption
 
     func validate() throws {
         if let advertiseAddr, IPv4Address(advertiseAddr) == nil {
             throw ValidationError("--advertise-addr: \(quoted(advertiseAddr)) is not an IPv4 address")
+        }
+        if let publicAddr,
+            publicAddr.wholeMatch(of: /[A-Za-z0-9][A-Za-z0-9.-]*|(?:[0-9A-Fa-f]*:){2,7}[0-9A-Fa-f]*/) == nil
+        {
+            throw ValidationError("--public-addr: \(quoted(publicAddr)) is not an IP address, a DNS name or 'none'")
         }
         if let name, name.wholeMatch(of: /[A-Za-z0-9][A-Za-z0-9._-]{0,62}/) == nil {
             throw ValidationError("invalid node name \(quoted(name)): use letters, digits and hyphens")
@@ -38,8 +51,8 @@ struct NodeInstaller {
     let facts: HostDescription
     /// The settings that ``start()`` writes.
     var configuration: NodeConfiguration
-    /// The address at which other nodes reach this one.
-    let address: IPv4Address
+    /// The value of `--advertise-addr`.
+    let chosenAddress: IPv4Address?
     /// nil if the server keeps the binary that it has.
     private let binary: NodeBinary?
     private var installed: NodeConfiguration
@@ -49,14 +62,9 @@ struct NodeInstaller {
     var isNew: Bool { facts.cluster == nil }
 
     /// Connects to the server and checks it, without changing it.
-    ///
-    /// - Parameter peer: A node of the cluster to join; nil for the first node.
-    init(
-        _ options: InstallOptions,
-        joining peer: (address: IPv4Address, configuration: NodeConfiguration)? = nil
-    ) throws {
+    init(_ options: InstallOptions) throws {
         host = try RemoteHost.connect(to: SSHHost(argument: options.host))
-        facts = try host.facts(reaching: peer?.address)
+        facts = try host.facts()
         (configuration, installed) = (facts.configuration, facts.configuration)
         guard facts.obstacles.isEmpty else { throw Failure(facts.obstacles, status: .conflict) }
         let isNew = facts.cluster == nil
@@ -66,33 +74,91 @@ struct NodeInstaller {
             throw Failure("\(host.name) has another version of Stellar; to replace it, \(advice)", status: .conflict)
         }
         try binary?.checkRuns(on: facts)
-        guard let local = facts.localAddress else {
-            throw Failure("\(host.name) has no IPv4 address, which Stellar needs")
-        }
         guard isNew || options.name ?? facts.nodeName == facts.nodeName else {
             throw Failure(
                 "\(host.name) is already the node \(facts.nodeName), which cannot be renamed",
                 status: .conflict
             )
         }
-        let chosen = options.advertiseAddr.flatMap { IPv4Address($0) }
-        address = chosen ?? (isNew ? nil : configuration.address) ?? local
-        if isNew || chosen != nil {
-            configuration.setAddresses(advertised: address, local: facts.hasInterface(with: address) ? address : local)
-        }
+        chosenAddress = options.advertiseAddr.flatMap { IPv4Address($0) }
+        if let address = options.publicAddr { configuration["PublicAddress"] = address }
         if isNew {
             configuration["NodeID"] = options.name ?? facts.nodeName
-            configuration.setPeer(peer?.address)
+            configuration.setPeer(nil)
             configuration["JoinToken"] = nil
-            if let peer {
-                configuration.inherit(from: peer.configuration)
-            } else {
-                // Nodes join with tokens, so no join window is needed. They may be in other data centers.
-                configuration["Admission"] = configuration["Admission"] ?? "approve"
-                configuration["ConnectionType"] = configuration["ConnectionType"] ?? "lan"
-            }
         }
         if isNew || !facts.isRoot { configuration["AdminGroup"] = configuration["AdminGroup"] ?? "stellar" }
+    }
+
+    /// Chooses the settings of a new cluster.
+    mutating func configureFirstNode() {
+        guard isNew else { return }
+        // Nodes join with tokens, so no join window is needed. They may be in other data centers.
+        configuration["Admission"] = configuration["Admission"] ?? "approve"
+        configuration["ConnectionType"] = configuration["ConnectionType"] ?? "lan"
+        // The other overlays need IPv4.
+        if facts.network.detected == nil { configuration["Overlay"] = "wireguard" }
+    }
+
+    var publicAddresses: [String] {
+        guard let setting = configuration["PublicAddress"], !setting.isEmpty else {
+            return facts.network.publicAddresses
+        }
+        return setting == "none" ? [] : [setting]
+    }
+
+    /// The address at which nearby nodes reach this one.
+    var localAddress: String { configuration.address?.description ?? facts.network.addresses.first ?? "none" }
+    /// The address for clients.
+    var address: String { publicAddresses.first ?? localAddress }
+
+    /// Sets the address that the user chose, or else, on a new node, the suggested one. nil leaves the choice to the daemon.
+    mutating func setAddress(_ suggested: IPv4Address?) {
+        guard isNew || chosenAddress != nil else { return }
+        configuration.setAddress(chosenAddress ?? suggested, isChosen: chosenAddress != nil, on: facts.network)
+    }
+
+    /// Looks for a public address behind 1:1 NAT, which the daemon cannot detect.
+    ///
+    /// - Parameter witness: Another node, which a firewall may admit although it blocks this machine.
+    mutating func findPublicAddress(witness: RemoteHost? = nil) throws {
+        guard configuration["PublicAddress"] == nil, publicAddresses.allSatisfy({ IPv4Address($0) == nil }) else {
+            return
+        }
+        var candidates = try SocketLink.resolve(SSHSettings(of: host.target).hostName).sorted()
+        if let chosenAddress { candidates.insert("\(chosenAddress)", at: 0) }
+        candidates = candidates.filter { IPv4Address($0) != nil && PublicIP.contains($0) }
+        guard let first = candidates.first else { return }
+        if let address = try respondingAddress(among: candidates, witness: witness) {
+            configuration["PublicAddress"] = address
+        } else if isNew {
+            console.note(
+                "\(first) does not lead to this server on port 80, 443 or 9000, so it is not its public address."
+            )
+            console.note("If a firewall blocks these ports, open them and run this command again.")
+        }
+    }
+
+    /// Keeps the daemon from announcing the public addresses of its interfaces if nobody can connect to them.
+    mutating func dropUnreachablePublicAddresses(witness: RemoteHost) throws {
+        guard configuration["PublicAddress"] == nil, let first = publicAddresses.first,
+            try respondingAddress(among: publicAddresses, witness: witness) == nil
+        else { return }
+        configuration["PublicAddress"] = "none"
+        console.note("If you open its firewall later, run this command again with --public-addr \(first)")
+    }
+
+    /// A working SSH connection proves nothing, because it may use a port forward or a jump host.
+    private func respondingAddress(among addresses: [String], witness: RemoteHost?) throws -> String? {
+        let probe = PortProbe(ports: [PortProbe.api, "80/tcp", "443/tcp"], addresses: addresses)
+        if let witness, let address = try probe.run(from: witness, to: host).respondingAddress { return address }
+        return try probe.run(from: nil, to: host).respondingAddress
+    }
+
+    func noteAddresses() {
+        let inner = PublicIP.contains(localAddress) ? "none" : localAddress
+        let outer = publicAddresses.isEmpty ? "none" : publicAddresses.joined(separator: ", ")
+        console.note("Addresses of \(name): private \(inner), public \(outer)".singleLine)
     }
 
     /// Installs the dependencies, the binary and the service. It does not start the service.
@@ -170,7 +236,7 @@ extension SavedContext {
 
     /// Forgets a node's SSH address, and the whole context if it has no other.
     func forget(node: String) throws {
-        if Array(nodes.keys) == [node] { try remove() } else { try setHost(nil, of: node) }
+        if !isLogin, Array(nodes.keys) == [node] { try remove() } else { try setHost(nil, of: node) }
     }
 
     /// - Throws: ``Failure`` if this machine does not know the node's SSH address.

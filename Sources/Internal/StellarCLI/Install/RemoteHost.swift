@@ -18,6 +18,9 @@ final class RemoteHost {
     private var sudo: [String] = []
     private(set) var password: [UInt8] = []
     private var compression = ["-C"]
+    /// The connection that carries this one, and must stay open as long.
+    private var jump: RemoteHost?
+    private var options: [String] = []
 
     private init(_ target: SSHHost) throws {
         self.target = target
@@ -26,10 +29,22 @@ final class RemoteHost {
 
     /// Connects to a host and uploads the script. If sudo needs a password, this asks for it.
     ///
+    /// - Parameter options: Arguments for ssh, which override those of `target` and the user's configuration.
     /// - Throws: ``Failure`` if the host cannot be reached, or the user cannot become root.
-    static func connect(to target: SSHHost, compressed: Bool = true) throws -> RemoteHost {
+    static func connect(
+        to target: SSHHost,
+        compressed: Bool = true,
+        through jump: RemoteHost? = nil,
+        options: [String] = []
+    ) throws -> RemoteHost {
         let host = try RemoteHost(target)
         if !compressed { host.compression = [] }
+        host.jump = jump
+        host.options = options
+        if let jump {
+            let words = jump.arguments.map(\.shellQuoted).joined(separator: " ").replacing("%", with: "%%")
+            host.options += ["-o", "ProxyCommand=ssh -W %h:%p \(words)"]
+        }
         let user = try host.lastLine(of: "id -u")
         // The path is passed to the remote shell, so accept only the form that mktemp produces.
         let directory = try host.lastLine(of: "mktemp -d /tmp/stellar.XXXXXXXX")
@@ -110,7 +125,11 @@ final class RemoteHost {
             throw Failure("\(name): sudo needs a password; run this in a terminal, or connect as root", status: .denied)
         }
         sudo = ["sudo", "-kS", "--prompt="]
-        password = try Console.current.readSecret(prompt: "sudo password for \(name)") + [UInt8(ascii: "\n")]
+        // The address may come from the cluster, so show all that decides which machine gets the password.
+        var recipient = name
+        if let port = target.port { recipient += " port \(port)" }
+        if let jump { recipient += " through \(jump.name)" }
+        password = try Console.current.readSecret(prompt: "sudo password for \(recipient)") + [UInt8(ascii: "\n")]
         guard try ssh("sudo -kS --prompt= true 2> /dev/null", input: password).status == 0 else {
             throw Failure("\(name): sudo refused; check the password, or \(advice)", status: .denied)
         }
@@ -123,7 +142,7 @@ final class RemoteHost {
 
     private var arguments: [String] {
         ["-o", "ControlPath=\(controlDirectory)/ssh", "-o", "ControlMaster=auto", "-o", "ControlPersist=10m"]
-            + compression
+            + compression + options
             + target.arguments
     }
 
@@ -141,18 +160,6 @@ final class RemoteHost {
             ? "cannot connect to \(name); check that \"ssh \(target.port.map { "-p \($0) " } ?? "")\(name)\" works"
             : "lost the connection to \(name); it is safe to run this command again"
         throw Failure(message, status: .unavailable)
-    }
-}
-
-extension RemoteHost {
-    /// Checks that this host can reach the given ports of another one, such as `7946/udp`.
-    ///
-    /// - Returns: The ports that are blocked.
-    func blockedPorts(_ ports: [String], of other: RemoteHost, at address: IPv4Address) throws -> [String] {
-        let token = "stellar-probe-\(UInt64.random(in: 0...UInt64.max))"
-        try other.run("listen", [token] + ports)
-        let open = try run("send", ["\(address)", token] + ports) + other.run("received")
-        return ports.filter { !open.split(separator: "\n").contains($0[...]) }
     }
 }
 

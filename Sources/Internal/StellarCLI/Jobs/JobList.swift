@@ -74,6 +74,7 @@ struct JobList: Verb {
 extension JobsJob {
     fileprivate var scheduleText: String {
         guard !schedule.isEmpty else { return trigger == "deploy" ? "on deploy" : trigger }
+        if (try? CronSchedule(schedule))?.followsAddresses == true { return schedule }
         return "\(schedule) (\(timezone.isEmpty ? "UTC" : timezone))"
     }
 

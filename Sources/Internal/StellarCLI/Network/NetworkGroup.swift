@@ -3,7 +3,7 @@ import ArgumentParser
 struct NetworkGroup: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "network",
-        abstract: "Show node subnets and the routes between them.",
-        subcommands: [NetworkList.self]
+        abstract: "Show or encrypt the network between nodes.",
+        subcommands: [NetworkList.self, NetworkEncrypt.self]
     )
 }

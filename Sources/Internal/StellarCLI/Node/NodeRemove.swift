@@ -14,6 +14,9 @@ struct NodeRemove: Verb {
             volume or a replica cannot move, and it never deletes data. It also stops Stellar on the node. \
             Only --uninstall requires SSH.
 
+            The command changes nothing if a domain points only to the node, if a volume would lose its only standby \
+            copy, or if other nodes need the node as their relay.
+
             With --gone, nothing is moved first. Replicas with volumes on the node keep waiting, and the command \
             shows how to recover them. Replicas with bind mounts start on other nodes, without that data.
 
@@ -22,6 +25,7 @@ struct NodeRemove: Verb {
 
             EXAMPLES:
               sctl node remove node-2 --uninstall
+              sctl node remove root@203.0.113.7 --uninstall    # It was removed earlier
               sctl node remove node-3 --gone                   # It is dead
               sctl node remove node-3 --gone --force --rotate  # It was stolen
             """
@@ -29,6 +33,9 @@ struct NodeRemove: Verb {
 
     /// How long to wait for the removed node to be declared dead. This takes at most 25 seconds in a small cluster.
     private static let limit = Duration.seconds(90)
+
+    /// How long to wait for new standby copies. It matches the default deadline of a drain.
+    private static let copyLimit = Duration.seconds(600)
 
     @OptionGroup var argument: NodeArgument
 
@@ -43,7 +50,12 @@ struct NodeRemove: Verb {
     @Flag(help: "Remove a node that is down and will not come back.")
     var gone = false
 
-    @Flag(help: "With --gone, revoke the node's key even if it is running. Its containers keep running.")
+    @Flag(
+        help: ArgumentHelp(
+            "Skip the checks for domains, standby copies and relays. With --gone, revoke the node's key even if it is "
+                + "running. Its containers keep running."
+        )
+    )
     var force = false
 
     @Flag(
@@ -61,11 +73,12 @@ struct NodeRemove: Verb {
 
     func validate() throws {
         if gone, uninstall { throw ValidationError("--uninstall cannot be used with --gone") }
-        if !gone, force || moveApps { throw ValidationError("--force and --move-apps require --gone") }
+        if !gone, moveApps { throw ValidationError("--move-apps requires --gone") }
     }
 
     func run() async throws {
         let node = try argument.name
+        if uninstall, node.contains("@") { return try uninstallFormerNode(at: node) }
         let context = uninstall ? try globals.managedContext() : try? globals.managedContext()
         let host = gone ? nil : try await connect(to: node, in: context)
         let facts = try host?.facts()
@@ -76,7 +89,12 @@ struct NodeRemove: Verb {
             throw Failure("the contacted node is leaving the cluster; run this on another node", status: .unavailable)
         }
         let member = nodes.first { $0.id == node }
-        if let member { try facts?.checkIsNode(node, at: member.address) }
+        if member != nil, let facts, let context {
+            try await withClient { try facts.checkIsNode(node, of: await $0.clusterChecksum(for: context)) }
+        } else if let host, host.target != context?.ownNodes[node] {
+            // A learned address could lead to a stopped node of another cluster.
+            throw Self.notFound(node)
+        }
 
         if gone {
             if let member, member.nodeStatus != .dead, member.nodeStatus != .left, !force {
@@ -108,11 +126,7 @@ struct NodeRemove: Verb {
             try stop(host)
         }
         if let host {
-            if uninstall, let kept = try host.run("uninstall").split(separator: "\n").last {
-                console.note(
-                    "The node's data is in \(kept) on \(host.name). Delete it when you no longer need it.".singleLine
-                )
-            }
+            if uninstall { try removeInstallation(from: host) }
             try context?.forget(node: node)
         } else if !gone {
             console.note("The proxy and the firewall rules of \(node) stay until the machine restarts.")
@@ -121,7 +135,39 @@ struct NodeRemove: Verb {
     }
 
     private static func notFound(_ node: String) -> Failure {
-        Failure("there is no node \(node); see: sctl cluster nodes", status: .notFound)
+        Failure(
+            "there is no node \(node); see: sctl cluster nodes",
+            status: .notFound,
+            notes: ["To uninstall a server that was already removed, run: sctl node remove --uninstall USER@HOST"]
+        )
+    }
+
+    // MARK: Uninstalling
+
+    /// Uninstalls a server that was removed earlier. Its cluster may no longer exist.
+    private func uninstallFormerNode(at address: String) throws {
+        let host = try RemoteHost.connect(to: SSHHost(argument: address))
+        let facts = try host.facts()
+        guard facts.checksum != nil || facts.cluster != nil else {
+            throw Failure("Stellar is not installed on \(host.name)", status: .notFound)
+        }
+        guard force || !facts.runsStellar else {
+            throw Failure(
+                "Stellar is still enabled on \(host.name); nothing was changed",
+                status: .conflict,
+                notes: [
+                    "If it is in a cluster, run: sctl node remove --uninstall \(facts.nodeName)".singleLine,
+                    "If it was already removed, add --force.",
+                ]
+            )
+        }
+        try removeInstallation(from: host)
+        report(address, "uninstalled")
+    }
+
+    private func removeInstallation(from host: RemoteHost) throws {
+        guard let kept = try host.run("uninstall").split(separator: "\n").last else { return }
+        console.note("The node's data is in \(kept) on \(host.name). Delete it when you no longer need it.".singleLine)
     }
 
     // MARK: Connections
@@ -139,6 +185,7 @@ struct NodeRemove: Verb {
         } catch var failure as Failure where failure.status == .unavailable || failure.status == .denied {
             guard uninstall else { return nil }
             if failure.status == .unavailable {
+                failure.notes.append("If only SSH cannot reach it, remove it without --uninstall.")
                 failure.notes.append("If the server is gone for good, run: sctl node remove --gone \(node)")
             }
             throw failure
@@ -150,15 +197,23 @@ struct NodeRemove: Verb {
     /// - Parameter nodes: All nodes, starting with the contacted one.
     private func avoiding(_ node: String, among nodes: [ClusterNode], in context: SavedContext?) async throws -> Self {
         guard let contacted = nodes.first, contacted.id == node else { return self }
+        var candidates: [(node: ClusterNode, address: String?)] = []
         for other in nodes.dropFirst() where other.nodeStatus == .alive {
+            if context?.isLogin == false, context?.nodes[other.id] != nil {
+                candidates.append((other, nil))
+            } else {
+                for address in other.addressesToTry { candidates.append((other, address)) }
+            }
+        }
+        for (other, address) in candidates {
             var command = self
-            if let host = context?.nodes[other.id] {
+            if context?.isLogin == false, let host = context?.nodes[other.id] {
                 command.globals.context = nil
                 command.globals.addr = host.description
             } else {
                 // The contacted node may be stolen, so it must not make sctl run ssh or open a local socket.
-                guard !other.address.contains("/"), !other.address.hasPrefix("unix:") else { continue }
-                command.globals.otherNode = other.address
+                guard let address, !address.contains("/"), !address.hasPrefix("unix:") else { continue }
+                command.globals.otherNode = address
             }
             // From this machine, a private address may lead to another cluster.
             guard let seen: [ClusterNode] = try? await command.withClient(nil, { try await $0.cluster.nodes() }),
@@ -187,7 +242,10 @@ struct NodeRemove: Verb {
                 )
             }
         }
+        let isUp = node.nodeStatus == .alive || node.nodeStatus == .suspect
+        let standbyVolumes = isUp && !force ? try await checkDependents(of: node) : []
         try await evacuate(node)
+        try await waitForCopies(of: standbyVolumes, leaving: node.id)
         if let host { return try stop(host) }
         guard node.nodeStatus == .alive else { return }
         try await withClient { client in
@@ -198,6 +256,70 @@ struct NodeRemove: Verb {
             }
             try await client.cluster.evict(.with { $0.node = node.id })
         }
+    }
+
+    /// Throws if domains, standby copies or other nodes depend on the node.
+    ///
+    /// - Returns: The volumes whose standby copies the cluster replaces during the drain.
+    private func checkDependents(of node: ClusterNode) async throws -> [String] {
+        let request = ClusterCheckRemovalRequest.with { $0.node = node.id }
+        let check = try await withClient(limit: nil) { try await $0.cluster.checkRemoval(request) }
+        let nodes: [ClusterNode] = try await withClient { try await $0.cluster.nodes() }
+        var obstacles = check.obstacles
+        if case let names = Self.stranded(without: node, among: nodes), !names.isEmpty {
+            obstacles.append(
+                "\(node.id) is the last node that can relay traffic to \(names.joined(separator: ", ")); "
+                    + "add another node with a public address first"
+            )
+        }
+        guard obstacles.isEmpty else {
+            throw Failure(
+                obstacles.map(\.singleLine),
+                status: .conflict,
+                notes: ["Nothing was changed. To remove \(node.id) anyway, add --force."]
+            )
+        }
+        return check.standbyVolumes
+    }
+
+    /// The nodes that could be cut off if `relay` is removed.
+    ///
+    /// - Parameter nodes: All nodes, as a node other than `relay` sees them.
+    static func stranded(without relay: ClusterNode, among nodes: [ClusterNode]) -> [String] {
+        let others = nodes.filter { $0.id != relay.id }
+        guard !others.contains(where: { $0.nodeStatus == .alive && !$0.publicAddresses.isEmpty }) else { return [] }
+        let isPublicRelay = relay.hasTunnelAddress && !relay.publicAddresses.isEmpty
+        return others.filter { other in
+            // A hidden node that is offline may have no other way back.
+            let isAway = other.nodeStatus != .alive && other.publicAddresses.isEmpty
+            return other.connection == "via \(relay.id)" || isPublicRelay && isAway
+        }.map(\.id)
+    }
+
+    /// Waits until the drained node no longer has the only copy of any of the volumes.
+    private func waitForCopies(of volumes: [String], leaving node: String) async throws {
+        let end = ContinuousClock.now + Self.copyLimit
+        for volume in volumes {
+            console.note("waiting for a standby copy of \(volume) on another node".singleLine)
+            while try await hasOnlyCopy(of: volume, on: node) {
+                guard ContinuousClock.now < end else {
+                    throw Failure(
+                        "\(node) still has the only standby copy of \(volume); see: sctl cluster health",
+                        status: .notRunning,
+                        notes: ["The node stays drained. Try again later, or add --force."]
+                    )
+                }
+                try await Task.sleep(for: .seconds(1))
+            }
+        }
+    }
+
+    private func hasOnlyCopy(of volume: String, on node: String) async throws -> Bool {
+        let nodes: [ClusterNode] = try await withClient { try await $0.cluster.nodes() }
+        let down = nodes.filter { $0.id != node && $0.nodeStatus != .alive }.map(\.id)
+        let list = try await withClient { try await $0.volumes.list(.with { $0.names = [volume] }) }
+        let copies = list.volumes.filter { $0.id == volume && $0.role == .copy }
+        return Set(copies.map(\.node)).subtracting(down) == [node]
     }
 
     private func stop(_ host: RemoteHost) throws {

@@ -12,9 +12,14 @@ struct AccessService: Sendable {
     /// nil in an open cluster.
     var parts: AccessParts?
     var cluster: ClusterOperations
+    var cache: LiveAppCache
+    var publicAddress: String
 
     var service: RPCService {
-        RPCService(name: StellarMethods.Access.serviceName, methods: admissionMethods + credentialMethods)
+        RPCService(
+            name: StellarMethods.Access.serviceName,
+            methods: admissionMethods + credentialMethods + addressMethods
+        )
     }
 
     private func secured() throws -> AccessParts {
@@ -30,8 +35,10 @@ struct AccessService: Sendable {
     private var admissionMethods: [RPCMethodHandler] {
         [
             .unary(StellarMethods.Access.authority) { (_: Google_Protobuf_Empty, _) in
-                let authority = try secured().identity.authority
-                return AccessAuthorityResponse.with { $0.certificate = authority.certificate }
+                var response = AccessAuthorityResponse()
+                response.certificate = try secured().identity.authority.certificate
+                response.cluster = try secured().identity.own.cluster
+                return response
             },
             .bidirectional(StellarMethods.Access.join) {
                 (requests: Admissions.Requests, responses: Admissions.Responses, call) in
@@ -58,7 +65,9 @@ struct AccessService: Sendable {
                 try await secured().records.openWindow(.manual, length: length, now: WallClock.now())
             },
             .unary(StellarMethods.Access.createToken) { (request: AccessCreateTokenRequest, caller) in
-                try await secured().tokens.create(request, by: caller.name)
+                var response = try await secured().tokens.create(request, by: caller.name)
+                if !request.hasLogin { response.joinFlags = await cluster.joinFlags() }
+                return response
             },
             .unary(StellarMethods.Access.revokeToken) { (request: AccessRevokeTokenRequest, _) in
                 try await secured().tokens.revoke(request.id)
@@ -109,9 +118,30 @@ struct AccessService: Sendable {
         ]
     }
 
+    private var addressMethods: [RPCMethodHandler] {
+        [
+            .unary(StellarMethods.Access.addresses) { (_: Google_Protobuf_Empty, caller) in
+                await listing(includesSSH: caller.identity?.role.includes(.admin) ?? true)
+            },
+            .unary(StellarMethods.Access.setSSHAddress) { (request: AccessSetSSHAddressRequest, _) in
+                try await ClientAddresses(store: cache.store, nodes: cluster.nodes())
+                    .setSSHAddress(request.address, of: request.node)
+            },
+        ]
+    }
+
+    private func listing(includesSSH: Bool) async -> AccessAddressesResponse {
+        var response = ClientAddresses(store: cache.store, nodes: await cluster.nodes())
+            .listing(apps: cache.current.apps.values.map(\.app), publicAddress: publicAddress, includesSSH: includesSSH)
+        response.cluster = parts?.identity.own.cluster ?? ""
+        return response
+    }
+
     private func withAddresses(_ login: AccessGrantResponse) async -> AccessGrantResponse {
         var login = login
-        login.addresses = await cluster.nodes().filter { $0.isAvailable && !$0.address.isEmpty }.map(\.address)
+        let listed = await listing(includesSSH: false)
+        login.addresses = listed.addresses
+        login.domains = listed.domains
         return login
     }
 

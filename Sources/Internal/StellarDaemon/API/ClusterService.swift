@@ -18,6 +18,7 @@ struct ClusterService: Sendable {
     var permissions = Permissions()
     /// The source of the volumes' health; nil reports only the nodes.
     var cache: LiveAppCache?
+    var tunnels: NodeTunnels?
     /// Additional methods that depend on the orchestrator.
     var others: [RPCMethodHandler] = []
 
@@ -38,7 +39,8 @@ struct ClusterService: Sendable {
             },
             .unary(StellarMethods.Cluster.nodes) { (_: ClusterNodesRequest, _) in
                 var response = ClusterNodesResponse()
-                response.nodes = await cluster.nodes().map(message)
+                let relays = await tunnels?.relays ?? [:]
+                response.nodes = await cluster.nodes().map { message($0, relay: relays[$0.id]) }
                 return response
             },
             .unary(StellarMethods.Cluster.health) { (request: ClusterHealthRequest, _) in
@@ -48,9 +50,10 @@ struct ClusterService: Sendable {
                 } there: {
                     try await $0.health(request.detail)
                 }
+                let relays = await tunnels?.relays ?? [:]
                 response.nodes = shares.map { share in
                     var item = ClusterNodeHealth()
-                    item.node = message(share.observed)
+                    item.node = message(share.observed, relay: relays[share.node.id])
                     if let health = share.value { item.health = health }
                     return item
                 }
@@ -76,9 +79,15 @@ struct ClusterService: Sendable {
         ]
     }
 
-    private func message(_ node: NodeView) -> ClusterNode {
+    private func message(_ node: NodeView, relay: String?) -> ClusterNode {
         var message = node.message(now: WallClock.now())
+        if node.isReachable { message.connection = relay.map { "via \($0)" } ?? "direct" }
         message.scheduling = cluster.store.schedule(of: node.id)?.rawValue ?? ""
+        if let addresses = cluster.store.addresses(of: node.id) {
+            message.publicAddresses = addresses.public
+            message.localAddresses = addresses.local
+            message.apiPort = UInt32(addresses.apiPort)
+        }
         return message
     }
 

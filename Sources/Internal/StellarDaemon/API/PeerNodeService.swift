@@ -25,6 +25,7 @@ struct PeerNodeService: Sendable {
     var lease: @Sendable ([LeaseClaim], String, MonotonicTime) async -> [ContainerID: String]
 
     var eviction: Eviction?
+    var tunnels: NodeTunnels?
     var meter: ReplicaMeter?
     var history: NodeMeter?
     var volumes: VolumeOperations?
@@ -90,6 +91,15 @@ struct PeerNodeService: Sendable {
             .unary(StellarMethods.PeerNode.forget) { (request: PeerNodeForgetRequest, _) in
                 try await cluster.forgetHere(request.node)
             },
+            .unary(StellarMethods.PeerNode.exchangeTunnels) { (request: PeerNodeTunnel, _) in
+                guard let tunnels else {
+                    throw StellarError(
+                        .failedPrecondition,
+                        "\(cluster.own.id) does not use WireGuard; use the same Overlay on all nodes"
+                    )
+                }
+                return try await tunnels.exchange(request)
+            },
             .unary(StellarMethods.PeerNode.keys) { (_: Google_Protobuf_Empty, _) in
                 var response = PeerNodeKeysResponse()
                 response.keys = await cluster.keysHere().map { key in
@@ -122,6 +132,9 @@ struct PeerNodeService: Sendable {
                     $0.keys = keys.map { Data($0.bytes) }
                     $0.changed = AccessRecords(store: cluster.store).gossipKeyTime ?? 0
                 }
+            },
+            .unary(StellarMethods.PeerNode.checkAddress) { (request: PeerNodeCheckAddressRequest, caller) in
+                try await cluster.checkAddress(request, of: caller)
             },
             .unary(StellarMethods.PeerNode.changeAuthority) { (request: PeerNodeChangeAuthorityRequest, _) in
                 guard let rotation else {

@@ -9,6 +9,7 @@ protocol SubjectRequest {
 extension AccessAdmitRequest: SubjectRequest { var subject: String { name } }
 extension AccessGrantRequest: SubjectRequest { var subject: String { name } }
 extension AccessRemoveNodeRequest: SubjectRequest { var subject: String { name } }
+extension AccessSetSSHAddressRequest: SubjectRequest { var subject: String { node } }
 extension AccessRevokeRequest: SubjectRequest { var subject: String { name } }
 extension ApplicationCreateRequest: SubjectRequest { var subject: String { name } }
 extension ApplicationDeleteRequest: SubjectRequest { var subject: String { name } }
@@ -22,6 +23,7 @@ extension ApplicationStopRequest: SubjectRequest { var subject: String { name } 
 extension BackupRestoreRequest: SubjectRequest { var subject: String { name } }
 extension ClusterEvictRequest: SubjectRequest { var subject: String { node } }
 extension ClusterForgetRequest: SubjectRequest { var subject: String { node } }
+extension ClusterLabelRequest: SubjectRequest { var subject: String { node } }
 extension ClusterScheduleRequest: SubjectRequest {
     var subject: String { change == .none ? "" : "\(node): \(change)" }
 }

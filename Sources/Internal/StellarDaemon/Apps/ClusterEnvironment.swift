@@ -56,7 +56,7 @@ struct ClusterEnvironment: OrchestratorEnvironment {
         }
         var errors = await routes.confirm(desired)
         // The proxy and the firewall of a machine keep working without its daemon.
-        for node in down where await HostPresence.probe(node.address) != .noResponse {
+        for node in down where await HostPresence.probe(node.address, delay: node.distance.delay) != .noResponse {
             errors[node.id] = StellarError(.unavailable, node.standing)
         }
         return errors

@@ -64,6 +64,7 @@ extension CommandPreview {
         if runs[name]?.isEmpty == false { return ("run", nil) }
         let isUnchanged = step.action == .keep && before?.app.service(named: name)?.job == job
         if job.runsOnDeploy || isUnchanged { return ("keep", nil) }
+        if job.followsAddresses { return ("schedule", "runs when the public addresses change") }
         return ("schedule", job.schedule.map { "\($0) (\(job.timeZone ?? "UTC"))" } ?? "runs only with sctl jobs run")
     }
 

@@ -144,7 +144,8 @@ struct RemoteNode: AppNode {
     ) async throws -> AppOutcome {
         let client = try await clients.client(view, limit: nil)
         let events = ReceivedEvents(
-            firstWithin: await clients.wasSilent(view) ? PeerTimeout.quick : PeerTimeout.firstMessage
+            firstWithin: await clients.wasSilent(view) ? PeerTimeout.quick : PeerTimeout.firstMessage,
+            distance: view.distance
         )
         do {
             try await withThrowingTaskGroup(of: Void.self) { group in
@@ -178,14 +179,18 @@ private final class ReceivedEvents: Sendable {
     }
 
     private let state: Mutex<State>
+    private let distance: NodeDistance
 
-    init(firstWithin limit: Duration) { state = Mutex(State(end: .now + limit)) }
+    init(firstWithin limit: Duration, distance: NodeDistance) {
+        self.distance = distance
+        state = Mutex(State(end: .now + distance.timeout(limit)))
+    }
 
     var outcome: AppOutcome? { state.withLock { $0.outcome } }
 
     func receive(_ event: PeerAppEvent) {
         state.withLock { state in
-            state.end = .now + PeerTimeout.silence
+            state.end = .now + distance.timeout(PeerTimeout.silence)
             if event.hasOutcome { state.outcome = AppOutcome(event.outcome) }
         }
     }

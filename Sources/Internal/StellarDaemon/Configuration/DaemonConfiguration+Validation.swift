@@ -1,6 +1,7 @@
 import NIOCore
 import StellarCore
 import StellarGossip
+import StellarPeers
 import StellarState
 
 extension DaemonConfiguration {
@@ -87,6 +88,9 @@ extension DaemonConfiguration {
             problems.append(
                 "AdvertiseAddress: other nodes cannot reach this one at \(advertised.host); set its address with --advertise-addr"
             )
+        }
+        if AddressPolicy.Public(self.publicAddress) == nil {
+            problems.append("PublicAddress: \"\(self.publicAddress)\" is not an IP address, a DNS name or none")
         }
         for peer in self.peers where PeerAddress(peer) == nil {
             problems.append("Peers: \"\(peer)\" is not HOST, HOST:PORT, an IPv6 address or [IPv6]:PORT")

@@ -1,3 +1,4 @@
+import StellarCore
 import StellarState
 
 /// The values of the daemon's settings. It has a property for each declaration in ``DaemonSettings``.
@@ -82,11 +83,19 @@ package struct DaemonConfiguration: Sendable {
     /// The file of previously seen peers, which lets the node rejoin the cluster after a restart.
     package var knownPeersPath: String { "\(self.dataDirectory)/known-peers" }
 
+    /// Replaces the host of a `HOST:PORT` with this node's tunnel address; nil without WireGuard.
+    func insideTunnel(_ address: String) -> String? {
+        guard self.overlay == .wireguard, let port = HostPort(address)?.port else { return nil }
+        return "\(IPv4Address.tunnel(of: self.nodeID)):\(port)"
+    }
+
     /// The `HOST:PORT` at which other nodes reach the API.
     ///
     /// If the API listens on all addresses, or on the same one as gossip, this uses the advertised host, which may be a
     /// NAT's external address.
     package var announcedAddress: String {
+        // An operator's certificate does not list the tunnel address.
+        if self.tlsServerCertificate.isEmpty, let address = insideTunnel(self.grpcAddress) { return address }
         guard let api = HostPort(self.grpcAddress), let advertised = HostPort(self.advertiseAddress) else {
             return self.grpcAddress
         }

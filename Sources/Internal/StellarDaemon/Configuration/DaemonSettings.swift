@@ -25,7 +25,7 @@ package struct DaemonSettings: Sendable {
         "NodeLabels",
         default: [String: String](),
         flag: .visible("label", value: "key=value"),
-        help: "Labels that a service's `placement_preference` can select the node by."
+        help: "Labels that a service's `placement_preference` can select the node by. `sctl node label` overrides them."
     )
     let grpcAddress: Setting<String> = Setting(
         "GRPCAddress",
@@ -33,7 +33,7 @@ package struct DaemonSettings: Sendable {
         describedAs: "the detected address, port 9000",
         help: """
             The `HOST:PORT` that the gRPC API listens on. Without `--agent-addr`, `--bind-addr` sets the host. \
-            `--agent-addr` and `--agent-port` set its parts.
+            `--agent-addr` and `--agent-port` set its parts. In a secured cluster, `0.0.0.0` includes IPv6.
             """
     )
     let tlsServerCertificate = Setting(
@@ -255,8 +255,8 @@ package struct DaemonSettings: Sendable {
         default: DaemonConfiguration.ConnectionType.local,
         flag: .visible("connection-type", short: "t", value: "profile"),
         help: """
-            The gossip timing profile: `local`, `lan` or `wan`, from the shortest timeouts to the longest. Use the \
-            same value on all nodes.
+            The gossip timing profile: `local`, `lan` or `wan`, from the shortest timeouts to the longest. You do not \
+            need to set it, because every profile extends its timeouts by the measured round trip to each node.
             """
     )
     let clusterAddress: Setting<String> = Setting(
@@ -277,6 +277,16 @@ package struct DaemonSettings: Sendable {
             `--advertise-addr` and `--advertise-port` set its parts.
             """
     )
+    let publicAddress = Setting(
+        "PublicAddress",
+        default: "",
+        describedAs: "detected",
+        flag: .visible("public-addr", value: "address"),
+        help: """
+            The IP address or DNS name at which visitors, clients and distant nodes reach this node, or `none` if \
+            they cannot. A name is resolved again every minute.
+            """
+    )
     /// Whether to log debug messages. Overrides `LogLevel`.
     package let debug = Setting("Debug", default: false, help: nil)
     let peers = Setting(
@@ -285,7 +295,7 @@ package struct DaemonSettings: Sendable {
         flag: .visible("peer", value: "address"),
         help: """
             The nodes to join, as `HOST[:PORT]`. The daemon retries indefinitely, and resolves host names on each \
-            attempt. One or two nodes that are usually up are enough.
+            attempt. After the first join, the node remembers the other members, and no longer needs these peers.
             """
     )
     let subnet = Setting(

@@ -37,6 +37,7 @@ package enum DefaultConfiguration {
         if let token = environmentVariable("STELLAR_JOIN") { configuration.joinToken = token }
         if let file { try ConfigurationFile.apply(try read(file), name: file, to: &configuration) }
         try configuration.apply(flags)
+        configuration.followRenumbering(to: AddressDetection.candidates())
         return configuration
     }
 

@@ -1,6 +1,7 @@
 import Glibc
 import Logging
 import StellarAPI
+import StellarBackup
 import StellarCore
 import StellarNet
 import StellarRPC
@@ -144,7 +145,7 @@ struct HostExaminer: Sendable {
             (Self.proxy, host, "apt-get install caddy; systemctl disable --now caddy"),
             ("bwrap (to read and delete volumes safely)", "/usr/bin:/bin", "apt-get install bubblewrap"),
             (Self.rsync, "/usr/bin:/bin", "apt-get install rsync"),
-            (Self.restic, "/usr/local/bin:/usr/bin:/bin", "apt-get install restic"),
+            (Self.restic, BackupContext.resticSearchPath, "apt-get install restic"),
             (Self.ssh, "/usr/bin:/bin", "apt-get install openssh-client"),
             (Self.zstd, "/usr/bin:/bin", "apt-get install zstd"),
         ].map { name, folders, remedy in
@@ -211,7 +212,8 @@ struct HostExaminer: Sendable {
             case .vxlan: "\(configuration.vxlanPort)/udp (VXLAN)"
             case .wireguard: "\(configuration.wireguardPort)/udp (WireGuard)"
             }
-        return [api, gossip, overlay].compactMap(\.self)
+        // With WireGuard, gossip runs inside the tunnels.
+        return [api, configuration.overlay == .wireguard ? nil : gossip, overlay].compactMap(\.self)
     }
 
     private func heldPorts() -> [Examination.HeldPort] {

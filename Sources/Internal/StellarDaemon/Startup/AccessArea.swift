@@ -141,7 +141,7 @@ enum AccessArea {
     ) throws -> ClusterJoiner {
         // All nodes of a cluster have their API on the same port.
         let port = HostPort(configuration.grpcAddress)?.port ?? DaemonConfiguration.defaultPort
-        return ClusterJoiner(
+        var joiner = ClusterJoiner(
             node: configuration.nodeID,
             addresses: peers.map { HostPort(host: $0.host, port: port).description },
             token: try token(configuration),
@@ -149,6 +149,9 @@ enum AccessArea {
             keyringFile: KeyringFile(path: configuration.keyringPath),
             logger: logger
         )
+        joiner.usesWireGuard = configuration.overlay == .wireguard
+        joiner.advertisesNAT = configuration.externalAddress(given: AddressDetection.candidates()) != nil
+        return joiner
     }
 }
 
@@ -171,12 +174,14 @@ extension AccessParts {
                 identity: identity,
                 records: records,
                 mode: context.configuration.admission,
+                usesWireGuard: context.configuration.overlay == .wireguard,
                 keys: { await cluster.keyring.keys },
                 state: { name in await cluster.gossip.members().first { $0.name == name }?.state },
                 isNear: { caller in
                     let nodes = await cluster.gossip.members().filter { [.alive, .suspect].contains($0.state) }
                     let own = AddressDetection.candidates()
-                    return NearbyHosts.contain(caller, of: own, excluding: bridge, nodes: nodes.map(\.address))
+                    let stored = nodes.compactMap { cluster.store.addresses(of: $0.name) }.flatMap(\.apiAddresses)
+                    return NearbyHosts.contain(caller, of: own, excluding: bridge, nodes: nodes.map(\.address) + stored)
                 },
                 events: events,
                 clock: context.clock,
@@ -186,6 +191,7 @@ extension AccessParts {
                 cluster: cluster,
                 records: records,
                 port: HostPort(context.configuration.grpcAddress)?.port ?? DaemonConfiguration.defaultPort,
+                seeds: context.configuration.overlay == .wireguard ? context.configuration.peers : [],
                 logger: context.logger("access")
             )
         )

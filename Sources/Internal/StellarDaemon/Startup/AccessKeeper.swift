@@ -54,7 +54,7 @@ struct AccessKeeper: ServiceLifecycle.Service {
         let controller = controller("cannot open the admission window")
         await controller.run {
             let now = context.clock.unixSeconds
-            if !parts.identity.hasEarlierState, NearbyHosts.isPrivate(parts.gossipKeys.cluster.own.address) {
+            if !parts.identity.hasEarlierState, NearbyHosts.isPrivate(context.configuration.advertiseAddress) {
                 try await parts.records.openWindow(.initial, length: Self.initialWindow, now: now)
             }
             try await parts.records.setGossipKeyTime(now)
@@ -82,7 +82,7 @@ struct AccessKeeper: ServiceLifecycle.Service {
         let controller = controller("cannot store the key for version ids")
         await controller.run {
             guard RevisionIDs(cluster.store).key == nil else { return controller.stop() }
-            let hasPeers = await !cluster.gossip.peers().isEmpty
+            let hasPeers = await !cluster.gossip.peers().isEmpty || !context.configuration.peers.isEmpty
             guard parts.identity.isFounder || cluster.store.hasExchanged || !hasPeers else { return }
             try await RevisionIDs.createKey(in: cluster.store)
         }

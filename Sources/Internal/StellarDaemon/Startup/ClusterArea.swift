@@ -18,7 +18,7 @@ struct ClusterArea: Sendable {
         context.identity?.clock.follow(store)
         let file = KeyringFile(path: context.configuration.keyringPath)
         let keys = try keys(context, file)
-        let gossip = try gossip(keys.keyring, context, AccessRecords(store: store))
+        let gossip = try gossip(keys.keyring, context, store)
         context.problems.register(.node) { await gossip.problems() }
         return ClusterArea(gossip: gossip, keys: keys, keyringFile: file)
     }
@@ -32,8 +32,9 @@ struct ClusterArea: Sendable {
     private static func gossip(
         _ keyring: Keyring?,
         _ context: DaemonContext,
-        _ records: AccessRecords
+        _ store: ReplicatedStore
     ) throws -> NodeGossip {
+        let records = AccessRecords(store: store)
         let (configuration, logger) = (context.configuration, context.logger("gossip"))
         let announcement = NodeAnnouncement(
             address: configuration.announcedAddress,
@@ -60,6 +61,7 @@ struct ClusterArea: Sendable {
             accepts: { [cluster = context.identity?.own.cluster] claim in
                 KeyProof.accepts(claim, keys: cluster.map { records.publicKeys(of: claim.node, in: $0) } ?? [])
             },
+            isJoining: { !configuration.peers.isEmpty && !store.hasJoined },
             logger: logger
         )
     }

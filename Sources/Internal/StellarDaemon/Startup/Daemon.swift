@@ -3,9 +3,11 @@ package import Logging
 import ServiceLifecycle
 import StellarAgent
 import StellarCore
+import StellarNode
 import StellarPeers
 import StellarRuntime
 import StellarSystem
+import Synchronization
 import UnixSignals
 
 /// The Stellar daemon, which runs one node.
@@ -28,15 +30,16 @@ package struct Daemon: Sendable {
         self.logger = logger
     }
 
-    /// Loads or updates the AppArmor profile for containers. ``run()`` loads it only if it is missing.
+    /// Loads or updates the AppArmor profile for containers. ``run(reload:)`` loads it only if it is missing.
     package static func loadAppArmorProfile() async throws {
         try await AppArmorProfile.load()
     }
 
     /// Runs until SIGTERM or SIGINT, which leave the containers running, or SIGUSR1, which stops them first.
     ///
+    /// - Parameter reload: Returns the configuration that the daemon would have if it started now.
     /// - Throws: ``StartError`` or a component's error, as one line that names the problem and the fix.
-    package func run() async throws {
+    package func run(reload: @escaping @Sendable () throws -> DaemonConfiguration) async throws {
         ProcessMemory.returnLargeBuffers()
         // A closed connection must not kill the daemon. Writes fail with EPIPE instead.
         signal(SIGPIPE, SIG_IGN)
@@ -63,9 +66,17 @@ package struct Daemon: Sendable {
         }
         // From here on, a signal triggers a graceful shutdown, even during startup.
         let signals = await UnixSignalsSequence(trapping: .sigterm, .sigint, .sigusr1)
+        let restarts: Bool
         do {
             let parts = try await DaemonParts.make(context)
-            try await serve(try await start(parts, context), agent: parts.runtime.reconciler, until: signals, context)
+            let services = try await start(parts, context)
+            restarts = try await serve(
+                services,
+                agent: parts.runtime.reconciler,
+                until: signals,
+                reload: reload,
+                context
+            )
         } catch {
             await context.resources.close()
             throw error
@@ -73,6 +84,7 @@ package struct Daemon: Sendable {
         await context.resources.close()
         logger.info("stopped")
         claims.release()
+        if restarts { try AddressChange.restart() }
     }
 
     /// Binds the ports, and then prepares the host.
@@ -84,19 +96,24 @@ package struct Daemon: Sendable {
         await parts.runtime.guards.sockets.serve(
             with: APIArea.forApps(services, events: parts.runtime.reconciler.events, context)
         )
-        // Bind the gossip port last, because it makes this node visible to others. Only then change the host.
+        let addresses = await AddressService(context, cluster: parts.operations)
+        try await parts.tunnels?.prepare()
+        try await api.bindInsideTunnel(context.configuration)
+        // Bind the gossip port last, because it makes this node visible to others. Only then set up the rest of the host.
         try await parts.cluster.bind(context)
         try await parts.prepareHost()
         try await api.accept(context)
-        return try parts.start(api.service) + [GatewayService(parts, services: services)]
+        return try parts.start(api.service) + [addresses, GatewayService(parts, services: services)]
     }
 
+    /// - Returns: Whether the daemon stopped only to restart with a new address.
     private func serve(
         _ services: [any ServiceLifecycle.Service],
         agent: Reconciler,
         until signals: UnixSignalsSequence,
+        reload: @escaping @Sendable () throws -> DaemonConfiguration,
         _ context: DaemonContext
-    ) async throws {
+    ) async throws -> Bool {
         // At debug level, the service group dumps entire services into the log.
         var logger = context.logger("lifecycle")
         logger.logLevel = max(logger.logLevel, .info)
@@ -109,8 +126,17 @@ package struct Daemon: Sendable {
         configuration.maximumGracefulShutdownDuration = Self.stopLimit
         configuration.maximumCancellationDuration = Self.stopLimit
         let group = ServiceGroup(configuration: configuration)
+        let causes = StopCauses()
+        async let _: Void = {
+            guard (try? await AddressChange.wait(context, reload: reload)) != nil
+            else { return }
+            self.logger.notice("the host's address changed; restarting the daemon, while containers keep running")
+            causes.address.store(true, ordering: .relaxed)
+            await group.triggerGracefulShutdown()
+        }()
         async let _ = {
             for await signal in signals {
+                causes.signal.store(true, ordering: .relaxed)
                 if signal == .sigusr1 {
                     self.logger.notice("stopping all containers")
                     await agent.shutDown()
@@ -119,5 +145,11 @@ package struct Daemon: Sendable {
             }
         }()
         try await group.run()
+        return causes.address.load(ordering: .relaxed) && !causes.signal.load(ordering: .relaxed)
+    }
+
+    private final class StopCauses: Sendable {
+        let address = Atomic(false)
+        let signal = Atomic(false)
     }
 }

@@ -52,9 +52,10 @@ extension DaemonParts {
         // Replicas that ran when the daemon stopped probably still do, so route to them from the start.
         names.directory.reloadAll()
         runtime.reconciler.announceKnown()
-        return [
-            // The store stops last, because other services may write until they stop.
-            loop { await store.run() },
+        // The store stops last, because other services may write until they stop.
+        var base: [any ServiceLifecycle.Service] = [loop { await store.run() }]
+        if let tunnels { base.append(loop { await tunnels.run() }) }
+        return base + [
             AccessKeeper(context: context, parts: control.access, server: api.servers[0]),
             ReconcileService(controlPlane: runtime.controlPlane, runtime: runtime.runtime),
             StatusService(
@@ -63,7 +64,7 @@ extension DaemonParts {
                 forgotten: ForgottenNodes(store: store, gossip: gossip, forget: operations.forgetHere),
                 peerWatcher: peerWatcher,
                 capacity: .ofThisMachine(),
-                hasPeers: { await !gossip.peers().isEmpty },
+                hasPeers: { await gossip.expectsOthers() },
                 clock: context.clock,
                 logger: context.logger("cluster")
             ),

@@ -52,9 +52,18 @@ extension DaemonParts {
                 runtime: runtime,
                 permissions: control.permissions,
                 cache: self.runtime.reconciler.cache,
-                others: [NodeScheduleMethod(apps: apps).method]
+                tunnels: tunnels,
+                others: NodeMaintenanceMethods(
+                    apps: apps,
+                    urls: URLCheck(proxy: traffic.proxy, cluster: operations)
+                ).methods
             ).service,
-            AccessService(parts: control.access, cluster: operations).service,
+            AccessService(
+                parts: control.access,
+                cluster: operations,
+                cache: traffic.cache,
+                publicAddress: context.configuration.publicAddress
+            ).service,
             NetworkService(addresses: disk.addresses, network: network.nodeNetwork, ports: traffic.ports).service,
             NameserverService(
                 directory: disk.directory,
@@ -123,6 +132,7 @@ extension DaemonParts {
                 holder: network.portHolder,
                 lease: { await reconciler.grant($0, to: $1, sent: $2) },
                 eviction: Eviction(dataDirectory: context.configuration.dataDirectory),
+                tunnels: tunnels,
                 meter: meter,
                 history: monitor.meter,
                 volumes: volumes,

@@ -19,6 +19,8 @@ struct DaemonParts: Sendable {
     var cluster: ClusterArea
     var disk: StoreArea
     var network: NetworkArea
+    /// nil unless the overlay is WireGuard.
+    var tunnels: NodeTunnels?
     var runtime: RuntimeArea
     var operations: ClusterOperations
     var traffic: NodeTraffic
@@ -46,6 +48,7 @@ struct DaemonParts: Sendable {
             cluster: cluster,
             disk: disk,
             network: network,
+            tunnels: NetworkArea.tunnels(context, operations, gossip: cluster.gossip),
             runtime: runtime,
             operations: operations,
             traffic: traffic,

@@ -25,11 +25,13 @@ struct GatewayService: ServiceLifecycle.Service {
     private let gateway: Gateway
     private let proxy: NodeProxy
     private let cache: LiveAppCache
+    private let store: ReplicatedStore
 
     init(_ parts: DaemonParts, services: [RPCService]) {
         context = parts.context
         proxy = parts.traffic.proxy
         cache = parts.traffic.cache
+        store = parts.disk.store
         let rule = ClusterAuthorizer(rolesOnlyWith: parts.runtime.reconciler.events, logger: context.logger("api"))
         gateway = Gateway(
             dispatcher: RPCDispatcher(services: services, authorizer: rule, requestCheck: RequestCheck()),
@@ -99,20 +101,27 @@ struct GatewayService: ServiceLifecycle.Service {
         }
     }
 
+    /// The names and addresses at which clients may reach this node.
+    private var hosts: [String] {
+        var hosts = [HostPort(context.node.address)?.host, context.node.id].compactMap(\.self)
+        if let own = store.addresses(of: context.node.id) { hosts += own.public + own.local }
+        if case .name(let name)? = AddressPolicy.Public(context.configuration.publicAddress) { hosts.append(name) }
+        return hosts
+    }
+
     /// Only a secured cluster has API tokens and a CA.
     private func serveTLS() async {
         guard let identity = context.identity, let address = HostPort(context.configuration.gatewayAddress) else {
             return
         }
-        let hosts = [address.host, HostPort(context.node.address)?.host, context.node.id].compactMap(\.self)
         let certificate = GatewayCertificate(
             identity: identity,
-            hosts: hosts,
+            hosts: { [address.host] + hosts },
             directory: context.configuration.stateDirectory
         )
         defer { unlink(certificate.path) }
-        async let _ = controller("cannot renew the gateway's certificate", interval: .seconds(60)).run(waitsFirst: true)
-        {
+        let renewal = controller("cannot renew the gateway's certificate", interval: .seconds(60))
+        async let _ = renewal.run(on: [store.changes(in: Tables.nodeAddresses)], waitsFirst: true) {
             try certificate.update()
         }
         context.warnings.register(.node) { portConflicts(address.port) }

@@ -3,6 +3,7 @@ import Logging
 import StellarCore
 import StellarNet
 import StellarNode
+import StellarPeers
 import StellarState
 import StellarSystem
 
@@ -38,11 +39,7 @@ struct NetworkArea: Sendable {
             store: disk.store,
             database: disk.database,
             gossip: gossip,
-            host: HostSubnet(
-                network: network,
-                nameserver: nameserver,
-                keyPath: "\(context.configuration.dataDirectory)/wireguard.key"
-            ),
+            host: HostSubnet(network: network, nameserver: nameserver),
             addresses: disk.addresses,
             files: files,
             now: NodeNetwork.sinceStart(on: context.clock),
@@ -61,6 +58,25 @@ struct NetworkArea: Sendable {
             files: files,
             ownPorts: ownPorts(context.configuration)
         )
+    }
+
+    /// Returns nil unless the overlay is WireGuard.
+    static func tunnels(_ context: DaemonContext, _ cluster: ClusterOperations, gossip: NodeGossip) -> NodeTunnels? {
+        let configuration = context.configuration
+        guard case .wireguard(let port) = overlay(configuration), let api = HostPort(configuration.grpcAddress),
+            let gossipPort = HostPort(configuration.clusterAddress)?.port
+        else { return nil }
+        let seeds = AccessArea.otherPeers(configuration).map { HostPort(host: $0.host, port: api.port).description }
+        let tunnels = NodeTunnels(
+            .init(port: port, gossipPort: UInt16(clamping: gossipPort), seeds: seeds),
+            overlay: Overlay(bridge: configuration.bridge, keyPath: "\(configuration.dataDirectory)/wireguard.key"),
+            cluster: cluster,
+            clock: context.clock,
+            logger: context.logger("network"),
+            join: gossip.join
+        )
+        context.problems.register(.node) { await tunnels.problems() }
+        return tunnels
     }
 
     private static func ownPorts(_ configuration: DaemonConfiguration) -> [(PublishedPort.Transport, Int)] {

@@ -16,6 +16,7 @@ final class NodeGossip: GossipPort {
     private let own: ClusterMember
     private let announced: NodeAnnouncement
     private let metadata: @Sendable (NodeAnnouncement) throws -> [UInt8]
+    private let isJoining: @Sendable () -> Bool
     private let isUnfit = Mutex(false)
     private let logger: Logger
     private let hasLeft = Mutex(false)
@@ -25,6 +26,7 @@ final class NodeGossip: GossipPort {
     /// - Parameters:
     ///   - encode: Encodes this node's gossip metadata.
     ///   - accepts: Returns whether a claim about another node really comes from that node.
+    ///   - isJoining: Returns whether this node has configured peers, but has never been in a cluster with another node.
     /// - Throws: ``StartError``.
     init(
         _ configuration: DaemonConfiguration,
@@ -32,11 +34,13 @@ final class NodeGossip: GossipPort {
         announcement: NodeAnnouncement,
         encode: @escaping @Sendable (NodeAnnouncement, WireAddress) throws -> [UInt8],
         accepts: @escaping @Sendable (Alive) -> Bool,
+        isJoining: @escaping @Sendable () -> Bool,
         logger: Logger
     ) throws {
         (leaving, leave) = AsyncStream.makeStream()
         self.logger = logger
         announced = announcement
+        self.isJoining = isJoining
         var gossip = try configuration.gossip(keyring: keyring)
         metadata = { [host = (gossip.advertise ?? gossip.bind).address] in try encode($0, host) }
         (gossip.metadata, gossip.accepts) = (try metadata(announcement), accepts)
@@ -120,6 +124,13 @@ final class NodeGossip: GossipPort {
         }
     }
 
+    /// Whether other nodes may have newer records. Configured peers count only until the first join, because they may have
+    /// been removed since.
+    func expectsOthers() async -> Bool {
+        guard !isOut else { return false }
+        return await node.peers().contains { !$0.isDeclared } || isJoining()
+    }
+
     /// The nodes that did not answer this node's last direct ping in time.
     func unansweredPings() async -> Set<String> {
         isOut ? [] : Set(await node.roundTrips().filter(\.roundTrip.isStale).map(\.name))
@@ -146,6 +157,11 @@ final class NodeGossip: GossipPort {
         try? await node.updateMetadata(metadata(announcement))
     }
 
+    /// Tries once to join through a `host:port`.
+    func join(_ address: String) async {
+        if !isOut { _ = try? await node.join(address) }
+    }
+
     func doubt(_ name: String) async {
         if !isOut { await node.doubt(name) }
     }
@@ -153,6 +169,7 @@ final class NodeGossip: GossipPort {
     func problems() async -> [String] {
         guard !isOut else { return ["this node has left the cluster; restart its daemon to join again"] }
         var problems = [await node.health().problem].compactMap { $0.map { "gossip: \($0)" } }
+        guard isJoining() else { return problems }
         for peer in await node.peers() where peer.isDeclared && !peer.isReached {
             guard peer.lastSuccess == nil, let error = peer.lastError else { continue }
             problems.append("cannot reach peer \(peer.address) yet: \(error)")
@@ -237,13 +254,21 @@ extension DaemonConfiguration {
             case .lan: .lan
             case .wan: .wan
             }
+        gossip.timing.allowDistantNodes()
         (gossip.label, gossip.keyring, gossip.peers) = (self.clusterName, keyring, self.peers)
+        if let inside = insideTunnel(self.clusterAddress).flatMap({ GossipEndpoint($0) }) {
+            // `NodeTunnels` contacts the configured peers, and then joins through their tunnel addresses.
+            (gossip.bind, gossip.advertise, gossip.peers) = (inside, inside, [])
+        }
         gossip.knownPeersPath = knownPeersPath
         return gossip
     }
 }
 
 extension ClusterMember {
+    /// Until a node has answered a ping, calls to it allow for a round trip around the world.
+    private static let assumedRoundTrip = Duration.milliseconds(300)
+
     init(_ member: MemberStatus) {
         self.init(
             name: member.name,
@@ -254,6 +279,8 @@ extension ClusterMember {
             conflict: member.conflict.map { "\($0)" },
             isSelf: member.isSelf
         )
+        distance = member.distance
+        if member.isPresent, !distance.hasSamples { distance.add(member.isSelf ? .zero : Self.assumedRoundTrip) }
     }
 }
 

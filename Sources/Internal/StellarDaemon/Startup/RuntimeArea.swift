@@ -127,7 +127,12 @@ struct RuntimeArea: Sendable {
             network: HostNetwork(network: network.network, nodeNetwork: network.nodeNetwork, services: services),
             files: network.files,
             processes: HostProcesses(namespace: configuration.namespace),
-            probes: HostProbes(runtime: port.runtime, freezer: freezer, store: port.store),
+            probes: HostProbes(
+                runtime: port.runtime,
+                freezer: freezer,
+                store: port.store,
+                proxyPort: configuration.proxyHTTPPort
+            ),
             puller: ImagePuller(runtime: port),
             sandbox: guards
         )
@@ -179,11 +184,7 @@ struct RuntimeArea: Sendable {
                 network: network.nodeNetwork,
                 proxy: traffic.proxy,
                 routes: traffic.routeConfirmation,
-                urls: URLCheck(
-                    proxy: traffic.proxy,
-                    cluster: traffic.cluster,
-                    localAddresses: AddressDetection.candidates().map(\.address)
-                ),
+                urls: URLCheck(proxy: traffic.proxy, cluster: traffic.cluster),
                 portHolder: network.portHolder
             ),
             events: EventLog(HostFiles(dataDirectory: context.configuration.dataDirectory).events),
@@ -201,7 +202,7 @@ private struct AgentCluster: ClusterPort {
     var replicaDrain: ReplicaDrain
 
     func awaitsOthers() async -> Bool {
-        guard await !gossip.peers().isEmpty else { return false }
+        guard await gossip.expectsOthers() else { return false }
         let isAlone = await !gossip.members().contains { !$0.isSelf && $0.state == .alive }
         return isAlone || !store.hasSynced
     }

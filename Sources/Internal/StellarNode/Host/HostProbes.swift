@@ -16,16 +16,26 @@ package struct HostProbes: ProbePort {
     private static let maximumBytes = 64 << 10
     /// The maximum number of bytes of check output that is shared with other nodes.
     private static let shownBytes = 300
+    /// Long enough for TCP to resend a lost packet twice.
+    private static let proxyTimeout = Duration.seconds(5)
 
     package var runtime: ContainerRuntime
     package var freezer: ContainerFreezer?
     /// The store with the secrets to mask in a check's output.
     package var store: (any StorePort)?
+    /// The HTTP port of the nodes' proxies.
+    private let proxyPort: Int
 
-    package init(runtime: ContainerRuntime, freezer: ContainerFreezer? = nil, store: (any StorePort)? = nil) {
+    package init(
+        runtime: ContainerRuntime,
+        freezer: ContainerFreezer? = nil,
+        store: (any StorePort)? = nil,
+        proxyPort: Int = 80
+    ) {
         self.runtime = runtime
         self.freezer = freezer
         self.store = store
+        self.proxyPort = proxyPort
     }
 
     package func check(ofImage reference: String) async throws -> HealthCheck? {
@@ -39,6 +49,17 @@ package struct HostProbes: ProbePort {
 
     package func listeningSockets(ofProcess pid: UInt32) async -> [Listener] {
         (try? await NIOThreadPool.singleton.runIfActive { PortHolder.listeners(ofProcess: pid) }) ?? []
+    }
+
+    package func proxyAnswers(at address: String) async -> Bool {
+        // The proxy never passes this request to an app if the host is an IPv4 address.
+        let response = try? await HTTPExchange.response(
+            to: "GET /healthz HTTP/1.1\r\nHost: 127.0.0.1\r\nConnection: close\r\n\r\n",
+            at: SocketAddress(ipAddress: address, port: proxyPort),
+            limit: Self.maximumBytes,
+            timeout: Self.proxyTimeout
+        )
+        return response?.status == 200
     }
 
     private func probe(_ check: HealthCheck, _ id: ContainerID, at address: IPv4Address?) async -> ProbeResult {

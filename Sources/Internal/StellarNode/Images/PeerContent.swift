@@ -12,8 +12,10 @@ import Synchronization
 
 /// Finds the blobs of one image on other nodes.
 ///
-/// A blob comes from the first of these that works: a node that has it, a node that is downloading it, the registry or client,
-/// and a node that was too slow before. A node that fails is not asked for the image's other blobs, except as that last resort.
+/// A blob comes from the first of these that works: a nearby node that has it, a nearby node that is downloading it, a
+/// distant node that has it, the registry or client, and a node that was too slow before.
+///
+/// A node that fails is not asked for the image's other blobs, except as that last resort.
 final class PeerContent: ImagePeers {
     /// How many nodes are asked for a blob while there is another source.
     private static let maximumCandidates = 16
@@ -78,8 +80,15 @@ final class PeerContent: ImagePeers {
         }
         try await exchange.downloading(descriptor.digest) {
             var nodes = await holders(of: descriptor.digest, isLastResort: false)
-            if nodes.isEmpty, !image.isPushed, case .layer = descriptor.kind { nodes = await claim(descriptor.digest) }
-            if try await succeeds(withAnyOf: nodes.prefix(Self.maximumAttempts), isLastResort: false) { return }
+            let distant = nodes.filter(\.distance.isDistant)
+            var nearby = nodes.filter { !$0.distance.isDistant }
+            if nearby.isEmpty, !image.isPushed || !distant.isEmpty, case .layer = descriptor.kind {
+                nearby = await claim(descriptor.digest)
+                nodes = nearby + distant
+            }
+            for group in [nearby, distant] {
+                if try await succeeds(withAnyOf: group.prefix(Self.maximumAttempts), isLastResort: false) { return }
+            }
             if let origin, try await succeeds(origin) { return }
             let originFailure = origin == nil ? nil : failure
             if origin == nil { nodes = await holders(of: descriptor.digest, isLastResort: true) }
@@ -92,7 +101,7 @@ final class PeerContent: ImagePeers {
         PeerSource(exchange: exchange, node: node, domain: domain, pace: isLastResort ? .any : .brisk)
     }
 
-    /// The nodes that have a blob, in an order that spreads the load over them.
+    /// The nodes that have a blob, nearest first, and otherwise in an order that spreads the load over them.
     private func holders(of digest: ContentDigest, isLastResort: Bool) async -> [NodeView] {
         let all = await cluster.nodes().filter(\.isReachable)
         var request = PeerBlob()
@@ -105,7 +114,7 @@ final class PeerContent: ImagePeers {
             }
             return await group.reduce(into: []) { $0 += [$1].compactMap(\.self) }
         }
-        return found.ranked(for: "\(cluster.own.id) \(digest)", by: \.id)
+        return found.ranked(for: "\(cluster.own.id) \(digest)", by: \.id).nearestFirst
     }
 
     /// The nodes that are most likely to have the image: those that keep its repository, and those that run a version of it.
@@ -118,13 +127,16 @@ final class PeerContent: ImagePeers {
             let services = Set(desired.app.services.filter { $0.image.hasPrefix(image.repository) }.map(\.name))
             likely.formUnion(desired.assignment.entries.filter { services.contains($0.slot.service) }.map(\.node))
         }
-        let ordered = ranked.filter { likely.contains($0.id) } + ranked.filter { !likely.contains($0.id) }
+        let sorted = ranked.nearestFirst
+        let ordered = sorted.filter { likely.contains($0.id) } + sorted.filter { !likely.contains($0.id) }
         return Array(ordered.prefix(Self.maximumCandidates))
     }
 
     /// The nodes that are already downloading a layer; empty if this node should download it.
+    ///
+    /// The coordinator is a nearby node, so each site has its own, and downloads the layer once.
     private func claim(_ digest: ContentDigest) async -> [NodeView] {
-        let nodes = await cluster.nodes()
+        let nodes = await cluster.nodes().filter { !$0.distance.isDistant }
         let failed = failedNodes.withLock { $0 }
         guard let coordinator = nodes.ranked(for: digest.description).first(where: { !failed.contains($0.id) })
         else { return [] }
@@ -149,6 +161,13 @@ final class PeerContent: ImagePeers {
             if StellarError(of: error).code != .notFound { failedNodes.withLock { _ = $0.insert(node.id) } }
             return nil
         }
+    }
+}
+
+extension [NodeView] {
+    /// Nearby nodes keep their order.
+    fileprivate var nearestFirst: [NodeView] {
+        sorted { ($0.distance.roundTrip ?? Duration.zero) < ($1.distance.roundTrip ?? Duration.zero) }
     }
 }
 
@@ -240,7 +259,7 @@ private struct PeerSource: ContentSource {
         _ sink: (Data) async throws -> Void
     ) async throws {
         let clock = exchange.cluster.clock
-        var deadline = clock.now + pace.period
+        var deadline = clock.now + node.distance.timeout(pace.period)
         var progress: Int64 = -1
         var total: Int64 = 0
         var sinceDeadline = 0

@@ -5,16 +5,13 @@ package import StellarNet
 package struct HostSubnet: SubnetPort {
     package var network: ContainerNetwork
     package var nameserver: NodeNameserver
-    /// The path of this node's WireGuard private key.
-    var keyPath: String
 
-    package init(network: ContainerNetwork, nameserver: NodeNameserver, keyPath: String) {
+    package init(network: ContainerNetwork, nameserver: NodeNameserver) {
         self.network = network
         self.nameserver = nameserver
-        self.keyPath = keyPath
     }
 
-    private var overlay: Overlay { Overlay(bridge: network.configuration.bridge, keyPath: keyPath) }
+    private var overlay: Overlay { Overlay(bridge: network.configuration.bridge) }
 
     package var problem: String? { network.problem }
 
@@ -34,10 +31,8 @@ package struct HostSubnet: SubnetPort {
         try await network.setRules(reachable: reachable, guards: guards)
     }
 
-    package func overlayKey() async throws -> WireGuardKey { try await overlay.publicKey() }
-
-    package func apply(_ plan: OverlayPlan, after earlier: OverlayPlan?) async throws -> Overlay.Outcome {
-        try await overlay.apply(plan, after: earlier)
+    package func apply(_ plan: OverlayPlan) async throws -> Overlay.Outcome {
+        try await overlay.apply(plan)
     }
 
     package func overlayLosses() -> AsyncStream<Void> { overlay.losses() }
@@ -52,6 +47,7 @@ package struct HostSubnet: SubnetPort {
         await withDiscardingTaskGroup { group in
             group.addTask { await nameserver.run() }
             group.addTask { await network.keepRules() }
+            group.addTask { await network.followIPv6() }
         }
     }
 }

@@ -9,7 +9,7 @@ extension NodeNetwork {
 
     /// Returns the current network problems. It checks the link first, because users often ask just after it went down.
     package func problems() async -> [String] {
-        if let address = settings.address { _ = try? await checkLink(address) }
+        if let address { _ = try? await checkLink(address) }
         var problems = [linkProblem].compactMap { $0 }
         switch claims.standing {
         case .unclaimed, .confirming, .held: break
@@ -79,7 +79,7 @@ extension NodeNetwork {
     /// Adds or replaces a route on all nodes.
     package func addRoute(_ route: AddedRoute) async throws {
         let link =
-            if let address = settings.address { try? await host.link(at: address)?.subnet } else { nil as IPv4Subnet? }
+            if let address { try? await host.link(at: address)?.subnet } else { nil as IPv4Subnet? }
         if let reason = Self.refusal(of: route, hosts: statuses().values.map(\.address), link: link) {
             throw StellarError(.invalidArgument, "cannot add a route to \(route.destination): \(reason)")
         }

@@ -13,6 +13,13 @@ extension NodeNetwork {
         return statuses
     }
 
+    /// The host's IPv4 address. With WireGuard nothing depends on it, so it may change or be missing.
+    var address: IPv4Address? {
+        guard settings.overlay.isWireGuard else { return settings.address }
+        let local = store.addresses(of: settings.node)?.local ?? []
+        return local.lazy.compactMap { IPv4Address($0) }.first ?? settings.address ?? .tunnel(of: settings.node)
+    }
+
     /// The user-defined routes.
     var addedRoutes: [AddedRoute] {
         store.rows(in: Tables.routes).map(\.value)
@@ -21,7 +28,7 @@ extension NodeNetwork {
     /// Publishes this node's IP address in the store, and updates the host's routes to match the status of all nodes.
     func applyRoutes() async throws {
         guard let subnet = move.hostSubnet else { return }
-        guard let address = settings.address else {
+        guard let address else {
             guard storedClaims.contains(where: { $0.node != settings.node }) else { return }
             overlayProblem =
                 "node \(settings.node) advertises no IPv4 address, so other nodes cannot reach its containers; "
@@ -29,9 +36,7 @@ extension NodeNetwork {
             return
         }
         let mtu = try await checkLink(address)?.mtu
-        var key: WireGuardKey?
-        if case .wireguard = settings.overlay { key = try await noting { try await host.overlayKey() } }
-        let own = NetworkStatus(address: address, mode: settings.overlay, mtu: mtu, key: key)
+        let own = NetworkStatus(address: address, mode: settings.overlay, mtu: mtu)
         try await store.update(settings.node, in: Tables.nodeNetwork, to: own)
         let statuses = statuses()
         mismatches = statuses.sorted { $0.key < $1.key }.compactMap { own.mismatch(with: $0.value, of: $0.key) }
@@ -74,7 +79,7 @@ extension NodeNetwork {
     /// Whether this node knows that it is unreachable, because its link is down or it has lost its advertised address.
     package var isCutOff: Bool {
         get async {
-            guard let address = settings.address else { return false }
+            guard let address else { return false }
             _ = try? await checkLink(address)
             return linkProblem != nil
         }
@@ -87,8 +92,7 @@ extension NodeNetwork {
                     node: claim.node,
                     subnet: claim.subnet,
                     address: $0.address,
-                    mtu: $0.mtu,
-                    tunnel: $0.tunnel
+                    mtu: $0.mtu
                 )
             }
         }
@@ -108,7 +112,7 @@ extension NodeNetwork {
     private func apply(_ plan: OverlayPlan, link: UInt32?) async throws {
         let before = Set(outcome.routes)
         try await noting {
-            outcome = try await host.apply(plan, after: appliedPlan)
+            outcome = try await host.apply(plan)
             appliedPlan = plan
             overlayProblem = nil
             // Without a tunnel, use the link's MTU if it is smaller than Ethernet's.

@@ -14,11 +14,37 @@ extension NodeNetwork {
         }
         if case .vxlan(_, let port) = settings.overlay { guards.vxlanPort = port }
         guards.blocksMetadata = !settings.allowsMetadata
-        if let own = settings.guarded { guards.others = await otherNodes(claims.map(\.node), like: own) }
+        for node in (claims.map(\.node) + [settings.node]).compactMap({ store.addresses(of: $0) }) {
+            for address in node.local + node.public { guards.apiPorts[address] = node.apiPort }
+        }
+        if let own = settings.guarded {
+            guards.others = await otherNodes(claims.map(\.node), like: own)
+            let reported = reportedHosts(guards, like: own)
+            guards.others += reported
+        }
         // After a restart, the previous daemon's routes are in use before this one has a plan. A connection that is
         // masqueraded in that moment stays masqueraded, and the other node drops all its packets.
         let claimed = guards.otherSubnets.filter { subnet in !foreign.contains { $0.subnet.overlaps(subnet) } }
         try await host.setRules(reachable: appliedPlan?.routes.map(\.destination) ?? claimed, guards: guards)
+    }
+
+    /// Returns the nodes' remaining IPv4 addresses, because the API can listen on all of them. This node's are included,
+    /// because a NAT can send a connection to its public address back to it.
+    private func reportedHosts(_ guards: NodeGuards, like own: GuardedHost) -> [GuardedHost] {
+        let known = Set(guards.others.map(\.address) + [own.address])
+        // An address in another site's LAN can belong to a container here.
+        let containers: [IPv4Subnet] = SubnetTable(storedClaims).standing.map(\.subnet)
+        var hosts: [GuardedHost] = []
+        for (text, apiPort) in guards.apiPorts {
+            guard let address = IPv4Address(text), !known.contains(address),
+                !containers.contains(where: { $0.contains(address) })
+            else { continue }
+            var host = own
+            host.address = address
+            host.apiPort = apiPort
+            hosts.append(host)
+        }
+        return hosts.sorted { $0.address < $1.address }
     }
 
     /// Returns the addresses and the API and gossip ports of the other nodes.

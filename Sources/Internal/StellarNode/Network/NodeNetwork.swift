@@ -151,6 +151,7 @@ package actor NodeNetwork {
     package func run() async {
         let feeds = [
             store.changes(in: Tables.subnets), store.changes(in: Tables.routes), store.changes(in: Tables.nodeNetwork),
+            store.changes(in: Tables.nodeAddresses),
         ]
         let losses = host.overlayLosses()
         await withDiscardingTaskGroup { group in

@@ -102,7 +102,7 @@ package actor ServiceAddresses {
         var entries: [String: ServiceAddressPlan.Entry] = [:]
         for (name, isStopped) in services {
             guard let address = addresses[name] else { continue }
-            let replicas = reachable[name] ?? []
+            let replicas = reachable[name]?.nearest ?? []
             entries[name] = .init(
                 address: address,
                 targets: replicas.map(\.address),

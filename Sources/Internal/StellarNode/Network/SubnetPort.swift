@@ -29,15 +29,10 @@ package protocol SubnetPort: Sendable {
     ///
     /// - Throws: `StellarError`.
     func setRules(reachable: [IPv4Subnet], guards: NodeGuards) async throws
-    /// Returns this node's WireGuard public key.
-    ///
-    /// - Throws: `StellarError`.
-    func overlayKey() async throws -> WireGuardKey
     /// Configures the overlay's device, routes and neighbour entries.
     ///
-    /// - Parameter earlier: the plan that was applied before.
     /// - Throws: `StellarError`.
-    func apply(_ plan: OverlayPlan, after earlier: OverlayPlan?) async throws -> Overlay.Outcome
+    func apply(_ plan: OverlayPlan) async throws -> Overlay.Outcome
     /// Signals when the overlay's device or routes may need to be restored.
     func overlayLosses() -> AsyncStream<Void>
     /// Sets the MTU of the bridge and all containers, in bytes; nil uses the kernel's default.

@@ -24,12 +24,14 @@ final class RemoteLog: LogSource {
     }
 
     private let node: String
+    private let distance: NodeDistance
     private let responses: RPCResponses<ReplicaLogsResponse>
     private let clock: HostClock
     private let state = Mutex(State())
 
-    init(node: String, responses: RPCResponses<ReplicaLogsResponse>, clock: HostClock) {
-        self.node = node
+    init(node: NodeView, responses: RPCResponses<ReplicaLogsResponse>, clock: HostClock) {
+        self.node = node.id
+        distance = node.distance
         self.responses = responses
         self.clock = clock
     }
@@ -41,7 +43,7 @@ final class RemoteLog: LogSource {
     func hold() async {
         while (try? await clock.sleep(for: .milliseconds(50))) != nil {
             let isLate = state.withLock { state in
-                let limit = state.hasResponded ? Self.limit : Self.firstLimit
+                let limit = distance.timeout(state.hasResponded ? Self.limit : Self.firstLimit)
                 guard let waiting = state.waiting, clock.now - waiting > limit else { return false }
                 state.problem = "\(node) is unreachable"
                 return true

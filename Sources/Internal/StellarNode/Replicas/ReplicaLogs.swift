@@ -189,7 +189,7 @@ package struct ReplicaLogs: Sendable {
                 request,
                 returning: ReplicaLogsResponse.self
             ) { responses in
-                await body(RemoteLog(node: node.id, responses: responses, clock: cluster.clock))
+                await body(RemoteLog(node: node, responses: responses, clock: cluster.clock))
             }
         } catch {
             await body(nil)

@@ -36,6 +36,14 @@ package struct NodeMaintenance: Sendable {
         try await context.store.write([change])
     }
 
+    /// Sets and removes labels of a node, which may be down.
+    package func label(_ node: String, setting labels: [String: String], removing keys: [String]) async throws {
+        try await checkExists(node)
+        var overrides = context.store.get(node, from: Tables.nodeLabels) ?? LabelOverrides()
+        try overrides.update(setting: labels, removing: keys)
+        try await context.store.update(node, in: Tables.nodeLabels, to: overrides)
+    }
+
     /// The replicas that a node runs or should run.
     package func replicas(on node: String) async throws -> [Replica] {
         try await checkExists(node)

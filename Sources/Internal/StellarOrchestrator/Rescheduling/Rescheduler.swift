@@ -54,6 +54,7 @@ actor Rescheduler {
         let feeds: [any AsyncSequence & Sendable] = [
             context.environment.nodeChanges(), context.cache.changes(), store.changes(in: Tables.nodeInfo),
             store.changes(in: Tables.nodeSchedule), store.changes(in: Tables.nodeTrouble),
+            store.changes(in: Tables.nodeLabels),
         ]
         await controller.run(on: feeds) { await self.reconcile() }
     }

@@ -119,6 +119,15 @@ package struct AccessRecords: Sendable {
             || !store.entries(in: Tables.removedNodes).isEmpty || !store.entries(in: Tables.revokedCertificates).isEmpty
     }
 
+    /// Whether a node's key is refused, whichever name its certificate has.
+    func refuses(nodeKey fingerprint: String) -> Bool {
+        if isRevoked(fingerprint) { return true }
+        if store.entries(in: Tables.removedNodes).isEmpty, store.entries(in: Tables.revokedCertificates).isEmpty {
+            return false
+        }
+        return !allCredentials().contains { $0.role == AccessRole.node.rawValue && $0.fingerprint == fingerprint }
+    }
+
     /// Whether `sctl cluster access list` shows a certificate. A node is listed by its key, because it renews its certificate.
     private func isListed(_ owner: AccessIdentity, _ certificate: RPCPeerCertificate) -> Bool {
         let fingerprint = owner.role == .node ? certificate.keyFingerprint : certificate.fingerprint

@@ -46,6 +46,7 @@ package final class Admissions: Sendable {
     private let identity: NodeIdentity
     private let records: AccessRecords
     private let mode: AdmissionPolicy
+    private let usesWireGuard: Bool
     private let keys: @Sendable () async -> [GossipKey]
     /// Returns the gossip state of the node with this name, or nil if there is none.
     private let state: @Sendable (String) async -> ClusterMember.State?
@@ -62,6 +63,7 @@ package final class Admissions: Sendable {
         identity: NodeIdentity,
         records: AccessRecords,
         mode: AdmissionPolicy,
+        usesWireGuard: Bool,
         keys: @escaping @Sendable () async -> [GossipKey],
         state: @escaping @Sendable (String) async -> ClusterMember.State?,
         isNear: @escaping @Sendable (Caller) async -> Bool,
@@ -70,6 +72,7 @@ package final class Admissions: Sendable {
         logger: Logger
     ) {
         self.clock = clock
+        self.usesWireGuard = usesWireGuard
         (self.identity, self.records, self.mode, self.events) = (identity, records, mode, events)
         (self.keys, self.state, self.isNear, self.logger) = (keys, state, isNear, logger)
     }
@@ -89,6 +92,10 @@ package final class Admissions: Sendable {
         }
         let code = AdmissionCode(authority: authority, publicKey: key, nonces: nonces)
         try await check(hello.name)
+        let nodes = records.store.machines + [identity.own.name]
+        if let refusal = JoinCheck.refusal(of: hello, from: address, usesWireGuard: usesWireGuard, nodes: nodes) {
+            throw StellarError(.invalidArgument, refusal)
+        }
         let reason = try await reason(for: hello, caller) { [self] in
             try await responses.send(.with { $0.code = code.text })
             try await wait(for: hello.name, code, caller, address)

@@ -62,6 +62,7 @@ package struct CallLog: Sendable {
         StellarMethods.Access.grant: "granted access to",
         StellarMethods.Access.revoke: "revoked the access of",
         StellarMethods.Access.removeNode: "removed node",
+        StellarMethods.Access.setSSHAddress: "recorded the SSH address of",
         StellarMethods.Access.changeGossipKey: "rotated the gossip key",
         StellarMethods.Access.changeAuthority: "rotated the certificate authority",
         StellarMethods.Backups.setup: "changed the backup settings",
@@ -69,6 +70,7 @@ package struct CallLog: Sendable {
         StellarMethods.Backups.verify: "verified the backups",
         StellarMethods.Backups.restore: "restored a backup of",
         StellarMethods.Cluster.evict: "evicted node",
+        StellarMethods.Cluster.label: "changed the labels of",
         StellarMethods.Cluster.forget: "forgot node",
         StellarMethods.Cluster.changeQuarantine: "reviewed quarantined changes",
         StellarMethods.Backups.restoreCluster: "ran a restore of the cluster",
@@ -107,6 +109,7 @@ package struct CallLog: Sendable {
         StellarMethods.Datastore.get, StellarMethods.Datastore.search, StellarMethods.Datastore.backup,
         StellarMethods.Datastore.sync, StellarMethods.Access.status, StellarMethods.Proxy.config,
         StellarMethods.Volumes.backup, StellarMethods.Scheduler.schedule, StellarMethods.Backups.list,
+        StellarMethods.Cluster.checkRemoval,
     ]
     /// The subject is truncated because the caller controls it.
     private static let maximumSubjectBytes = 300

@@ -24,6 +24,9 @@ package struct ClusterJoiner: Sendable {
     /// The peers' API addresses, as `host:port`.
     package var addresses: [String]
     package var token: JoinToken?
+    package var usesWireGuard = false
+    /// Whether this node advertises the address of a NAT that forwards its ports.
+    package var advertisesNAT = false
     /// The directory in which to save the node's identity.
     package var directory: String
     var keyringFile: KeyringFile
@@ -151,6 +154,8 @@ package struct ClusterJoiner: Sendable {
                     ($0.hello.name, $0.hello.publicKey) = (node, Data(publicKey))
                     $0.hello.commitment = Data(AdmissionCode.commitment(to: nonce))
                     if let token { $0.hello.token = token.text }
+                    $0.hello.usesWireguard = usesWireGuard
+                    if !advertisesNAT { $0.hello.addresses = AddressDetection.candidates().map(\.address.description) }
                 }
             )
             var code: AdmissionCode?

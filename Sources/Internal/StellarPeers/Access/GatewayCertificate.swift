@@ -7,15 +7,15 @@ import Synchronization
 /// HTTP clients verify an address or a host name, which the node's own certificate does not have.
 package final class GatewayCertificate: Sendable {
     private let identity: NodeIdentity
-    private let hosts: [String]
+    private let hosts: @Sendable () -> [String]
     /// The file with the certificate and its key.
     package let path: String
-    /// The fingerprint of the CA that issued the current certificate.
-    private let issuer = Mutex<[UInt8]?>(nil)
+    /// The fingerprint of the CA that issued the current certificate, and the hosts that it is valid for.
+    private let issued = Mutex<(issuer: [UInt8], hosts: [String])?>(nil)
 
-    package init(identity: NodeIdentity, hosts: [String], directory: String) {
+    package init(identity: NodeIdentity, hosts: @escaping @Sendable () -> [String], directory: String) {
         self.identity = identity
-        self.hosts = Set(hosts).sorted()
+        self.hosts = hosts
         path = "\(directory)/gateway.pem"
     }
 
@@ -25,15 +25,16 @@ package final class GatewayCertificate: Sendable {
         return server
     }
 
-    /// Issues a certificate for a new key, on the first call and whenever the cluster has a new CA.
+    /// Issues a certificate for a new key, on the first call and whenever the CA or the hosts have changed.
     package func update() throws {
         let authority = try identity.authority
-        try issuer.withLock { issuer in
-            guard issuer != authority.fingerprint else { return }
+        let hosts = Set(self.hosts()).sorted()
+        try issued.withLock { issued in
+            guard issued?.issuer != authority.fingerprint || issued?.hosts != hosts else { return }
             let key = try KeyPair()
             let certificate = try authority.issue(forHosts: hosts, publicKey: key.publicKey)
             try Disk.replace(path, with: certificate + key.pem, mode: 0o600)
-            issuer = authority.fingerprint
+            issued = (authority.fingerprint, hosts)
         }
     }
 }

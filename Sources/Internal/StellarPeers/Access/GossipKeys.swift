@@ -25,7 +25,13 @@ package struct GossipKeys: Sendable {
     package var port: Int
     package var logger: Logger
 
-    package init(cluster: ClusterOperations, records: AccessRecords, port: Int, logger: Logger) {
+    /// The configured peers that gossip does not know, because it runs inside WireGuard.
+    private let seeds: [String]
+
+    private typealias Peer = (address: String, node: String?)
+
+    package init(cluster: ClusterOperations, records: AccessRecords, port: Int, seeds: [String] = [], logger: Logger) {
+        self.seeds = seeds
         self.cluster = cluster
         self.records = records
         self.port = port
@@ -85,7 +91,9 @@ package struct GossipKeys: Sendable {
     /// alone, because several nodes can miss a rotation together.
     private func fetch(dateCheck: Controller) async {
         let isAlone = await isAlone()
-        let peers = await cluster.gossip.peers().filter { isAlone || !$0.isReached && $0.node != nil }
+        let known = await cluster.gossip.peers().filter { isAlone || !$0.isReached && $0.node != nil }
+        var peers: [Peer] = known.map { (address: $0.address, node: $0.node) }
+        for seed in seeds where isAlone { peers.append((address: seed, node: nil)) }
         if !isAlone { await dateCheck.attempt {} }
         for peer in peers.shuffled().prefix(isAlone ? Self.maximumCalls : 1) {
             guard let response = await ask(peer, dateCheck: dateCheck) else { continue }
@@ -112,7 +120,7 @@ package struct GossipKeys: Sendable {
 
     /// Fetches a peer's keys. Most failures mean that the peer is down and are ignored. Expiry errors are reported:
     /// without gossip this node knows no other clock, so an operator has to fix its date.
-    private func ask(_ peer: JoinAddress, dateCheck: Controller) async -> PeerNodeGossipKeysResponse? {
+    private func ask(_ peer: Peer, dateCheck: Controller) async -> PeerNodeGossipKeysResponse? {
         do {
             return try await keys(of: peer)
         } catch {
@@ -123,7 +131,7 @@ package struct GossipKeys: Sendable {
         }
     }
 
-    private func keys(of peer: JoinAddress) async throws -> PeerNodeGossipKeysResponse? {
+    private func keys(of peer: Peer) async throws -> PeerNodeGossipKeysResponse? {
         guard let host = HostPort(peer.address, defaultPort: port)?.host else { return nil }
         let address = HostPort(host: host, port: port).description
         var name = peer.node

@@ -37,7 +37,7 @@ package struct ClusterOperations: Sendable {
     }
 
     /// All nodes, this one first.
-    package func nodes() async -> [NodeView] { NodeView.all(await gossip.members(), own: own) }
+    package func nodes() async -> [NodeView] { store.labeled(NodeView.all(await gossip.members(), own: own)) }
 
     /// Runs `here` on this node, and `there` concurrently on all other reachable nodes.
     ///

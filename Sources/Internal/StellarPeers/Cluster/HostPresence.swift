@@ -15,14 +15,16 @@ package enum HostPresence: Sendable {
 
     /// Opens a connection and closes it again.
     ///
-    /// - Parameter address: An IP address and a port, as `host:port`.
-    package static func probe(_ address: String) async -> HostPresence {
+    /// - Parameters:
+    ///   - address: An IP address and a port, as `host:port`.
+    ///   - delay: The expected round trip, which is added to the timeouts.
+    package static func probe(_ address: String, delay: Duration = .zero) async -> HostPresence {
         guard let place = HostPort(address), let socket = try? SocketAddress(ipAddress: place.host, port: place.port)
         else { return .noResponse }
         for timeout in timeouts where !Task.isCancelled {
             do {
                 let channel = try await ClientBootstrap(group: MultiThreadedEventLoopGroup.singleton)
-                    .connectTimeout(timeout).connect(to: socket).get()
+                    .connectTimeout(timeout + TimeAmount(delay)).connect(to: socket).get()
                 channel.close(promise: nil)
                 return .accepted
             } catch {

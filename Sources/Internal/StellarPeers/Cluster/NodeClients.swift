@@ -53,6 +53,18 @@ package actor NodeClients {
         self.logger = logger
     }
 
+    /// Returns a separate pool that, once a node has been removed, accepts only the keys of listed nodes. A removed node
+    /// still has the CA key, so it can sign a certificate with any name.
+    package func restrictedToListedNodes(in records: AccessRecords) -> NodeClients {
+        NodeClients(
+            tls: tls,
+            isRemoved: isRemoved,
+            isRevoked: { records.refuses(nodeKey: $0.keyFingerprint) },
+            clock: clock,
+            logger: logger
+        )
+    }
+
     /// Returns a client for a node's API.
     ///
     /// - Parameters:
@@ -89,9 +101,9 @@ package actor NodeClients {
         return APIClient(entry.client, options: RPCCallOptions(timeout: limit))
     }
 
-    /// Returns a client for a node's API at its advertised address.
+    /// Returns a client for a node's API at its advertised address. The timeout is extended if the node is distant.
     package func client(_ node: NodeView, limit: Duration?) throws -> APIClient {
-        try client(node.address, of: node.id, limit: limit)
+        try client(node.address, of: node.id, limit: limit.map { node.distance.timeout($0) })
     }
 
     private func configuration(for node: String) -> RPCClientConfiguration {
@@ -141,21 +153,24 @@ package actor NodeClients {
 }
 
 extension NodeClients {
-    /// The default timeout. Nodes respond from memory in milliseconds, a round trip around the world takes a third of a
-    /// second, and a user is waiting at the prompt.
+    /// The default timeout for a nearby node. Nodes respond from memory in milliseconds, and a user is waiting at the prompt.
     package static let responseLimit = Duration.seconds(3)
 
     /// Calls several nodes concurrently, with a timeout for each call.
     ///
+    /// - Parameters:
+    ///   - limit: The timeout for a nearby node. It is extended for distant nodes.
+    ///   - longest: The upper bound of the extended timeout.
     /// - Returns: One result per node, in the same order.
     package nonisolated func call<Response: Sendable>(
         _ nodes: [NodeView],
         limit: Duration,
+        atMost longest: Duration? = nil,
         _ body: @escaping @Sendable (APIClient) async throws -> Response
     ) async -> [(node: NodeView, result: Result<Response, RPCError>)] {
         let results = await withTaskGroup(of: (Int, Result<Response, RPCError>).self) { group in
             for (index, node) in nodes.enumerated() {
-                group.addTask { (index, await self.call(node, limit: limit, body)) }
+                group.addTask { (index, await self.call(node, limit: limit, atMost: longest, body)) }
             }
             return await group.reduce(into: [:]) { $0[$1.0] = $1.1 }
         }
@@ -177,14 +192,18 @@ extension NodeClients {
     private nonisolated func call<Response: Sendable>(
         _ node: NodeView,
         limit: Duration,
+        atMost longest: Duration?,
         _ body: @Sendable (APIClient) async throws -> Response
     ) async -> Result<Response, RPCError> {
+        let needed = node.distance.timeout(limit)
+        let limit = min(needed, longest ?? needed)
         do {
-            return .success(try await body(try await client(node, limit: limit)))
+            return .success(try await body(try await client(node.address, of: node.id, limit: limit)))
         } catch {
             var error = RPCError(of: error)
             if error.code == .deadlineExceeded {
-                await drop(node)
+                // A shortened call may not have had time to connect. The next call can use its connection.
+                if limit == needed { await drop(node) }
                 error.message = "no response from \(node.address) within \(GoDuration.format(limit))"
             }
             return .failure(error)

@@ -10,6 +10,9 @@ import SwiftProtobuf
 package struct NodeLeases: LeasePort {
     /// The timeout is short because nodes respond from memory, and one slow node delays the renewal of all leases.
     private static let limit = Duration.seconds(1)
+    /// The timeout for the most distant nodes. A request and the pause before it must fit into a quarter of the shortest
+    /// term, or a replica that has lost its lease would be stopped too late.
+    private static let longestLimit = Duration.milliseconds(1400)
 
     package var cluster: ClusterOperations
     /// Dedicated connections, because a timeout in any other call closes the shared connection.
@@ -27,7 +30,9 @@ package struct NodeLeases: LeasePort {
     package func claim(_ claims: [LeaseClaim], sent: MonotonicTime) async -> [String: [ContainerID: String]] {
         let request = PeerNodeLeaseRequest(claims, by: cluster.own.id, sent: sent)
         let others = await cluster.nodes().filter(\.isReachable)
-        let responses = await clients.call(others, limit: Self.limit) { try await $0.peerNode.lease(request) }
+        let responses = await clients.call(others, limit: Self.limit, atMost: Self.longestLimit) {
+            try await $0.peerNode.lease(request)
+        }
         return responses.reduce(into: [:]) { found, response in
             guard let refused = try? response.result.get().refused else { return }
             let slots = refused.compactMap { slot, holder in ContainerID(slot).map { ($0, holder) } }

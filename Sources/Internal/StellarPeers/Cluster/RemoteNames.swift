@@ -27,8 +27,8 @@ package struct RemoteNames: Sendable {
     package var cache: LiveAppCache
     /// Receives the subnets of all nodes whose machines do not respond.
     package var setUnreachable: @Sendable ([IPv4Subnet]) async -> Void
-    /// Tries to connect to `host:port`.
-    package var probe: @Sendable (String) async -> HostPresence
+    /// Tries to connect to `host:port`, given the expected round trip.
+    package var probe: @Sendable (String, Duration) async -> HostPresence
 
     package init(
         own: String,
@@ -37,7 +37,7 @@ package struct RemoteNames: Sendable {
         gossip: any GossipPort,
         cache: LiveAppCache,
         setUnreachable: @escaping @Sendable ([IPv4Subnet]) async -> Void,
-        probe: @escaping @Sendable (String) async -> HostPresence
+        probe: @escaping @Sendable (String, Duration) async -> HostPresence
     ) {
         self.own = own
         self.store = store
@@ -83,17 +83,22 @@ package struct RemoteNames: Sendable {
     /// - Returns: Whether any node is down.
     @discardableResult
     package func refresh() async -> Bool {
-        let down = await downMembers()
+        let members = await gossip.members()
+        for member in members { directory.setDistance(member.distance, of: member.name) }
+        let down = Self.downMembers(among: members)
         let claims = down.isEmpty ? [] : SubnetTable(store.subnetClaims).standing
         let silent = await Self.select(from: down) { member in
             await !responds(member, gateway: claims.first { $0.node == member.name }?.subnet.gateway)
         }
         // A node may have come back during the probes.
-        let stillDown = down.isEmpty ? [] : await downMembers()
+        let stillDown = down.isEmpty ? [] : Self.downMembers(among: await gossip.members())
         let unreachable = Set(silent.map(\.name)).intersection(stillDown.map(\.name))
         let unavailable = Self.unavailable(stillDown).union(unreachable)
         let candidates = directory.lastReplicas(on: unavailable).filter { !unreachable.contains($0.node) }
-        let kept = await Self.select(from: candidates) { await canServe($0) }
+        let kept = await Self.select(from: candidates) { location in
+            let member = stillDown.first { $0.name == location.node }
+            return await canServe(location, delay: member?.distance.delay ?? .zero)
+        }
         // Cancelled probes look like a node that does not respond.
         guard !Task.isCancelled else { return false }
         directory.setUnavailable(unavailable, keeping: Set(kept))
@@ -101,26 +106,26 @@ package struct RemoteNames: Sendable {
         return !down.isEmpty
     }
 
-    private func downMembers() async -> [ClusterMember] {
-        await gossip.members().filter { !$0.isSelf && ($0.state == .dead || $0.state == .left) }
+    private static func downMembers(among members: [ClusterMember]) -> [ClusterMember] {
+        members.filter { !$0.isSelf && ($0.state == .dead || $0.state == .left) }
     }
 
     /// Whether the node's machine is up. Its gateway still responds if a firewall only blocks traffic between the daemons.
     private func responds(_ member: ClusterMember, gateway: IPv4Address?) async -> Bool {
         var addresses = [member.address]
         if let gateway, let port = HostPort(member.address)?.port { addresses.append("\(gateway):\(port)") }
-        return await !Self.select(from: addresses) { await probe($0) != .noResponse }.isEmpty
+        return await !Self.select(from: addresses) { await probe($0, member.distance.delay) != .noResponse }.isEmpty
     }
 
     /// Whether the replica should still run on its node and accepts connections. One without a TCP port cannot be tested.
-    private func canServe(_ location: ServiceDirectory.Location) async -> Bool {
+    private func canServe(_ location: ServiceDirectory.Location, delay: Duration) async -> Bool {
         let slots = cache.current.apps[location.id.app]?.slots(on: location.node) ?? []
         guard let service = slots.first(where: { $0.id == location.id })?.service,
             let replica = directory.replica(location.id, on: location.node)
         else { return false }
         let endpoints = replica.endpoints.filter { $0.protocol != Endpoint.Kind.udp.rawValue }.map(\.port)
         let ports = Set(endpoints + service.ports.filter { $0.transport == .tcp }.map(\.containerPort))
-        let open = await Self.select(from: Array(ports)) { await probe("\(replica.address):\($0)") == .accepted }
+        let open = await Self.select(from: Array(ports)) { await probe("\(replica.address):\($0)", delay) == .accepted }
         return ports.isEmpty || !open.isEmpty
     }
 

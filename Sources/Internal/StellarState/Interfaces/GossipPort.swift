@@ -1,3 +1,4 @@
+package import StellarCore
 package import StellarGossip
 
 /// Cluster membership through gossip. The daemon implements it in `NodeGossip`.
@@ -53,6 +54,7 @@ package struct ClusterMember: Sendable, Hashable {
     /// The gossip address of another live node that uses the same name.
     package var conflict: String?
     package var isSelf = false
+    package var distance = NodeDistance()
 
     package init(
         name: String,

@@ -24,6 +24,8 @@ package struct JobRun: StoredValue {
     package var request: String?
     /// The hash of the container's spec. A retry is skipped if the spec has changed.
     package var specification: SpecificationHash
+    /// The sorted public addresses that a job with the schedule `@addresses` was given.
+    package var addresses: [String]?
     package var state = State.running
     /// Counts the attempts from 1.
     package var attempt = 1

@@ -11,36 +11,24 @@ package struct NetworkStatus: StoredValue {
     package var overlay: String
     /// The VXLAN network identifier.
     var networkID: UInt32?
-    /// The UDP port for VXLAN or WireGuard.
+    /// The UDP port for VXLAN.
     package var port: UInt16?
-    /// The host's WireGuard public key.
-    package var key: String?
     /// The MTU of the host's interface, in bytes.
     package var mtu: UInt32?
 
-    package init(address: IPv4Address, mode: OverlayMode, mtu: UInt32? = nil, key: WireGuardKey? = nil) {
+    package init(address: IPv4Address, mode: OverlayMode, mtu: UInt32? = nil) {
         self.address = address
         self.mtu = mtu
-        self.key = key?.description
         overlay = mode.name
         switch mode {
-        case .routes: break
+        case .routes, .wireguard: break
         case .vxlan(let networkID, let port): (self.networkID, self.port) = (networkID, port)
-        case .wireguard(let port): self.port = port
         }
-    }
-
-    /// The host's WireGuard endpoint, if it uses WireGuard.
-    package var tunnel: WireGuardEnd? {
-        guard let port, let key = key.flatMap(WireGuardKey.init) else { return nil }
-        return WireGuardEnd(key: key, port: port)
     }
 
     /// An error message if `other`, the overlay settings of `node`, are incompatible with these settings; otherwise nil.
     package func mismatch(with other: NetworkStatus, of node: String) -> String? {
-        // VXLAN needs the same id and port on both nodes. WireGuard peers (`tunnel != nil`) may listen on different ports.
-        let isAlike = networkID == other.networkID && (port == other.port || tunnel != nil)
-        guard overlay != other.overlay || !isAlike else { return nil }
+        guard overlay != other.overlay || networkID != other.networkID || port != other.port else { return nil }
         return "node \(node) uses \(other.overlayText), this node uses \(overlayText); "
             + "use the same Overlay, VXLANID and VXLANPort on all nodes"
     }

@@ -76,7 +76,7 @@ package struct PortTable: Sendable {
     package func forwards(on node: String, all: [String: [Replica]], own: [String: [Replica]]) -> [(Entry, PortForward)]
     {
         entries.filter { $0.mode == .mesh || $0.nodes.contains(node) }.map { entry in
-            let replicas = (entry.mode == .mesh ? all : own)[entry.service] ?? []
+            let replicas = (entry.mode == .mesh ? all : own)[entry.service]?.nearest ?? []
             var forward = PortForward(entry.port, to: replicas.map(\.address).sorted())
             for replica in replicas where entry.formerPorts[replica.number] != entry.port.containerPort {
                 forward.otherPorts[replica.address] = entry.formerPorts[replica.number]

@@ -90,8 +90,12 @@ package struct ProxyRoutes: Sendable, Hashable {
     }
 
     private mutating func setBackends(of place: Place, _ replicas: [String: [Replica]]) {
-        let backends = sources[place, default: []].flatMap { source in
-            replicas[source.service, default: []].map {
+        // A hash must lead to the same replica on every node.
+        let policy = routes[place]?.options.policy
+        let usesAll = policy == .clientHash || policy == .pathHash
+        let backends = sources[place, default: []].flatMap { source -> [ProxyTarget] in
+            let all = replicas[source.service, default: []]
+            return (usesAll ? all : all.nearest).map {
                 ProxyTarget(address: $0.address, port: source.formerPorts[$0.number] ?? source.port)
             }
         }

@@ -21,6 +21,8 @@ package struct Replica: Sendable, Hashable {
     package var drainTimeout = Service.defaultDrainTimeout
     /// The replica number. It is only set in the results of ``ServiceDirectory/serving(_:on:)``.
     package var number = 0
+    /// The round trip to the replica's node, if known. The directory sets it only for serving replicas.
+    package var roundTrip: Duration?
 
     package init(
         address: IPv4Address,
@@ -43,6 +45,11 @@ package struct Replica: Sendable, Hashable {
     }
 }
 
+extension [Replica] {
+    /// The replicas that this node should send traffic to: all but those much further away than the nearest one.
+    package var nearest: [Replica] { NodeDistance.nearest(of: self) { $0.roundTrip } }
+}
+
 /// Service discovery: the running replicas of all nodes, and the DNS records that users added.
 ///
 /// The nameserver, the proxy and published ports all read from it. Updates are incremental, so their cost does not
@@ -53,6 +60,8 @@ package final class ServiceDirectory: Sendable {
         var userRecords: [String: [Record]] = [:]
         /// The replicas of every node, including this one.
         var replicas: [String: [ContainerID: Replica]] = [:]
+        /// The last known round trip to each node.
+        var roundTrips: [String: Duration] = [:]
         /// Nodes that are down. Their replicas are left out of DNS and receive no requests.
         var unavailable: Set<String> = []
         /// Replicas that stay in DNS and keep receiving requests although their node is considered down.
@@ -202,6 +211,18 @@ package final class ServiceDirectory: Sendable {
         }
     }
 
+    /// Records how far away a node is. While that is unknown, the previous distance stays.
+    package func setDistance(_ distance: NodeDistance, of node: String) {
+        guard let roundTrip = distance.roundTrip else { return }
+        state.withLock { state in
+            guard state.roundTrips.updateValue(roundTrip, forKey: node) != roundTrip else { return }
+            for (id, replica) in state.replicas[node] ?? [:] {
+                guard state.counts(id, on: node), !state.isEnding(replica, id, on: node) else { continue }
+                serve(id, on: node, replica, &state)
+            }
+        }
+    }
+
     /// The serving replicas on `nodes` that belong to a service with no serving replica outside of `nodes`.
     package func lastReplicas(on nodes: Set<String>) -> [Location] {
         state.withLock { state in
@@ -224,6 +245,7 @@ package final class ServiceDirectory: Sendable {
         let wasServed = state.serving[service] != nil
         var replica = replica
         replica?.number = id.replica
+        if replica?.isServing == true { replica?.roundTrip = state.roundTrips[node] }
         state.serving[service, default: [:]][place] = replica?.isServing == true ? replica : nil
         state.unready[service, default: [:]][place] = replica?.isServing == false ? replica : nil
         if state.serving[service]?.isEmpty == true { state.serving[service] = nil }

@@ -39,10 +39,11 @@ package struct NodeView: Sendable, Hashable {
     /// The gossip address of another live node that uses the same name.
     package var conflict: String?
     /// The node's gossip address, as `host:port`.
-    var gossipAddress: String
+    package var gossipAddress: String
     package var isSelf: Bool
     /// Whether the node announces that it cannot run containers because it cannot write to its disk.
     package var isUnfit = false
+    package var distance = NodeDistance()
 
     /// Explains to the user why the node is down or why a call to it failed; empty if the node is healthy.
     package var reason: String {
@@ -84,6 +85,7 @@ package struct NodeView: Sendable, Hashable {
         (address, labels, isUnfit) = (announced.address, announced.labels, announced.isUnfit)
         (lastSeen, conflict, gossipAddress) = (member.lastSeen, member.conflict, member.address)
         isSelf = member.isSelf
+        distance = member.distance
         switch member.state {
         case .alive: status = .alive
         case .suspect: status = .suspect

@@ -17,13 +17,14 @@ package enum Tables {
         pendingCommands(of: Never.self).layout,
         secrets.layout, secretValues.layout, secretSalts.layout, pushedImages.layout, registryLogins.layout,
         nodeInfo.layout, nodeNetwork.layout, nodeProxy.layout, nodeSchedule.layout, nodeTrouble.layout,
-        replicas.layout, networkMembers.layout, jobRuns.layout,
+        nodeAddresses.layout, nodeTunnels.layout,
+        replicas.layout, networkMembers.layout, jobRuns.layout, nodeLabels.layout,
         volumeClaims.layout, volumes.layout, volumeTrash.layout, volumeDisks.layout, hostPaths.layout,
         subnets.layout, routes.layout, dnsRecords.layout,
         proxyFiles.layout, proxyGeneration.layout,
         admissionWindow.layout, joinTokens.layout, credentials.layout, revokedCertificates.layout,
         removedNodes.layout, gossipKeyTime.layout, retiredGossipKeys.layout, revisionKey.layout,
-        bearerTokens.layout, dashboardHost.layout, clusterRestore.layout,
+        bearerTokens.layout, dashboardHost.layout, clusterRestore.layout, sshAddresses.layout,
         alertReceivers.layout, sentAlerts.layout, deliveryErrors.layout, lowDiskSpace.layout, crashLoops.layout,
         backupKeys.layout, backupSettings.layout, backupOutcomes.layout, generatedBackupPassword.layout,
     ]
@@ -127,11 +128,15 @@ package enum Tables {
 
     /// Each node's hardware. A tombstone here means that the node was forgotten.
     package static let nodeInfo: Table<String, NodeCapacity> = nodeTable("info/")
+    package static let nodeTunnels: Table<String, TunnelStatus> = nodeTable("tunnel/")
     package static let nodeNetwork: Table<String, NetworkStatus> = nodeTable("network/")
+    package static let nodeAddresses: Table<String, NodeAddresses> = nodeTable("host-addresses/")
     /// The state of each node's HTTP proxy. A node has a record only while its proxy is running or could be started.
     package static let nodeProxy: Table<String, ProxyReadiness> = nodeTable("proxy/")
     /// The nodes that are cordoned or draining. Unlike in the other node tables, any node may write another node's record.
     package static let nodeSchedule: Table<String, NodeSchedule> = nodeTable("schedule/")
+    /// The changes that `sctl node label` made to each node's labels. Any node may write these too.
+    package static let nodeLabels: Table<String, LabelOverrides> = nodeTable("labels/")
     /// The reason why a node cannot run containers. Healthy nodes have no record.
     package static let nodeTrouble: Table<String, NodeTrouble> = nodeTable("trouble/")
     package static let replicas: Table<NestedKey<ContainerID>, ReplicaStatus> = nodeTable("replicas/")
@@ -307,6 +312,8 @@ package enum Tables {
     )
     /// Nodes that an operator removed from the cluster. The value is always true.
     package static let removedNodes: Table<String, Bool> = accessTable("removed/", codec: .json)
+    /// The address at which an admin last reached each node over SSH. Any node may write another node's record.
+    package static let sshAddresses: Table<String, String> = nodeTable("ssh/")
     /// When the gossip key was last changed, in seconds since 1970.
     package static let gossipKeyTime: Table<SingleKey, Int64> = accessTable("gossip-key", codec: .json)
     /// The fingerprints of the gossip keys that recent rotations replaced, oldest first.

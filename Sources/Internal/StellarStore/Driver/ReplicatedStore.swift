@@ -156,6 +156,9 @@ package final class ReplicatedStore: Sendable {
         return knowsClock && state.withLock { $0.machine.isSynced }
     }
 
+    /// Whether this store has ever received another node's writes. It stays true after restarts, and after that node is gone.
+    package var hasJoined: Bool { state.withLock { $0.machine.vector.all.contains { $0.origin != node } } }
+
     /// How long to wait for another node's clock. Nodes normally report it within a second.
     private static let clockLimit = Duration.seconds(5)
 

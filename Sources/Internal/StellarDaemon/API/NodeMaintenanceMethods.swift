@@ -2,15 +2,39 @@ import StellarAPI
 import StellarAgent
 import StellarCore
 import StellarOrchestrator
+import StellarPeers
+import StellarProxy
 import StellarRPC
 import StellarState
 import SwiftProtobuf
 
-/// Implements `Schedule` of `stellar.services.cluster.v1.Cluster`, which cordons, uncordons and drains nodes.
-struct NodeScheduleMethod: Sendable {
+/// Implements the methods of `stellar.services.cluster.v1.Cluster` that label and drain nodes, and prepare their removal.
+struct NodeMaintenanceMethods: Sendable {
     var apps: Orchestrator
+    var urls: URLCheck
 
-    var method: RPCMethodHandler {
+    var methods: [RPCMethodHandler] { [schedule, label, checkRemoval] }
+
+    private var label: RPCMethodHandler {
+        .unary(StellarMethods.Cluster.label) { (request: ClusterLabelRequest, _) in
+            try await apps.maintenance.label(request.node, setting: request.labels, removing: request.removedKeys)
+            // The next deploy may go to another node.
+            _ = await urls.cluster.converge(limit: .seconds(2))
+        }
+    }
+
+    private var checkRemoval: RPCMethodHandler {
+        .unary(StellarMethods.Cluster.checkRemoval) { (request: ClusterCheckRemovalRequest, _) in
+            let check = RemovalCheck(of: request.node, among: await apps.context.nodes(), cache: apps.context.cache)
+            let domains = await urls.resolveHosts()
+            var response = ClusterCheckRemovalResponse()
+            response.obstacles = check.obstacles(domains: domains)
+            response.standbyVolumes = check.standbyVolumes
+            return response
+        }
+    }
+
+    private var schedule: RPCMethodHandler {
         .unary(StellarMethods.Cluster.schedule) { (request: ClusterScheduleRequest, _) in
             switch request.change {
             case .none: break

@@ -1,0 +1,58 @@
+import ArgumentParser
+import StellarAPI
+import StellarCore
+import SwiftProtobuf
+
+struct NodeLabel: Verb {
+    static let configuration = CommandConfiguration.verb(
+        commandName: "label",
+        abstract: "Show or change a node's labels.",
+        usage: "sctl [global options] node label <node> [<label> ...]",
+        discussion: """
+            Placement rules select nodes by their labels. A change needs no restart, works while the node is down, \
+            and overrides the node's configuration. Global services follow it automatically. Other replicas stay \
+            on their nodes until the next deploy.
+
+            EXAMPLES:
+              sctl node label node-2 site=berlin disk=ssd
+              sctl node label node-2 disk-   # Remove a label
+              sctl node label node-2         # Show the labels
+            """
+    )
+
+    @OptionGroup(title: "Global options") var globals: GlobalOptions
+    @OptionGroup var argument: NodeArgument
+
+    @Argument(help: ArgumentHelp("KEY=VALUE sets a label, and KEY- removes it.", valueName: "label"))
+    var changes: [String] = []
+
+    func validate() throws { _ = try makeRequest() }
+
+    func makeRequest() throws -> ClusterLabelRequest {
+        var request = ClusterLabelRequest()
+        request.node = try argument.name
+        for change in changes {
+            if change.contains("="), let label = Labels.split(change) {
+                request.labels[label.key] = label.value
+            } else if change.hasSuffix("-") {
+                request.removedKeys.append(String(change.dropLast()))
+            } else {
+                throw ValidationError("invalid label \(quoted(change)): use KEY=VALUE to set it, or KEY- to remove it")
+            }
+        }
+        return request
+    }
+
+    func run() async throws {
+        let request = try makeRequest()
+        guard changes.isEmpty else {
+            try await withClient { try await $0.cluster.label(request) }
+            return report(request.node, "labeled")
+        }
+        let nodes: [ClusterNode] = try await withClient { try await $0.cluster.nodes() }
+        guard let node = nodes.first(where: { $0.id == request.node }) else {
+            throw Failure("there is no node \(request.node); see: sctl cluster nodes", status: .notFound)
+        }
+        render(node.labels) { Labels(node.labels).list.map { $0.singleLine + "\n" }.joined() }
+    }
+}

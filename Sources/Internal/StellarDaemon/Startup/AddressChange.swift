@@ -1,0 +1,50 @@
+import FoundationEssentials
+import Glibc
+import StellarCore
+import StellarPeers
+import StellarSystem
+
+/// Decides when the daemon must restart, because the host has replaced an address that gossip or the API listens on.
+struct AddressChange {
+    private let bound: Set<IPv4Address>
+    /// The host's addresses when it last had all bound ones.
+    private var before: [AddressDetection.Candidate] = []
+
+    init(bound: Set<IPv4Address>) { self.bound = bound }
+
+    /// - Parameter next: Returns the addresses that a restarted daemon would bind, or nil if it would not start.
+    mutating func needsRestart(given own: [AddressDetection.Candidate], next: () -> Set<IPv4Address>?) -> Bool {
+        // A daemon that started before the network was up is bound to the loopback address.
+        guard !bound.isSubset(of: own.filter(\.isUsable).map(\.address)) else {
+            before = own
+            return false
+        }
+        guard let wanted = next(), wanted != bound, wanted.isSubset(of: own.map(\.address)) else { return false }
+        // An outage of one interface must not move the node to another network that it was on all along.
+        let interfaces = before.filter { bound.contains($0.address) }.map(\.interface)
+        let successors = own.filter { $0.isUsable && (interfaces.contains($0.interface) || !before.contains($0)) }
+        return wanted.subtracting(bound).isSubset(of: successors.map(\.address))
+    }
+
+    /// Returns when the daemon must restart. Throws if the task is cancelled.
+    static func wait(_ context: DaemonContext, reload: @Sendable () throws -> DaemonConfiguration) async throws {
+        var change = AddressChange(bound: context.configuration.boundAddresses)
+        var last: [AddressDetection.Candidate] = []
+        while true {
+            let own = AddressDetection.candidates().filter { $0.interface != context.configuration.bridge }
+            if own != last, change.needsRestart(given: own, next: { try? reload().boundAddresses }) { return }
+            last = own
+            try await context.clock.sleep(for: AddressKeeper.pollInterval)
+        }
+    }
+
+    /// Replaces this process with a new daemon, which also works without a service manager.
+    static func restart() throws(StartError) {
+        for name in (try? FileManager.default.contentsOfDirectory(atPath: "/proc/self/fd")) ?? [] {
+            if let descriptor = Int32(name), descriptor > STDERR_FILENO { _ = fcntl(descriptor, F_SETFD, FD_CLOEXEC) }
+        }
+        for number in [SIGTERM, SIGINT] { signal(number, SIG_DFL) }
+        execv(Disk.ownProgram, CommandLine.unsafeArgv)
+        throw StartError("cannot restart \(Disk.ownProgram) after the host's address changed; start it again")
+    }
+}

@@ -1,0 +1,48 @@
+import ServiceLifecycle
+import StellarAPI
+import StellarCore
+import StellarPeers
+import StellarState
+import StellarStore
+import StellarSystem
+
+/// Publishes this node's addresses, and lets local clients use the public ones without a login.
+struct AddressService: ServiceLifecycle.Service {
+    private let context: DaemonContext
+    private let store: ReplicatedStore
+    private let keeper: AddressKeeper
+
+    /// Writes the node's first record.
+    init(_ context: DaemonContext, cluster: ClusterOperations) async {
+        let keeper = AddressKeeper(
+            policy: context.configuration.addressPolicy(given: AddressDetection.candidates()),
+            cluster: cluster,
+            path: context.identity == nil ? nil : "\(context.configuration.dataDirectory)/public-address",
+            logger: context.logger("cluster")
+        )
+        self.context = context
+        self.keeper = keeper
+        store = cluster.store
+        context.warnings.register(.node) { keeper.warnings }
+        await keeper.load()
+    }
+
+    func run() async throws {
+        await cancelWhenGracefulShutdown {
+            async let _ = linkSocket()
+            await keeper.run()
+        }
+    }
+
+    private func linkSocket() async {
+        guard context.identity != nil, let api = HostPort(context.configuration.grpcAddress) else { return }
+        let socket = context.configuration.socketPath
+        defer { SocketLink.setAliases([], of: api.host, port: api.port, to: socket) }
+        let controller = context.controller(failure: "cannot link the API's socket", area: "api")
+        await controller.run(on: [store.changes(in: Tables.nodeAddresses)]) {
+            guard let own = store.addresses(of: context.node.id) else { return }
+            let external = own.public.filter { !own.local.contains($0) }
+            SocketLink.setAliases(external, of: api.host, port: api.port, to: socket)
+        }
+    }
+}

@@ -1,0 +1,15 @@
+/// What other nodes need, besides its ``NodeAddresses``, to reach a node through WireGuard.
+package struct TunnelStatus: StoredValue {
+    /// The public key, in base64.
+    package var key: String
+    /// WireGuard's UDP port.
+    package var port: UInt16
+    /// The gossip port inside the tunnel.
+    package var gossipPort: UInt16
+    /// The nodes that can forward traffic to this one; see `TunnelMesh`.
+    package var relays: [String] = []
+
+    package init(key: String, port: UInt16, gossipPort: UInt16) {
+        (self.key, self.port, self.gossipPort) = (key, port, gossipPort)
+    }
+}

@@ -1,0 +1,52 @@
+import StellarCore
+
+/// An operator's changes to a node's labels, which take precedence over the labels in the node's configuration.
+package struct LabelOverrides: StoredValue {
+    /// The limits on the number of labels, and on each key with its value. Every listing of the nodes decodes these records.
+    static let maximumCount = 64
+    static let maximumBytes = 256
+
+    private var values: [String: String] = [:]
+    /// The most recently removed keys, oldest first.
+    private var removed: [String] = []
+
+    package init() {}
+
+    /// - Throws: `StellarError` if a label is invalid, or there are too many.
+    package mutating func update(setting labels: [String: String], removing keys: [String]) throws {
+        for key in keys + labels.keys.sorted() {
+            let text = key + labels[key, default: ""]
+            guard !key.isEmpty, !key.contains(where: { $0 == "=" || $0.isWhitespace }),
+                text.utf8.count <= Self.maximumBytes, text.utf8.allSatisfy({ $0 >= UInt8(ascii: " ") })
+            else {
+                throw StellarError(
+                    .invalidArgument,
+                    "invalid label \(quoted(key.prefix(40))): use a key without spaces, and at most "
+                        + "\(Self.maximumBytes) bytes of printable text for the key and the value"
+                )
+            }
+            values[key] = labels[key]
+            removed.removeAll { $0 == key }
+            if labels[key] == nil { removed = Array((removed + [key]).suffix(Self.maximumCount)) }
+        }
+        guard values.count <= Self.maximumCount else {
+            throw StellarError(.invalidArgument, "a node can have at most \(Self.maximumCount) labels; remove some")
+        }
+    }
+
+    func applied(to configured: Labels) -> Labels {
+        Labels(configured.dictionary.filter { !removed.contains($0.key) }.merging(values) { $1 })
+    }
+}
+
+extension StorePort {
+    /// Applies the stored label changes to the nodes that gossip reports.
+    package func labeled(_ nodes: [NodeView]) -> [NodeView] {
+        nodes.map { view in
+            guard let overrides = self.get(view.id, from: Tables.nodeLabels) else { return view }
+            var view = view
+            view.labels = overrides.applied(to: view.labels)
+            return view
+        }
+    }
+}

@@ -1,0 +1,95 @@
+import StellarCore
+
+/// Finds the domains and standby copies that depend on a node that is about to be removed.
+package struct RemovalCheck: Sendable {
+    struct Member: Sendable {
+        var name: String
+        /// Its public addresses, followed by its local ones.
+        var addresses: [String] = []
+        var isUp = true
+        var isSchedulable = true
+    }
+
+    struct CopiedVolume: Sendable {
+        var name: String
+        /// The node that has the primary; nil if there is no usable primary.
+        var primary: String?
+        /// The nodes that have a copy.
+        var copies: [String]
+        /// Whether the app asks for standby copies, so that the cluster replaces them.
+        var hasPolicy = true
+    }
+
+    var node: String
+    var members: [Member]
+    var volumes: [CopiedVolume] = []
+
+    /// The reasons not to remove the node, each with a remedy.
+    ///
+    /// - Parameter domains: The addresses of each host name that the proxy serves.
+    package func obstacles(domains: [String: Set<String>]) -> [String] {
+        let stranded = domains.filter { leadOnlyToNode($0.value) }.keys.sorted()
+        let choices = remaining.compactMap { member in member.addresses.first.map { "\(member.name) has \($0)" } }
+        let hint = choices.isEmpty ? "" : " (\(choices.prefix(3).joined(separator: ", ")))"
+        let offline = stranded.map {
+            "\($0) points only to \(node); change its DNS record to another node\(hint), and wait for the old one to expire"
+        }
+        return offline + volumes.compactMap { obstacle(for: $0) }
+    }
+
+    /// The volumes for which draining the node may start a new standby copy.
+    package var standbyVolumes: [String] { volumes.filter { $0.hasPolicy && isAtRisk($0) }.map(\.name) }
+
+    private var remaining: [Member] { members.filter { $0.name != node && $0.isUp } }
+
+    private func leadOnlyToNode(_ addresses: Set<String>) -> Bool {
+        let own = members.first { $0.name == node }?.addresses ?? []
+        let lost = Set(members.flatMap(\.addresses)).subtracting(remaining.flatMap(\.addresses))
+        // A visitor may have only IPv4, or only IPv6.
+        let families = Dictionary(grouping: addresses) { $0.contains(":") }.values
+        return families.contains { lost.isSuperset(of: $0) && !Set($0).isDisjoint(with: own) }
+    }
+
+    private func isAtRisk(_ volume: CopiedVolume) -> Bool {
+        let others = remaining.count { volume.copies.contains($0.name) }
+        // A primary that moves may take the place of its only copy.
+        if volume.primary == node { return volume.hasPolicy && others == 1 }
+        return volume.copies.contains(node) && others == 0
+    }
+
+    private func obstacle(for volume: CopiedVolume) -> String? {
+        guard isAtRisk(volume) else { return nil }
+        let problem = "\(node) has the only standby copy of volume \(volume.name)"
+        guard let primary = volume.primary else {
+            return "\(problem), whose primary is not usable; see: sctl volumes list"
+        }
+        let free = remaining.filter { $0.isSchedulable && $0.name != primary }
+        guard let spare = free.dropFirst(primary == node ? 1 : 0).first else {
+            return
+                "without \(node), no node can keep a standby copy of volume \(volume.name); add or uncordon one first"
+        }
+        return volume.hasPolicy ? nil : "\(problem); run: sctl volumes copy \(volume.name) --to \(spare.name)"
+    }
+}
+
+extension RemovalCheck {
+    package init(of node: String, among nodes: [NodeView], cache: LiveAppCache) {
+        self.node = node
+        members = nodes.map { view in
+            Member(
+                name: view.id,
+                addresses: cache.store.addresses(of: view.id).map { $0.public + $0.local } ?? [],
+                isUp: view.isAvailable,
+                isSchedulable: cache.store.reasonAgainst(view.id) == nil
+            )
+        }
+        volumes = cache.volumeReports(nodes: nodes).filter { $0.condition != .deleted }.map { report in
+            CopiedVolume(
+                name: "\(report.volume)",
+                primary: report.condition == .ready ? report.primary?.node : nil,
+                copies: report.copies.map(\.node),
+                hasPolicy: cache.current.apps[report.volume.app]?.standby(of: report.volume) != nil
+            )
+        }
+    }
+}

@@ -1,0 +1,305 @@
+#!/usr/bin/env bash
+# test-nat.sh JOURNEY [BINARIES]: tests clusters with servers behind NAT, on the machines of servers.sh (`make soak`). It uses the
+# release binaries in BINARIES (default: bin). The journeys are:
+#
+#   replace   a first server behind 1:1 NAT is replaced, and a CI login keeps working
+#   hidden    two public servers, and two at sites with no inbound ports, survive network faults and an upgrade
+#
+# Environment:
+#   OUTAGE=300       the seconds for which an uplink stays cut
+#   ROUND_TRIP=300   the round trip of each uplink, in milliseconds
+#   LOSS=2           the percentage of packets that each uplink loses in each direction
+#   BULK_LOSS=0      the loss while binaries and images are copied, which loss makes very slow
+#   KEEP=1           leaves the machines running for scripts/lab/servers.sh, and prints their SERVERS_DIR
+#   STEPS='A B'      runs only these functions of this script. Set SERVERS_DIR to run them on machines that were kept.
+set -euo pipefail
+source "$(dirname "$0")/../lib.sh"
+help_if_requested "$@"
+cd "$(dirname "$0")/../.."
+journey=${1:-}
+case $journey in
+    replace) places=(cloud public public) ;;
+    hidden) places=(public public site1 site2) ;;
+    *) echo "test-nat: name a journey: replace or hidden" >&2; exit 2 ;;
+esac
+bin=$(realpath "${2:-bin}")
+checkout=$PWD
+export SERVERS_DIR=${SERVERS_DIR:-/var/tmp/stellar-servers-$$}
+machines=$PWD/scripts/lab/servers.sh
+work=$SERVERS_DIR/work
+host=server
+logged_servers=$(seq ${#places[@]})
+source scripts/test/journey-lib.sh
+# `steps` hides the output of a step that passes, so measurements go to this descriptor.
+exec 3>&1
+
+sctl() { laptop sctl "$@"; }
+# Hidden servers are not always reachable over SSH.
+on() { "$machines" console "$1" sh -c "$2" < /dev/null; }
+
+# web_service NAME VERSION SETTING: prints a service for https://NAME.example.com, which uses the database.
+web_service() {
+    cat << END
+  $1:
+    build: .
+    command: [sh, -c, "echo version $2 > /srv/index.html; exec httpd -f -h /srv"]
+    depends_on: [db]
+    stop_grace_period: 1s
+    x-ports: [{service: http, host: $1.example.com, port: 80, config: {tls: true}}]
+    $3
+END
+}
+
+# database [SETTING]: prints the start of a compose file, with a database whose writes survive a power cut.
+database() {
+    cat << END
+volumes: {data: {}}
+services:
+  db:
+    build: .
+    command: [redis-server, --dir, /data, --appendonly, "yes", --appendfsync, always, --protected-mode, "no"]
+    volumes: ["data:/data"]
+    ${1:-}
+END
+}
+
+# request N CURL_ARGUMENT...: sends a request to server N and verifies its certificate. A hidden server is called from its LAN.
+request() {
+    local place=${places[$1 - 1]} curl=(curl -fsS -m 15 "${@:2}")
+    case $place in
+        site*) "$machines" "$place" run "${curl[@]}" --cacert "$SERVERS_DIR/router/pebble.crt" --connect-to "::192.168.0.$((6 + $1)):" ;;
+        *) laptop "${curl[@]}" --connect-to "::server$1:" ;;
+    esac
+}
+
+# writes N SERVICE...: posts a new value to each service through server N. The response must list every value acknowledged so far.
+writes() {
+    local service value list missing
+    for service in "${@:2}"; do
+        value=$service-$EPOCHREALTIME
+        list=$(request "$1" -d "$value" "https://$service.example.com/cgi-bin/add") || return 1
+        grep -qxF "$value" <<< "$list" || { echo "the response lacks $value: $list"; return 1; }
+        echo "$value" >> "$work/written"
+        ! missing=$(grep -vxFf <(echo "$list") "$work/written") || { echo "lost writes: $missing"; return 1; }
+    done
+}
+
+# serves_version VERSION N SERVICE...
+serves_version() {
+    local service
+    for service in "${@:3}"; do
+        eventually has "version $1" request "$2" "https://$service.example.com"
+        eventually writes "$2" "$service"
+    done
+}
+
+# recovers WHAT COMMAND...: prints how long it takes until the command succeeds, including the time of the command itself.
+recovers() {
+    local start=$SECONDS
+    eventually "${@:2}"
+    echo "      $1: recovered in $((SECONDS - start)) s" >&3
+}
+
+# alive N...: checks that exactly these servers are listed as alive.
+alive() {
+    diff <(printf 'server%s\n' "$@") <(sctl cluster nodes --output json | jq -r '.[].node | select(.status == "alive").id' | sort)
+}
+
+healthy() {
+    eventually alive "$@"
+    eventually sctl cluster health
+}
+
+# runs BINARY N...: checks the executable of each server's running daemon.
+runs() {
+    local number
+    for number in "${@:2}"; do has "$(sha256sum < "$1")" on "$number" 'sha256sum < /proc/$(systemctl show -P MainPID stellar)/exe'; done
+}
+
+never_crashed() {
+    local number
+    for number in $logged_servers; do on "$number" '! journalctl --unit stellar | grep -A 20 -F "*** Signal"'; done
+}
+
+# Replacing the first server
+
+# runner NAME ARGUMENT...: runs sctl on a CI runner, which has its own logins.
+runner() {
+    mkdir -p "$work/$1"
+    laptop env HOME="$work/$1" sctl "${@:2}"
+}
+
+# deploy_from RUNNER VERSION
+deploy_from() {
+    { database; web_service web "$2" 'deploy: {replicas: 2}'; } > compose.yaml
+    runner "$1" deploy
+}
+
+sets_up_a_server_behind_nat() {
+    sctl cluster init root@server1
+    sctl cluster access grant ci --role deploy --apps shop > "$work/ci.login"
+}
+
+deploys_from_ci() {
+    runner ci login "$work/ci.login"
+    deploy_from ci 1 2>&1 | tee "$work/deployed"
+    serves_version 1 1 web
+    # The DNS record is correct, so there must be no advice to change it.
+    ! grep -E 'DNS|10\.0\.0\.7' "$work/deployed"
+}
+
+adds_two_servers_at_another_provider() {
+    for number in 2 3; do sctl node add root@server$number; done
+    healthy 1 2 3
+    deploy_from ci 2
+    for number in 1 2 3; do serves_version 2 $number web; done
+}
+
+keeps_the_only_server_in_dns() {
+    refused web.example.com sctl node remove server1 --uninstall
+    writes 1 web
+}
+
+removes_the_first_server() {
+    "$machines" dns web.example.com 2
+    sctl node remove server1 --uninstall
+    on 1 '! command -v stellar'
+    "$machines" router ip link set cloud1 down
+    for number in 2 3; do serves_version 2 $number web; done
+    healthy 2 3
+}
+
+upgrades_without_the_first_server() {
+    sctl cluster upgrade --binary "$work/other"
+    runs "$work/other" 2 3
+    healthy 2 3
+}
+
+deploys_from_ci_again() {
+    deploy_from ci 3
+    for number in 2 3; do serves_version 3 $number web; done
+}
+
+# The login file is older than the remaining servers, so a runner that has never connected needs an address.
+deploys_from_a_new_runner() {
+    runner new login --addr web.example.com "$work/ci.login"
+    deploy_from new 4
+    serves_version 4 2 web
+}
+
+replace() {
+    steps sets_up_a_server_behind_nat deploys_from_ci adds_two_servers_at_another_provider keeps_the_only_server_in_dns \
+        removes_the_first_server upgrades_without_the_first_server deploys_from_ci_again deploys_from_a_new_runner never_crashed
+}
+
+# Hidden servers
+
+both_sites() { for site in site1 site2; do "$machines" $site "$@"; done; }
+set_loss() { both_sites quality "${ROUND_TRIP:-300}" "$1"; }
+
+# deploy_to_sites VERSION. `web` is at the database's site. `remote` is at the other site, so its queries need a relay.
+deploy_to_sites() {
+    {
+        database 'x-stellar: {node: server3}'
+        web_service web "$1" 'x-stellar: {node: server3}'
+        web_service remote "$1" 'x-stellar: {node: server4}'
+    } > compose.yaml
+    sctl deploy
+    for number in 1 2; do serves_version "$1" $number web remote; done
+}
+
+adds_hidden_servers() {
+    set_loss "${BULK_LOSS:-0}"
+    sctl cluster init root@server1
+    for number in 2 3 4; do sctl node add root@server$number; done
+    both_sites close-ssh
+    healthy 1 2 3 4
+}
+
+serves_a_hidden_app_over_https() { deploy_to_sites 1; }
+
+deploys_over_lossy_uplinks() {
+    set_loss "${LOSS:-2}"
+    deploy_to_sites 2
+    has PONG sctl exec shop.remote -- redis-cli -h db ping
+}
+
+survives_a_new_nat_address() {
+    "$machines" site1 new-address
+    recovers 'new address' writes 1 remote
+    for number in 1 2; do eventually writes $number web remote; done
+    healthy 1 2 3 4
+}
+
+# Either public server may be the relay, so each one dies in turn.
+survives_the_death_of_the_relay() {
+    for number in 1 2; do
+        "$machines" cut $number
+        recovers "server$number killed" writes $((3 - number)) remote
+        "$machines" boot $number
+        eventually writes $number web remote
+        healthy 1 2 3 4
+    done
+}
+
+survives_an_outage_of_the_uplink() {
+    local end=$((SECONDS + ${OUTAGE:-300}))
+    eventually writes 3 web
+    "$machines" site1 cut
+    refused curl: request 1 https://web.example.com
+    # No request within the site may fail.
+    while writes 3 web || return 1; [ $SECONDS -lt $end ]; do sleep 2; done
+    "$machines" site1 restore
+    recovers 'uplink restored' writes 1 remote
+    for number in 1 2; do eventually writes $number web remote; done
+    healthy 1 2 3 4
+}
+
+reboots_without_the_uplink() {
+    "$machines" site1 cut
+    "$machines" boot 3
+    recovers 'reboot, within the site' writes 3 web
+    "$machines" site1 restore
+    recovers 'uplink restored' writes 1 remote
+    healthy 1 2 3 4
+}
+
+# The forwarded SSH ports are closed, so the upgrade has to use the tunnels.
+upgrades_while_a_site_is_offline() {
+    set_loss "${BULK_LOSS:-0}"
+    "$machines" site2 cut
+    eventually alive 1 2 3
+    has server4 sctl cluster upgrade --binary "$work/other"
+    runs "$work/other" 1 2 3
+    runs "$bin/stellar" 4
+    eventually writes 1 web
+}
+
+finishes_the_upgrade_later() {
+    "$machines" site2 restore
+    eventually alive 1 2 3 4
+    sctl cluster upgrade --binary "$work/other"
+    runs "$work/other" 1 2 3 4
+    for number in 1 2; do eventually writes $number web remote; done
+    healthy 1 2 3 4
+}
+
+hidden() {
+    steps adds_hidden_servers serves_a_hidden_app_over_https deploys_over_lossy_uplinks survives_a_new_nat_address \
+        survives_the_death_of_the_relay survives_an_outage_of_the_uplink reboots_without_the_uplink \
+        upgrades_while_a_site_is_offline finishes_the_upgrade_later never_crashed
+}
+
+if [ ! -e "$SERVERS_DIR" ]; then
+    trap 'if [ -z "${KEEP:-}" ]; then "$machines" down; else echo "kept: SERVERS_DIR=$SERVERS_DIR"; fi' EXIT
+    "$machines" up "${places[@]}" 3>&-
+    write_project
+elif [ -z "${STEPS:-}" ]; then
+    echo "test-nat: $SERVERS_DIR already exists; unset SERVERS_DIR, or name the STEPS to run there" >&2
+    exit 2
+fi
+install_sctl buildah
+write_other_binary
+cd "$work/shop"
+# shellcheck disable=SC2086 # Each step is a word.
+if [ -n "${STEPS:-}" ]; then steps $STEPS; else $journey; fi
