@@ -250,6 +250,33 @@ struct AccessAttackTests {
         }
     }
 
+    @Test func rotationClosesOnlyEarlierConnections() async throws {
+        try await StellarCluster.with(1) { cluster in
+            let node = cluster.nodes[0]
+            try await node.start()
+            func waitForEvent(_ name: String, in process: BackgroundProcess) async throws {
+                try await node.sctl("cluster", "access", "grant", name, "--role", "view")
+                try await eventually("the event about \(name) arrives") {
+                    try String(contentsOfFile: process.log, encoding: .utf8).contains(name) ? true : nil
+                }
+            }
+            func followEvents(as name: String) async throws -> BackgroundProcess {
+                let login = try node.file(name, await node.sctl("cluster", "access", "grant", name, "--role", "admin"))
+                let flags = ["--addr", node.address, "--skip-verify", "--cert", login, "--key", login]
+                let command = [node.wrapper[1], BuiltProduct.path("sctl")] + flags + ["events", "-f"]
+                return try BackgroundProcess("nsenter", command, log: login + ".log")
+            }
+            let earlier = try await followEvents(as: "earlier")
+            defer { earlier.kill() }
+            try await waitForEvent("alice", in: earlier)
+            try await node.sctl("cluster", "rotate")
+            let later = try await followEvents(as: "later")
+            defer { later.kill() }
+            _ = try await eventually("the earlier call ends") { earlier.status }
+            try await waitForEvent("carol", in: later)
+        }
+    }
+
     @Test func revokingAdminInvalidatesItsTokens() async throws {
         try await StellarCluster.with(2) { cluster in
             let (node, laptop) = (cluster.nodes[0], cluster.nodes[1])

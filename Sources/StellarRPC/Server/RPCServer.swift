@@ -108,7 +108,17 @@ public final class RPCServer: Sendable {
 
     /// Immediately closes every connection whose caller matches `isRefused`, ending its calls.
     public func closeConnections(where isRefused: @escaping @Sendable (Caller) -> Bool) {
-        shared.close(where: isRefused)
+        for connection in shared.connections { connection.send(.closeIf(isRefused)) }
+    }
+
+    /// Calls `wait`, and then closes the matching connections that were already open before it.
+    package func closeConnections(
+        after wait: @Sendable () async throws -> Void,
+        where isRefused: @escaping @Sendable (Caller) -> Bool
+    ) async rethrows {
+        let connections = shared.connections
+        try await wait()
+        for connection in connections { connection.send(.closeIf(isRefused)) }
     }
 
     /// Stops listening, sends GOAWAY, waits up to `grace` for open calls and then cancels them.

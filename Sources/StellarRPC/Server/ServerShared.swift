@@ -114,13 +114,10 @@ final class ServerShared: Sendable {
         return emptied
     }
 
-    /// Closes every connection whose caller matches `isRefused`, ending its calls.
-    func close(where isRefused: @escaping @Sendable (Caller) -> Bool) {
-        for connection in state.withLock({ Array($0.connections.values) }) { connection.send(.closeIf(isRefused)) }
-    }
+    var connections: [LoopMailbox<ServerCommand>] { state.withLock { Array($0.connections.values) } }
 
     /// Aborts all connections.
     func abort() {
-        for connection in state.withLock({ Array($0.connections.values) }) { connection.send(.abort) }
+        for connection in connections { connection.send(.abort) }
     }
 }

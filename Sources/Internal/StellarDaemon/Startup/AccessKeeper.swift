@@ -127,8 +127,10 @@ struct AccessKeeper: ServiceLifecycle.Service {
             // Otherwise an impostor node could fetch the new gossip key. A client without an identity may be
             // mid-handshake.
             server.closeConnections { $0.transport == .tcp && $0.identity.map { $0.role == .node } ?? ($0.user == nil) }
-            guard (try? await context.clock.sleep(for: Self.rotationRest)) != nil else { return }
-            server.closeConnections { $0.certificate != nil }
+            try? await server.closeConnections(
+                after: { try await context.clock.sleep(for: Self.rotationRest) },
+                where: { $0.certificate != nil }
+            )
         }
     }
 
