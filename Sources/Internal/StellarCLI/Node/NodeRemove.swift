@@ -80,17 +80,18 @@ struct NodeRemove: Verb {
         let node = try argument.name
         if uninstall, node.contains("@") { return try uninstallFormerNode(at: node) }
         let context = uninstall ? try globals.managedContext() : try? globals.managedContext()
-        let host = gone ? nil : try await connect(to: node, in: context)
+        var host = gone ? nil : try await connect(to: node, in: context)
         let facts = try host?.facts()
         // After an interrupted removal of the last node, no daemon is left to ask.
-        let isStopped = facts?.runsStellar == false && context?.nodes.count == 1
+        let isStopped =
+            facts?.runsStellar == false && context?.nodes.count == 1 && (uninstall || facts?.nodeName == node)
         let nodes = isStopped ? [] : try await withClient { try await $0.cluster.nodes() }
         guard nodes.first?.nodeStatus != .left else {
             throw Failure("the contacted node is leaving the cluster; run this on another node", status: .unavailable)
         }
         let member = nodes.first { $0.id == node }
         if member != nil, let facts, let context {
-            try await withClient { try facts.checkIsNode(node, of: await $0.clusterChecksum(for: context)) }
+            if try await !isNode(node, facts, in: context) { host = nil }
         } else if let host, host.target != context?.ownNodes[node] {
             // A learned address could lead to a stopped node of another cluster.
             throw Self.notFound(node)
@@ -189,6 +190,20 @@ struct NodeRemove: Verb {
                 failure.notes.append("If the server is gone for good, run: sctl node remove --gone \(node)")
             }
             throw failure
+        }
+    }
+
+    /// Whether SSH has reached the node. On another network, its LAN address may lead to another machine.
+    private func isNode(_ node: String, _ facts: HostDescription, in context: SavedContext) async throws -> Bool {
+        let cluster: String? = try await withClient { try await $0.clusterChecksum(for: context) }
+        do {
+            try facts.checkIsNode(node, of: cluster)
+            return true
+        } catch var failure as Failure {
+            failure.notes.append("Or remove it without --uninstall.")
+            if uninstall { throw failure }
+            console.note("\(facts.host) is not the node \(node); continuing without SSH".singleLine)
+            return false
         }
     }
 
