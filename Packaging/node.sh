@@ -56,7 +56,10 @@ facts() {
         awk '$3 == "inet" || !/ (temporary|deprecated) / {print "link=" $4 ($3 == "inet" && $5 == "peer" ? "/32" : ""), $2}'
     ss -Hltnp | sed -nE 's/^([^ ]+ +){3}[^ ]*:([0-9]+) .*users:\(\("([^"]*)".*/port=\2 \3/p'
     if [ -e "$data/pki/authority.pem" ]; then
-        echo "cluster=$(sed -n '/BEGIN CERTIFICATE/,/END CERTIFICATE/p' "$data/pki/authority.pem" | checksum)"
+        # During a rotation, the node trusts several CAs.
+        for n in 1 $(seq 2 "$(grep -c 'BEGIN CERTIFICATE' "$data/pki/authority.pem")"); do
+            echo "cluster=$(awk -v n="$n" '/BEGIN CERTIFICATE/ && ++i == n, /END CERTIFICATE/' "$data/pki/authority.pem" | checksum)"
+        done
     elif [ -e "$data/stellar.db" ]; then
         echo cluster=unknown
     fi

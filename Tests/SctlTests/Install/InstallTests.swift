@@ -68,6 +68,11 @@ struct InstallTests {
         #expect(throws: Failure.self) { try host.checkIsNode("web-1", of: "def") }
     }
 
+    @Test(arguments: ["old", "new"])
+    func recognizesNodeDuringRotation(authority: String) throws {
+        try host("hostname=web-1\ncluster=old\ncluster=new").checkIsNode("web-1", of: authority)
+    }
+
     @Test func newNodeInheritsOnlyClusterWideSettings() throws {
         var new = try #require(NodeConfiguration(#"{"nodeid": "b", "overlay": "routes", "Debug": true}"#))
         let peer = #"{"NodeID": "a", "Overlay": "vxlan", "VXLANID": 7, "joinToken": "t", "DataDir": "/a"}"#

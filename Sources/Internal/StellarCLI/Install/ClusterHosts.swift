@@ -122,7 +122,9 @@ extension APIClient {
     func clusterChecksum(for context: SavedContext) async throws -> String? {
         let mismatch = Failure("the cluster's CA does not belong to the context \(context.name)", status: .denied)
         do {
-            let certificate: String = try await self.access.authority()
+            let trusted: String = try await self.access.authority()
+            // During a rotation the nodes' lists differ, but all contain the CA that is first in any of them.
+            let certificate = CertificateAuthority(announced: trusted).certificate
             guard Certificate(pem: certificate)?.commonName == "Stellar \(context.cluster)" else { throw mismatch }
             return Digest.sha256(Array(certificate.utf8)).hexadecimal
         } catch let error as RPCError where error.code == .unimplemented {

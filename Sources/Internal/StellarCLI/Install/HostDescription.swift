@@ -47,11 +47,14 @@ struct HostDescription {
 
     private func runs(_ service: String) -> Bool { values["service"]?.contains(service) ?? false }
 
+    /// Whether the host trusts the CA with this checksum. With nil, whether it is a node without a CA.
+    func belongs(to cluster: String?) -> Bool { values["cluster"]?.contains(cluster ?? "unknown") ?? false }
+
     /// Guards against an SSH address that now leads to another machine.
     ///
     /// - Parameter expected: The checksum of the cluster's CA certificate; nil if it has none.
     func checkIsNode(_ name: String, of expected: String?) throws {
-        if nodeName == name, cluster == expected ?? "unknown" { return }
+        if nodeName == name, belongs(to: expected) { return }
         throw Failure(
             "\(host) is not the node \(name) any more; to record its new SSH address, run: sctl node add USER@HOST",
             status: .conflict

@@ -54,7 +54,7 @@ private struct Enrollment {
         self.hosts = hosts
         self.installer = installer
         let isListed = hosts.nodes.contains { $0.id == installer.name }
-        if !installer.isNew, installer.facts.cluster != hosts.cluster ?? "unknown" || !isListed {
+        if !installer.isNew, !installer.facts.belongs(to: hosts.cluster) || !isListed {
             throw Failure(
                 "\(installer.host.name) belongs to another cluster, or was removed from this one",
                 status: .conflict,
