@@ -23,8 +23,8 @@ struct ClusterState: Sendable, Codable {
     /// The CA's certificate and key, in PEM. Logins and generated secrets depend on it.
     private var authorityFile: String?
     private var keys: [Data] = []
-    /// The address of each node's API, by name.
-    private(set) var nodes: [String: String] = [:]
+    /// The addresses of each node's API, by name.
+    private(set) var nodes: [String: [String]] = [:]
 
     init(entries: [StoreEntry]) {
         stored = entries.filter { Tables.isBackedUp($0.key) }.sorted { $0.key < $1.key }.compactMap { entry in
@@ -46,7 +46,7 @@ struct ClusterState: Sendable, Codable {
         authorityFile = try context.access?.identity.authority.file
         keys = await context.cluster.keyring.keys.map { Data($0.bytes) }
         for node in await context.cluster.nodes() where node.belongs {
-            nodes[node.id] = context.cluster.store.outsideAddress(of: node.id, announced: node.address)
+            nodes[node.id] = context.cluster.store.outsideAddresses(of: node.id, announced: node.address)
         }
     }
 

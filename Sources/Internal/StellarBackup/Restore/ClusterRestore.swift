@@ -107,10 +107,14 @@ private struct ClusterRestore {
     private func checkIsGone(_ state: ClusterState) async throws {
         session.step("Checking that the old nodes are gone")
         let authority = state.authority
-        let own = store.outsideAddress(of: context.own, announced: context.cluster.own.address)
+        let own = store.outsideAddresses(of: context.own, announced: context.cluster.own.address)
         let living = await withTaskGroup(of: [String].self) { group in
-            for (name, address) in state.nodes where address != own {
-                group.addTask { await Self.isNode(at: address, of: authority) ? ["\(name) (\(address))"] : [] }
+            for (name, addresses) in state.nodes {
+                // Without a CA, any open port counts as a node, so more addresses would mean more false alarms.
+                let probed: [String] = authority == nil ? Array(addresses.prefix(1)) : addresses
+                for address in Set(probed).subtracting(own) {
+                    group.addTask { await Self.isNode(at: address, of: authority) ? ["\(name) (\(address))"] : [] }
+                }
             }
             return await group.reduce([], +).sorted()
         }

@@ -23,11 +23,12 @@ package struct NodeAddresses: StoredValue {
 extension StorePort {
     package func addresses(of node: String) -> NodeAddresses? { get(node, from: Tables.nodeAddresses) }
 
-    /// A node's API address for hosts that are not nodes, and so cannot reach a tunnel address.
-    package func outsideAddress(of node: String, announced: String) -> String {
+    /// A node's API addresses for hosts that are not nodes, and so cannot reach a tunnel address. The main one is first.
+    package func outsideAddresses(of node: String, announced: String) -> [String] {
+        let others = (addresses(of: node)?.apiAddresses ?? []).filter { $0 != announced }
         guard let host = HostPort(announced).flatMap({ IPv4Address($0.host) }), IPv4Subnet.tunnels.contains(host) else {
-            return announced
+            return [announced] + others
         }
-        return addresses(of: node)?.apiAddresses.first ?? announced
+        return others
     }
 }
