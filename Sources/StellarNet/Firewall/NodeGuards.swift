@@ -14,7 +14,7 @@ package import StellarCore
 /// With an encrypted overlay, the `mangle` table drops unencrypted packets that have a container's source address:
 ///
 ///     -A PREROUTING -j STELLAR-stellar0-wg
-///     -A STELLAR-stellar0-wg -i wg-+ -j RETURN
+///     -A STELLAR-stellar0-wg -i wg-stellar0 -j RETURN
 ///     -A STELLAR-stellar0-wg -s 172.16.0.0/21 -j DROP
 package struct NodeGuards: Sendable, Hashable {
     /// The ports of this host that containers may not use; nil allows all.
@@ -99,8 +99,7 @@ extension NodeFirewall {
     }
 
     var sourceGuard: FirewallChain {
-        // `wg-+` also matches the tunnel of another daemon on this host.
-        let fromNodes = ["wg-+", "lo"].map { "-i \($0) -j RETURN" }
+        let fromNodes = [Overlay(bridge: bridge).wireguardName, "lo"].map { "-i \($0) -j RETURN" }
         // Only nodes may use tunnel addresses, because the host's own firewall does not apply to them.
         let tunnels = ["-s", "-d"].map { "\($0) \(IPv4Subnet.tunnels) -j DROP" }
         let trusted = fromNodes + tunnels + ["-i \(bridge) -j RETURN"] + exceptions

@@ -30,12 +30,10 @@ struct NetworkPolicy: Sendable, Hashable {
     func tables(bridge: String) -> [NFTable] {
         [
             addingIPv6Bindings(to: bridgeTable(name: "bridge stellar-\(bridge)")),
-            ipTable(name: "ip stellar-\(bridge)"),
+            ipTable(name: "ip stellar-\(bridge)", tunnel: Overlay(bridge: bridge).wireguardName),
             addingIPv6Guards(to: portTable(name: "inet stellar-\(bridge)"), bridge: bridge),
         ]
     }
-
-    private static let fromTunnel = #"iifname "wg-*""#
 
     private var gateway: IPv4Address { subnet.gateway ?? subnet.network }
 
@@ -80,7 +78,7 @@ struct NetworkPolicy: Sendable, Hashable {
         return table
     }
 
-    private func ipTable(name: String) -> NFTable {
+    private func ipTable(name: String, tunnel: String) -> NFTable {
         func set(_ addresses: some Sequence<IPv4Address>) -> NFTable.Collection {
             .init(elements: Set(addresses.map(\.description)))
         }
@@ -105,11 +103,11 @@ struct NetworkPolicy: Sendable, Hashable {
         table.sets["peers"] = .init(type: "ipv4_addr : verdict", elements: jumps)
 
         // After iptables, which refuses connections to dead nodes and holds those to services that are starting.
-        table.chains[Self.mainChain] = .init(hook: "forward priority 10", rules: forwardRules)
+        table.chains[Self.mainChain] = .init(hook: "forward priority 10", rules: forwardRules(tunnel: tunnel))
         // A relay may see only part of a connection, so it cannot track it. The nodes at both ends enforce the policy.
         table.chains["relayed"] = .init(
             hook: "prerouting priority -300",
-            rules: IPv4Subnet.merged(otherSubnets).map { "\(Self.fromTunnel) ip daddr \($0) notrack" }
+            rules: IPv4Subnet.merged(otherSubnets).map { "iifname \"\(tunnel)\" ip daddr \($0) notrack" }
         )
         table.chains["to-node"] = .init(
             hook: "input priority 10",
@@ -125,11 +123,11 @@ struct NetworkPolicy: Sendable, Hashable {
 
     /// Packets between containers are dropped instead of rejected, so that a retransmission succeeds if a node was merely late
     /// to learn about a container.
-    private var forwardRules: [String] {
+    private func forwardRules(tunnel: String) -> [String] {
         let others = IPv4Subnet.merged(otherSubnets).map(\.description)
         let cluster = "{ \(IPv4Subnet.merged(otherSubnets + [subnet]).map(\.description).joined(separator: ", ")) }"
         let rules = [
-            "ct state untracked \(Self.fromTunnel) ip daddr != \(subnet) accept",
+            "ct state untracked iifname \"\(tunnel)\" ip daddr != \(subnet) accept",
             "ip saddr vmap @peers",
             "ip daddr vmap @peers",
             "ip saddr @internal-only ct state invalid,untracked drop",
