@@ -118,12 +118,19 @@ private final class RelayState {
         var channel: EventLoopFuture<any Channel>
     }
 
+    private struct Client {
+        var host: String
+        var channel: any Channel
+        var activity: ActivityRecorder
+    }
+
     /// The maximum number of listeners, of connections and of flows. Together they use at most half of the daemon's descriptors.
     static let limit = min(4096, sysconf(Int32(_SC_OPEN_MAX)) / 8)
 
     private var targets: [PortRelay.Port: [SocketAddress]] = [:]
     private var connections: [String: Int] = [:]
     private var connectionCount = 0
+    private var clients: [ObjectIdentifier: Client] = [:]
     private var flows: [FlowID: Flow] = [:]
 
     func use(_ targets: [PortRelay.Port: [SocketAddress]]) {
@@ -134,11 +141,18 @@ private final class RelayState {
     /// Connects a TCP client to a replica.
     func relay(_ client: any Channel, port: PortRelay.Port) -> EventLoopFuture<Void> {
         // One host can take only half of the connections that the others leave.
-        guard let host = client.remoteAddress?.hostKey, connections[host, default: 0] < Self.limit - connectionCount,
-            let target = targets[port]?.randomElement()
+        guard let host = client.remoteAddress?.hostKey, let target = targets[port]?.randomElement(),
+            connections[host, default: 0] < Self.limit - connectionCount || closeIdleClient(for: host)
         else { return client.close() }
+        let activity = ActivityRecorder()
+        do { try client.pipeline.syncOperations.addHandler(activity) } catch { return client.close() }
+        let id = ObjectIdentifier(client)
+        clients[id] = Client(host: host, channel: client, activity: activity)
         count(1, for: host)
-        client.closeFuture.assumeIsolated().whenComplete { _ in self.count(-1, for: host) }
+        client.closeFuture.assumeIsolated().whenComplete { _ in
+            self.clients[id] = nil
+            self.count(-1, for: host)
+        }
         let connected = ClientBootstrap(group: client.eventLoop)
             .channelOption(.autoRead, value: false)
             .channelOption(.allowRemoteHalfClosure, value: true)
@@ -153,6 +167,19 @@ private final class RelayState {
         connected.whenFailure { _ in client.close(promise: nil) }
         // The client's channel becomes active only after this.
         return connected.map { replica in client.closeFuture.whenComplete { _ in StreamCopier.finish(replica) } }
+    }
+
+    /// Makes room for `host` by closing the longest-idle connection of the hosts that have more connections.
+    ///
+    /// - Returns: false if none of those has been idle for a minute.
+    private func closeIdleClient(for host: String) -> Bool {
+        let own = connections[host, default: 0]
+        let cutoff = NIODeadline.now() - TimeAmount.minutes(1)
+        let idle = clients.values.filter { $0.activity.last < cutoff && connections[$0.host, default: 0] > own }
+        guard let client = idle.min(by: { $0.activity.last < $1.activity.last }) else { return false }
+        clients[ObjectIdentifier(client.channel)] = nil
+        client.channel.close(promise: nil)
+        return true
     }
 
     private func count(_ change: Int, for host: String) {
