@@ -209,6 +209,10 @@ package final class StellarHost {
         // The proxy outlives its daemon.
         for process in Leftovers.servers(below: directory) { _ = Glibc.kill(process, SIGKILL) }
         _ = try? await ChildProcess.run("ip", ["link", "delete", bridge])
+        // The record is empty unless this daemon enabled IPv6 forwarding.
+        if !Self.text(of: "\(stateDirectory)/closed-interfaces6").isEmpty {
+            _ = try? await ChildProcess.run("sh", ["-c", "echo 0 > /proc/sys/net/ipv6/conf/all/forwarding"])
+        }
         // Network namespaces are mounted under the state directory, which is itself a mount.
         Leftovers.unmountAll(below: directory)
         Leftovers.removeSocketLinks(into: directory)
