@@ -1,5 +1,6 @@
 import Glibc
 import StellarCore
+import StellarSystem
 
 /// An IPv6 address without a zone.
 struct IPv6Address: Sendable, Hashable, CustomStringConvertible {
@@ -33,16 +34,9 @@ extension IPv6Address {
 
     /// Returns the usable addresses of global scope, which includes unique local addresses.
     ///
-    /// - Parameter table: The content of `/proc/net/if_inet6`: address, index, prefix length, scope, flags and interface.
+    /// - Parameter table: The content of `/proc/net/if_inet6`.
     static func global(in table: String) -> Set<IPv6Address> {
-        let tentative: UInt32 = 0x40
-        let addresses = table.split(separator: "\n").compactMap { line -> IPv6Address? in
-            let fields = line.split(separator: " ")
-            guard fields.count == 6, fields[3] == "00", let flags = UInt32(fields[4], radix: 16), flags & tentative == 0
-            else { return nil }
-            return UInt128(fields[0], radix: 16).map { IPv6Address(rawValue: $0) }
-        }
-        return Set(addresses)
+        Set(AddressDetection.ipv6Candidates(table: table, onlyLasting: false).compactMap { IPv6Address($0.address) })
     }
 }
 
