@@ -63,10 +63,12 @@ package enum SocketLink {
         return Set(((try? System.enumerateDevices()) ?? []).compactMap { $0.address?.ipAddress } + ["127.0.1.1"])
     }
 
-    /// The IP addresses of a host name; empty if it has none.
-    package static func resolve(_ host: String) -> Set<String> {
+    /// The IP addresses of a host name; empty if it has none. Blocks.
+    package static func resolve(_ host: String, includesIPv6: Bool = true) -> Set<String> {
+        var hints = addrinfo()
+        hints.ai_family = includesIPv6 ? AF_UNSPEC : AF_INET
         var list: UnsafeMutablePointer<addrinfo>?
-        guard getaddrinfo(host, nil, nil, &list) == 0, let list else { return [] }
+        guard getaddrinfo(host, nil, &hints, &list) == 0, let list else { return [] }
         defer { freeaddrinfo(list) }
         let addresses = sequence(first: list.pointee) { $0.ai_next?.pointee }.map { entry in
             var text = [CChar](repeating: 0, count: Int(INET6_ADDRSTRLEN))
