@@ -41,6 +41,8 @@ package struct ProxyTarget: Sendable, Hashable, Comparable, LosslessStringConver
 package enum ProxyNames {
     /// The number of records that fit in a 1232-byte response. A request needs only one.
     static let maximumRecords = 24
+    /// How long the proxy retries a request, unless its route sets another duration.
+    private static let defaultTrySeconds: UInt32 = 5
 
     /// The addresses of the proxy's built-in pages.
     package struct Pages: Sendable, Hashable {
@@ -84,7 +86,7 @@ package enum ProxyNames {
     ///   - challenge: Returns the server that answers the ACME challenge for a host name and token.
     ///   - table: Returns the replicas for a file name: empty if none is running, or nil if no app has the name.
     ///   - isSecure: Returns whether a host name or wildcard uses HTTPS.
-    ///   - waiting: For a route without replicas, returns a target that makes the proxy retry, or nil to give up.
+    ///   - waiting: For a file without replicas, returns a target that makes the proxy retry, or nil to give up.
     /// - Returns: The response, or nil if the bytes are not a query.
     static func respond(
         _ bytes: [UInt8],
@@ -120,18 +122,19 @@ package enum ProxyNames {
             let host = names.joined(separator: ".")
             let wildcard = (["*"] + names.dropFirst()).joined(separator: ".")
             var backends: [ProxyTarget]
+            var (file, seconds) = (host, defaultTrySeconds)
             if kind == "path" {
-                let file = ProxyTable.file(ofRoute: labels[0])
+                (file, seconds) = (ProxyTable.file(ofRoute: labels[0]), UInt32(labels[1]) ?? defaultTrySeconds)
                 backends = table(file) ?? [pages.unknown]
-                if backends.isEmpty, let seconds = UInt32(labels[1]), let target = waiting(file, .seconds(seconds)) {
-                    backends = [target]
-                }
             } else if labels[labels.count - 2] != "https", isSecure(host) || isSecure(wildcard) && table(host) == nil {
                 backends = [isChallenge ? challenge(host, String(labels[0].dropFirst().dropLast())) : pages.redirect]
+            } else if let replicas = table(host) {
+                backends = replicas
             } else {
-                backends = table(host) ?? table(wildcard) ?? [pages.unknown]
+                file = wildcard
+                backends = table(wildcard) ?? [pages.unknown]
             }
-            if backends.isEmpty { backends = [pages.unavailable] }
+            if backends.isEmpty { backends = [waiting(file, .seconds(seconds)) ?? pages.unavailable] }
             // Without an answer, the proxy itself responds with 503.
             let isPage = backends == [pages.unavailable] || backends == [pages.unknown]
             if kind == "path", labels[labels.count - 2] == "tls", isPage { break }

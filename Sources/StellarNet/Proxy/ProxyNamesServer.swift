@@ -7,8 +7,6 @@ package struct ProxyNamesServer: Sendable {
     /// The proxy's queries are a few hundred bytes at most.
     private static let maximumBytes = 1500
 
-    /// How long the proxy retries a request, unless its route sets another duration.
-    private static let defaultTryDuration = Duration.seconds(5)
     /// An address that nothing listens on, which makes the proxy retry.
     private var nobody: ProxyTarget { ProxyTarget(address: IPv4Address(127, 0, 0, 4), port: pages.unavailable.port) }
 
@@ -35,12 +33,6 @@ package struct ProxyNamesServer: Sendable {
         ready()
         var buffer = [UInt8](repeating: 0, count: Self.maximumBytes)
         while true { answer(descriptor, &buffer) }
-    }
-
-    private func replicas(of host: String) -> [ProxyTarget]? {
-        guard let replicas = table.backends(host) else { return nil }
-        guard replicas.isEmpty, let target = waiting(for: host, Self.defaultTryDuration) else { return replicas }
-        return [target]
     }
 
     /// Makes requests wait for a new replica after a host name or route loses its last one, as in a restart. The wait ends
@@ -87,7 +79,7 @@ package struct ProxyNamesServer: Sendable {
             pages: pages,
             isSecure: table.isSecure,
             challenge: challenge,
-            table: replicas,
+            table: { table.backends($0) },
             waiting: waiting
         )
         guard let response else { return }
