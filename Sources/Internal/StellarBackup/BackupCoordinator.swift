@@ -110,14 +110,10 @@ package final class BackupCoordinator: Sendable {
             try await recording(.backup, BackupOutcome(time: time)) { _ in
                 let session = try context.session(at: settings.location, report: report)
                 let sequence = try await open(session, series: settings.series).nextSequence
-                var run = try await BackupRun(in: session, series: settings.series, sequence: sequence, time: time)
-                try checkNoRotation(since: settings)
-                var backup = try await run.run()
+                var (run, backup) = try await attempt(in: session, settings, sequence: sequence, time: time)
                 if run.isOutdated {
                     session.step("Backing up again, because an app was deployed meanwhile")
-                    run = try await BackupRun(in: session, series: settings.series, sequence: sequence &+ 1, time: now)
-                    try checkNoRotation(since: settings)
-                    backup = try await run.run()
+                    (run, backup) = try await attempt(in: session, settings, sequence: sequence &+ 1, time: now)
                 }
                 guard backup.isComplete else {
                     let reasons = run.failures.prefix(10).map(\.reason).joined(separator: "; ")
@@ -130,6 +126,18 @@ package final class BackupCoordinator: Sendable {
     }
 
     // MARK: Steps
+
+    private func attempt(
+        in session: BackupSession,
+        _ settings: BackupSettings,
+        sequence: Int64,
+        time: Int64
+    ) async throws -> (BackupRun, BackupCatalog.Backup) {
+        var run = try await BackupRun(in: session, series: settings.series, sequence: sequence, time: time)
+        try checkNoRotation(since: settings)
+        let backup = try await run.run()
+        return (run, backup)
+    }
 
     /// Keeps new keys out of a repository whose password removed nodes know. Call it after a `BackupRun` has read the keys.
     private func checkNoRotation(since initial: BackupSettings) throws {
