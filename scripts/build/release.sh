@@ -29,9 +29,9 @@ link=(
 # The dependencies need the workaround that Package.swift explains at `noTailCalls`, too.
 no_tail_calls=(-Xcc -Xclang -Xcc -default-function-attr -Xcc -Xclang -Xcc disable-tail-calls=true)
 
-# build PRODUCT: leaves a stripped copy in .build-release/PRODUCT.
+# build PRODUCT: leaves a stripped copy in .build-release/PRODUCT. -Osize also compiles faster than -O.
 build() {
-    swift_build -c release --static-swift-stdlib "${no_tail_calls[@]}" "${link[@]}" --scratch-path .build-release --product "$1"
+    swift_build -c release -Xswiftc -Osize --static-swift-stdlib "${no_tail_calls[@]}" "${link[@]}" --scratch-path .build-release --product "$1"
     strip -o ".build-release/$1" ".build-release/release/$1"
 }
 

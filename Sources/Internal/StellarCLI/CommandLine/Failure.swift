@@ -87,7 +87,9 @@ struct Failure: Error, Equatable, JSONMessage {
 
     private static var needsSudo: Bool { access(StellarEndpoint.defaultSocket, R_OK | W_OK) != 0 && errno == EACCES }
 
-    private static var isNode: Bool { ["/etc/stellar.json", "/var/lib/stellar"].contains { (path: String) in access(path, F_OK) == 0 } }
+    private static var isNode: Bool {
+        ["/etc/stellar.json", "/var/lib/stellar"].contains { (path: String) in access(path, F_OK) == 0 }
+    }
 
     /// Says what to do about a daemon that does not respond at `address`. The flags describe this machine.
     static func connectionAdvice(for address: String, needsSudo: Bool, isNode: Bool) -> String {
