@@ -3,9 +3,12 @@
 # Treat compiler warnings as errors (see Package.swift).
 export STELLAR_STRICT=1
 
-# swift_build ARGUMENT...: runs `swift build`. Transparent huge pages and a larger malloc cache make the compiler faster.
+# swift_build ARGUMENT...: runs `swift build`. With jemalloc and transparent huge pages, the compiler is a tenth faster.
 # Debug information is slow to build, and backtraces have function names without it.
-swift_build() { GLIBC_TUNABLES=glibc.malloc.hugetlb=1:glibc.malloc.tcache_count=4096 swift build -debug-info-format none "$@"; }
+swift_build() {
+    LD_PRELOAD=$(ls /usr/lib/"$(uname -m)"-linux-gnu/libjemalloc.so.2 2> /dev/null || true) MALLOC_CONF=thp:always \
+        swift build -debug-info-format none "$@"
+}
 
 # help_if_requested "$@": if any argument before `--` is -h or --help, prints the calling script's header comment and exits
 # with status 0. Call it first, before the script changes directory.

@@ -9,7 +9,7 @@ help_if_requested "$@"
 cd "$(dirname "$0")/../.."
 
 # First the packages that the Swift toolchain needs to start and to link, then the C libraries.
-build="binutils ca-certificates git libc6-dev libncurses6 libstdc++-12-dev libuuid1 libxml2 zlib1g
+build="binutils ca-certificates git libc6-dev libjemalloc2 libncurses6 libstdc++-12-dev libuuid1 libxml2 zlib1g
     libcurl4-openssl-dev libnghttp2-dev libseccomp-dev libsqlite3-dev libssl-dev libyaml-dev pkg-config zlib1g-dev"
 # Programs that unit tests start without checking that they are installed.
 unit="bubblewrap curl iproute2 openssl procps python3 restic rsync tzdata zstd"
