@@ -14,6 +14,12 @@ import Testing
         #expect(RemovalCheck(node: "a", members: members).obstacles(domains: domains).count == obstacles)
     }
 
+    @Test func aPublicDomainIsNotSentToAPrivateAddress() {
+        let check = RemovalCheck(node: "a", members: [members[0], .init(name: "home", addresses: ["192.168.0.9"])])
+        let text = check.obstacles(domains: ["shop.example": ["203.0.113.1"]]).joined()
+        #expect(text.contains("add a node") && !text.contains("192.168"))
+    }
+
     @Test(arguments: ["a", "b"]) func aStandbyCopyNeedsASpareNode(node: String) {
         var check = RemovalCheck(node: node, members: members)
         check.volumes = [.init(name: "shop.data", primary: "a", copies: ["b"])]

@@ -19,7 +19,7 @@ export STELLAR_SOAK=${1:-10} STELLAR_REQUIRE=${STELLAR_REQUIRE-all}
 status=0
 [ $# -gt 1 ] || env -u STELLAR_SOAK scripts/test/test.py long || status=1
 [ $# -gt 1 ] || for journey in installer lifecycle; do scripts/test/test-servers.sh $journey || status=1; done
-[ $# -gt 1 ] || for journey in replace hidden; do scripts/test/test-nat.sh $journey || status=1; done
+[ $# -gt 1 ] || for journey in replace hidden relay; do scripts/test/test-nat.sh $journey || status=1; done
 [ $# -gt 1 ] || scripts/test/test-apps.sh || status=1
 [ $# -gt 1 ] || scripts/test/test-restore.sh || status=1
 scripts/build/debug.sh --build-tests

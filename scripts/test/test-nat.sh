@@ -4,6 +4,7 @@
 #
 #   replace   a first server behind 1:1 NAT is replaced, and a CI login keeps working
 #   hidden    two public servers, and two at sites with no inbound ports, survive network faults and an upgrade
+#   relay     the only public server is replaced while a site is offline, and again after it has died
 #
 # Environment:
 #   OUTAGE=300       the seconds for which an uplink stays cut
@@ -20,7 +21,8 @@ journey=${1:-}
 case $journey in
     replace) places=(cloud public public) ;;
     hidden) places=(public public site1 site2) ;;
-    *) echo "test-nat: name a journey: replace or hidden" >&2; exit 2 ;;
+    relay) places=(public public site1) ;;
+    *) echo "test-nat: name a journey: replace, hidden or relay" >&2; exit 2 ;;
 esac
 bin=$(realpath "${2:-bin}")
 checkout=$PWD
@@ -288,6 +290,47 @@ hidden() {
     steps adds_hidden_servers serves_a_hidden_app_over_https deploys_over_lossy_uplinks survives_a_new_nat_address \
         survives_the_death_of_the_relay survives_an_outage_of_the_uplink reboots_without_the_uplink \
         upgrades_while_a_site_is_offline finishes_the_upgrade_later never_crashed
+}
+
+# Replacing the only public server
+
+serves_a_site_through_one_server() {
+    sctl cluster init root@server1
+    has 'server3 is hidden' sctl node add root@server3
+    { database 'x-stellar: {node: server3}'; web_service web 1 'x-stellar: {node: server3}'; } > compose.yaml
+    sctl deploy
+    serves_version 1 1 web
+    refused 'last node that can relay' sctl node remove server1
+}
+
+replaces_it_while_the_site_is_offline() {
+    "$machines" site1 cut
+    eventually alive 1
+    sctl node add root@server2
+    "$machines" dns web.example.com 2
+    refused 'offline (server3)' sctl node remove server1
+    sctl node remove server1 --uninstall --force
+}
+
+reconnects_the_site() {
+    "$machines" site1 restore
+    has 'connected to the cluster again' sctl node add root@server3
+    serves_version 1 2 web
+    healthy 2 3
+}
+
+replaces_it_after_its_death() {
+    "$machines" cut 2
+    eventually has 'No public node is up' sctl node remove --gone server2
+    has 'through SSH' sctl node add root@server1 --name server4
+    "$machines" dns web.example.com 1
+    serves_version 1 1 web
+    healthy 3 4
+}
+
+relay() {
+    steps serves_a_site_through_one_server replaces_it_while_the_site_is_offline reconnects_the_site replaces_it_after_its_death
+    logged_servers='1 3' steps never_crashed
 }
 
 if [ ! -e "$SERVERS_DIR" ]; then

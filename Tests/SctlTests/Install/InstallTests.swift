@@ -9,6 +9,15 @@ struct InstallTests {
         try HostDescription(parsing: "\(lines)\nID=debian\nVERSION_ID=12\nsystemd=yes\nfree=9000000\n---\n", host: "h")
     }
 
+    @Test func anInterruptedForwardIsUndone() throws {
+        let original = try #require(NodeConfiguration(#"{"GRPCAddress": "0.0.0.0:9000", "Peers": ["hub.example"]}"#))
+        var configuration = original
+        configuration.useForward()
+        #expect(configuration.peers == ["127.0.0.1:7946", "hub.example"])
+        configuration.stopUsingForward()
+        #expect(configuration == original)
+    }
+
     @Test(arguments: [
         ("ID=ubuntu\nVERSION_ID=22.04", nil), ("port=9000 stellar", nil), ("port=80 nginx", nil),
         ("ID=ubuntu\nVERSION_ID=20.04\nPRETTY_NAME=Ubuntu 20.04", "Ubuntu 20.04 is not supported"),

@@ -96,6 +96,18 @@ struct MembershipVerbTests {
         #expect(NodeRemove.stranded(without: nodes[1], among: nodes).isEmpty)
     }
 
+    @Test func hiddenNodesNeedAPublicNodeThatTheyKnow() {
+        let hub = ClusterNode.with {
+            ($0.id, $0.address, $0.publicAddresses) = ("hub", "249.0.0.2:9000", ["203.0.113.1"])
+        }
+        let spare = ClusterNode.with { ($0.id, $0.publicAddresses) = ("spare", ["203.0.113.2"]) }
+        var home = ClusterNode.with { $0.id = "home" }
+        #expect(NodeRemove.stranded(without: hub, among: [home, hub]) == ["home"])
+        #expect(NodeRemove.stranded(without: hub, among: [home, hub, spare]).isEmpty)
+        home.status = "dead"
+        #expect(NodeRemove.stranded(without: hub, among: [home, hub, spare]) == ["home"])
+    }
+
     /// Services pinned to the lost node are unpinned, and one failing app does not block the others.
     @Test("--move-apps: apps are created again without the node, also when it is forgotten already")
     func moveApps() async throws {

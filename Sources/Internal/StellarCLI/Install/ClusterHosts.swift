@@ -12,6 +12,8 @@ final class ClusterHosts {
     let cluster: String?
     private let command: any Verb
     private let context: SavedContext
+    /// The node to ask instead of the context's usual one.
+    private var endpoint: StellarEndpoint?
     private var connections: [String: RemoteHost] = [:]
     /// Why a node's own SSH address does not work, so that it times out only once.
     private var failures: [String: Failure] = [:]
@@ -24,12 +26,40 @@ final class ClusterHosts {
     }
 
     func refresh() async throws {
-        let (members, network) = try await command.withClient(context.endpoint()) {
+        let (members, network) = try await command.withClient(endpoint ?? context.endpoint()) {
             (try await $0.cluster.nodes(), try await $0.network.overview())
         }
         func rank(_ node: ClusterNode) -> Int { node.nodeStatus != .alive ? 2 : node.publicAddresses.isEmpty ? 1 : 0 }
         nodes = members.sorted { (rank($0), $0.id) < (rank($1), $1.id) }
         claims = network.claims
+    }
+
+    /// sctl may have reached a site that is cut off. If this machine knows a public node that the site has never heard of,
+    /// asks that one from now on.
+    func preferPublicSide(over node: String) async throws {
+        guard cluster != nil, live.allSatisfy({ $0.hasTunnelAddress && $0.publicAddresses.isEmpty }) else { return }
+        let known = nodes.map(\.id) + [node]
+        for (name, host) in context.nodes where !known.contains(name) {
+            let other = try StellarEndpoint(host.description)
+            let isPublic = try? await command.withClient(other) { (client: APIClient) async throws -> Bool in
+                let checksum = try await client.clusterChecksum(for: self.context)
+                let seen: [ClusterNode] = try await client.cluster.nodes()
+                return checksum == self.cluster && seen.first?.publicAddresses.isEmpty == false
+            }
+            guard isPublic == true else { continue }
+            endpoint = other
+            return try await refresh()
+        }
+    }
+
+    /// Whether a node was admitted and not removed, even if no node that is up has ever seen it.
+    func isMember(_ node: String) async throws -> Bool {
+        if nodes.contains(where: { $0.id == node }) { return true }
+        guard cluster != nil else { return false }
+        let credentials: [AccessCredential] = try await command.withClient(endpoint ?? context.endpoint()) {
+            try await $0.access.credentials()
+        }
+        return credentials.contains { $0.role == AccessRole.node.rawValue && $0.name == node }
     }
 
     var live: [ClusterNode] { nodes.filter { $0.nodeStatus == .alive } }

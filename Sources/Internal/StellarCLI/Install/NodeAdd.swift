@@ -10,10 +10,11 @@ struct NodeAdd: Verb {
         discussion: """
             Nodes that all share a private network must reach each other on 9000/tcp, 7946/tcp and 7946/udp. \
             Otherwise the whole cluster switches to WireGuard, which briefly interrupts traffic between nodes. The \
-            server then needs no inbound ports, but must reach one node on 9000/tcp and 51820/udp.
+            server then needs no inbound ports, but must reach one node on 9000/tcp and 51820/udp. If no public \
+            node is up, the nodes must reach the server on these ports instead.
 
-            It is safe to run this command again. If the server is already in the cluster, it only saves the SSH \
-            address.
+            It is safe to run this command again. If the server is already in the cluster, it saves the SSH address. \
+            If the server has lost contact with a WireGuard cluster, it also gives it a current peer.
 
             EXAMPLES:
               sctl node add root@203.0.113.8
@@ -30,6 +31,13 @@ struct NodeAdd: Verb {
         // Connecting tells the cluster the new SSH address.
         try? await withClient { _ in }
         let installer = enrollment.installer
+        if enrollment.isReconnected {
+            return report(
+                installer.name,
+                "reconnected",
+                "\(installer.name) is connected to the cluster again.".singleLine
+            )
+        }
         let outcome =
             installer.isNew ? "joined the cluster" : "is already in the cluster, and its SSH address is recorded"
         let network = enrollment.overlay == "routes" ? "direct routing" : "overlay \(enrollment.overlay)"
@@ -45,6 +53,7 @@ private struct Enrollment {
     private let hosts: ClusterHosts
     private(set) var installer: NodeInstaller
     private(set) var overlay: String
+    private(set) var isReconnected = false
 
     /// Connects to the new server, and checks it.
     init(_ command: NodeAdd, context: SavedContext) async throws {
@@ -53,18 +62,8 @@ private struct Enrollment {
         let installer = try NodeInstaller(command.options)
         self.hosts = hosts
         self.installer = installer
-        let isListed = hosts.nodes.contains { $0.id == installer.name }
-        if !installer.isNew, !installer.facts.belongs(to: hosts.cluster) || !isListed {
-            throw Failure(
-                "\(installer.host.name) belongs to another cluster, or was removed from this one",
-                status: .conflict,
-                notes: [
-                    "Take it out of that cluster first: sctl --context CLUSTER node remove --uninstall \(installer.name)",
-                    "Or run there: systemctl stop stellar && mv /var/lib/stellar /var/lib/stellar.old",
-                ]
-            )
-        }
-        if installer.isNew, isListed {
+        if !installer.isNew { try await Self.checkMembership(of: installer, in: hosts) }
+        if installer.isNew, hosts.nodes.contains(where: { $0.id == installer.name }) {
             let name = installer.name
             let advice =
                 hosts.live.map(\.id).contains(name) ? "" : ", or remove that node with: sctl node remove --gone \(name)"
@@ -79,28 +78,59 @@ private struct Enrollment {
         hosts.use(installer.host, for: installer.name)
     }
 
+    private static func checkMembership(of installer: NodeInstaller, in hosts: ClusterHosts) async throws {
+        let (name, host) = (installer.name, installer.host.name)
+        guard installer.facts.belongs(to: hosts.cluster) else {
+            throw Failure(
+                "\(host) belongs to another cluster, or was removed from this one",
+                status: .conflict,
+                notes: [
+                    "Take it out of that cluster first: sctl --context CLUSTER node remove --uninstall \(name)",
+                    "Or run there: systemctl stop stellar && mv /var/lib/stellar /var/lib/stellar.old",
+                ]
+            )
+        }
+        try await hosts.preferPublicSide(over: name)
+        if try await hosts.isMember(name) { return }
+        throw Failure(
+            "the nodes that are up do not list \(name); nothing was changed",
+            status: .conflict,
+            notes: [
+                "If it joined while a site was cut off, first run this command for an older node at that site.",
+                "If you removed it, uninstall it before you add it again: sctl node remove --uninstall --force \(host)",
+            ]
+        )
+    }
+
     private var console: Console { command.console }
 
     mutating func run() async throws {
         try installer.install()
         let name = installer.name
         var peer = hosts.live.first { $0.id != name }?.id
+        var entry: Peer?
         if installer.isNew {
-            peer = try configureNewNode()
+            entry = try configureNewNode()
+            peer = entry?.name
             if overlay == "wireguard" { try await hosts.switchToWireGuard() }
             installer.configuration["JoinToken"] = try await command.withClient(context.endpoint()) {
                 try await $0.access.createToken(lifetime: .seconds(3600), uses: 1, login: nil).text
             }
         } else {
+            installer.configuration.stopUsingForward()
             installer.setAddress(nil)
             try installer.findPublicAddress()
         }
         installer.noteAddresses()
+        if let entry, entry.isHidden { try await introduceOverSSH(to: entry) }
         try installer.start()
         try context.setHost(installer.host.target, of: installer.name)
         installer.configuration["JoinToken"] = nil
         try installer.save()
-        if !installer.isNew, overlay == "wireguard" { try await hosts.switchToWireGuard() }
+        if !installer.isNew, overlay == "wireguard" {
+            try await hosts.switchToWireGuard()
+            if try await !comesUp(within: .seconds(10)) { try await reconnect() }
+        }
         if let peer { try await connectContainers(to: peer) }
     }
 
@@ -111,10 +141,69 @@ private struct Enrollment {
         let name: String
         let host: RemoteHost
         let address: String
+        /// Whether only the peer can open a connection between the two.
+        var isHidden = false
     }
 
-    /// Chooses the overlay, the addresses and a peer, and returns the peer's name.
-    private mutating func configureNewNode() throws -> String {
+    /// Gives a member that has lost contact the address of a node that is up.
+    private mutating func reconnect() async throws {
+        console.note("\(installer.name) has no contact with the cluster; looking for a peer".singleLine)
+        let peer = try findTunnelPeer()
+        if peer.isHidden {
+            try await introduceOverSSH(to: peer)
+        } else {
+            let name = try peer.host.facts().configuration.publicName
+            installer.configuration.addPeer(peer.address, name: name)
+        }
+        try installer.start()
+        try await waitForContact(with: peer)
+        isReconnected = true
+    }
+
+    /// Runs the daemon with an SSH forward as its peer, for the calls that admit it and exchange tunnel keys. The hidden
+    /// peer then opens the tunnel, and stores the node's address. The caller must start the daemon again.
+    private mutating func introduceOverSSH(to peer: Peer) async throws {
+        console.note("No public node is up, so \(installer.name) contacts \(peer.name) through SSH".singleLine)
+        let (host, settings) = (installer.host, installer.configuration)
+        installer.configuration.useForward()
+        do {
+            defer {
+                host.cancelAPIForward()
+                installer.configuration = settings
+            }
+            // A running daemon has to release the port first.
+            if !installer.isNew { try installer.start() }
+            try host.forwardAPI(to: peer.host)
+            try installer.start()
+            try await waitForContact(with: peer)
+        } catch {
+            try? installer.save()
+            _ = try? host.run("restart")
+            throw error
+        }
+    }
+
+    private func waitForContact(with peer: Peer) async throws {
+        if try await comesUp(within: .seconds(120)) { return }
+        throw Failure(
+            "\(installer.name) has not connected to \(peer.name); see its log: journalctl -u stellar",
+            status: .timedOut
+        )
+    }
+
+    /// Whether the cluster sees the node, and has its records.
+    private func comesUp(within limit: Duration) async throws -> Bool {
+        let (name, end) = (installer.name, ContinuousClock.now + limit)
+        repeat {
+            try await hosts.refresh()
+            if hosts.live.contains(where: { $0.id == name }), hosts.claim(of: name) != nil { return true }
+            try await Task.sleep(for: .seconds(1))
+        } while ContinuousClock.now < end
+        return false
+    }
+
+    /// Chooses the overlay, the addresses and a peer.
+    private mutating func configureNewNode() throws -> Peer {
         console.note("Checking the ports between \(installer.name) and the cluster".singleLine)
         let peer: Peer
         if overlay != "wireguard", let direct = try findDirectPeer() {
@@ -122,7 +211,7 @@ private struct Enrollment {
         } else {
             overlay = "wireguard"
             peer = try findTunnelPeer()
-            let shared = installer.facts.network.privateAddress(inSubnetOf: [peer.address])
+            let shared = peer.isHidden ? nil : installer.facts.network.privateAddress(inSubnetOf: [peer.address])
             installer.setAddress(shared)
         }
         let settings = try peer.host.facts().configuration
@@ -131,19 +220,19 @@ private struct Enrollment {
         installer.configuration.setPeer(peer.address, name: peerName)
         if installer.configuration["Overlay"] ?? "routes" != overlay { installer.configuration["Overlay"] = overlay }
         try installer.findPublicAddress(witness: peer.host)
-        guard overlay == "wireguard" else { return peer.name }
+        guard overlay == "wireguard", !peer.isHidden else { return peer }
         let inbound = PortProbe(
             ports: PortProbe.tunnel,
             addresses: installer.publicAddresses + [installer.localAddress]
         )
-        if let problem = try inbound.run(from: peer.host, to: installer.host).problem(
-            from: peer.name,
-            to: installer.name
-        ) {
-            console.note("\(installer.name) is hidden, and will only connect outward: \(problem)".singleLine)
+        let result = try inbound.run(from: peer.host, to: installer.host)
+        if let problem = result.problem(from: peer.name, to: installer.name) {
+            // Closed ports are only unexpected on a public address.
+            let reason = installer.publicAddresses.isEmpty ? "." : ": \(problem)"
+            console.note("\(installer.name) is hidden, and will only connect outward\(reason)".singleLine)
             try installer.dropUnreachablePublicAddresses(witness: peer.host)
         }
-        return peer.name
+        return peer
     }
 
     /// Returns a peer if the new node can join without WireGuard, and then also sets the new node's address.
@@ -174,11 +263,12 @@ private struct Enrollment {
         return nil
     }
 
-    /// Returns a node that accepts a tunnel from the new one.
-    private func findTunnelPeer() throws -> Peer {
+    /// Returns a node that accepts a tunnel from the new one. If no public node is up, a node that can open one will do.
+    private mutating func findTunnelPeer() throws -> Peer {
         // A hidden node on the same LAN would respond, but does not connect the new one to the rest of the cluster.
         let exposed = hosts.live.filter { !$0.publicAddresses.isEmpty }
         var problems: [String] = []
+        var hidden: [Peer] = []
         for node in exposed.isEmpty ? hosts.live : exposed {
             guard let host = try hosts.connectIfReachable(to: node.id) else {
                 problems.append(
@@ -194,13 +284,23 @@ private struct Enrollment {
             .run(from: installer.host, to: host)
             if let address = probe.openAddress { return Peer(name: node.id, host: host, address: address) }
             if let problem = probe.problem(from: installer.name, to: node.id) { problems.append(problem) }
+            if exposed.isEmpty, let address = node.localAddresses.first {
+                hidden.append(Peer(name: node.id, host: host, address: address, isHidden: true))
+            }
+        }
+        if let first = hidden.first { try installer.findPublicAddress(witness: first.host) }
+        let inbound = PortProbe(ports: PortProbe.tunnel, addresses: installer.publicAddresses)
+        for peer in hidden where !inbound.addresses.isEmpty {
+            let result = try inbound.run(from: peer.host, to: installer.host)
+            guard let problem = result.problem(from: peer.name, to: installer.name) else { return peer }
+            problems = [problem]
         }
         var notes = [PortProbe.advice]
-        if exposed.isEmpty {
-            problems.append("no node that is up has a public address, so servers outside their network cannot join")
+        if exposed.isEmpty, installer.publicAddresses.isEmpty {
+            problems.append("neither \(installer.name) nor any node that is up has a public address")
             notes = [
-                "Forward or allow 9000/tcp and 51820/udp to one node, and run: sctl node add USER@NODE --public-addr ADDRESS",
-                "Or create the cluster on a public server, and add the hidden machines to it.",
+                "Add a public server first.",
+                "Or forward 9000/tcp and 51820/udp to one node, and run: sctl node add USER@NODE --public-addr ADDRESS",
             ]
         }
         throw Failure(problems, status: .unavailable, notes: notes)

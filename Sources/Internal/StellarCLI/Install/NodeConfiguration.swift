@@ -4,6 +4,7 @@ import StellarCore
 struct NodeConfiguration: Equatable {
     static let apiPort = 9000
     static let gossipPort = 7946
+    private static let addressBesideForward = "127.0.0.2:\(apiPort)"
     private static let maximumBytes = 1 << 20
     /// The settings that a new node does not inherit from the cluster.
     private static let perNode = [
@@ -57,6 +58,33 @@ struct NodeConfiguration: Equatable {
         let hosts: [String] = [address, name].compactMap { $0 }.map { $0.contains(":") ? "[\($0)]" : $0 }
         let peers = hosts.map { JSONNode(.string("\($0):\(Self.gossipPort)")) }
         set("Peers", to: address.map { _ in JSONNode(.array(peers)) })
+    }
+
+    /// Like ``setPeer(_:name:)``, but keeps the other peers.
+    mutating func addPeer(_ address: String, name: String? = nil) {
+        let old = peers
+        setPeer(address, name: name)
+        let new = peers
+        peers = new + old.filter { !new.contains($0) }
+    }
+
+    private(set) var peers: [String] {
+        get { index(of: "Peers").flatMap { members[$0].node.arrayElements }?.compactMap { $0.scalar } ?? [] }
+        set { self.set("Peers", to: JSONNode(.array(newValue.map { JSONNode(.string($0)) }))) }
+    }
+
+    /// Makes the daemon call the forward of ``RemoteHost/forwardAPI(to:)``. A daemon calls its peers on its own API port,
+    /// so its API has to move to another address. It still answers inside the tunnel.
+    mutating func useForward() {
+        self["GRPCAddress"] = Self.addressBesideForward
+        addPeer("127.0.0.1")
+    }
+
+    /// Undoes the ``useForward()`` of an interrupted command.
+    mutating func stopUsingForward() {
+        guard self["GRPCAddress"] == Self.addressBesideForward else { return }
+        self["GRPCAddress"] = "0.0.0.0:\(Self.apiPort)"
+        peers = peers.filter { !$0.hasPrefix("127.0.0.1:") }
     }
 
     /// Copies another node's settings, except the node-specific ones.

@@ -131,7 +131,8 @@ struct NodeInstaller {
         guard let first = candidates.first else { return }
         if let address = try respondingAddress(among: candidates, witness: witness) {
             configuration["PublicAddress"] = address
-        } else if isNew {
+        } else if isNew, witness == nil {
+            // Only the first node is expected to be public.
             console.note(
                 "\(first) does not lead to this server on port 80, 443 or 9000, so it is not its public address."
             )

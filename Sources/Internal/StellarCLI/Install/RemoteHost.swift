@@ -63,6 +63,7 @@ final class RemoteHost {
         if let directory { _ = try? Program("ssh").run(reuse + ["rm -rf \(directory)"], isQuiet: true) }
         _ = try? Program("ssh").run(["-O", "exit"] + arguments, isQuiet: true)
         unlink("\(controlDirectory)/ssh")
+        unlink(forwardSocket)
         rmdir(controlDirectory)
     }
 
@@ -86,6 +87,25 @@ final class RemoteHost {
     /// The local command that runs `words` as root on the host. Its input must start with ``password``.
     func command(_ words: [String]) -> [String] {
         ["ssh"] + arguments + [(sudo + words).map(\.shellQuoted).joined(separator: " ")]
+    }
+
+    private static let loopbackAPI = "127.0.0.1:\(NodeConfiguration.apiPort)"
+    private var forwardSocket: String { "\(controlDirectory)/api" }
+    private var remoteForward: [String] { ["-R", "\(Self.loopbackAPI):\(forwardSocket)"] }
+
+    /// Forwards the API port on this host's 127.0.0.1 to another host's API, through this machine.
+    func forwardAPI(to other: RemoteHost) throws {
+        try other.forward(["-L", "\(forwardSocket):\(Self.loopbackAPI)"])
+        try forward(remoteForward)
+    }
+
+    func cancelAPIForward() {
+        _ = try? Program("ssh").run(["-O", "cancel"] + remoteForward + arguments, isQuiet: true)
+    }
+
+    private func forward(_ option: [String]) throws {
+        if try Program("ssh").run(["-O", "forward"] + option + arguments) { return }
+        throw Failure("\(name): cannot forward a port; set AllowTcpForwarding to yes in its sshd_config")
     }
 
     /// Describes the host.

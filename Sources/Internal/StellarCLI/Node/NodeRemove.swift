@@ -15,7 +15,7 @@ struct NodeRemove: Verb {
             Only --uninstall requires SSH.
 
             The command changes nothing if a domain points only to the node, if a volume would lose its only standby \
-            copy, or if other nodes need the node as their relay.
+            copy, or if hidden nodes could be cut off without it.
 
             With --gone, nothing is moved first. Replicas with volumes on the node keep waiting, and the command \
             shows how to recover them. Replicas with bind mounts start on other nodes, without that data.
@@ -131,6 +131,13 @@ struct NodeRemove: Verb {
             try context?.forget(node: node)
         } else if !gone {
             console.note("The proxy and the firewall rules of \(node) stay until the machine restarts.")
+        }
+        if let member, case let names = Self.stranded(without: member, among: nodes), !names.isEmpty {
+            console.note("Without \(node), \(names.joined(separator: ", ")) may be cut off.".singleLine)
+            if !Self.hasPublicNode(besides: member, among: nodes) {
+                console.note("No public node is up. Add one with: sctl node add USER@HOST")
+            }
+            console.note("If a site does not reconnect, run this for one of its nodes: sctl node add USER@HOST")
         }
         report(node, uninstall ? "uninstalled" : "removed")
     }
@@ -282,10 +289,18 @@ struct NodeRemove: Verb {
         let nodes: [ClusterNode] = try await withClient { try await $0.cluster.nodes() }
         var obstacles = check.obstacles
         if case let names = Self.stranded(without: node, among: nodes), !names.isEmpty {
-            obstacles.append(
-                "\(node.id) is the last node that can relay traffic to \(names.joined(separator: ", ")); "
-                    + "add another node with a public address first"
-            )
+            let list = names.joined(separator: ", ")
+            if Self.hasPublicNode(besides: node, among: nodes) {
+                obstacles.append(
+                    "hidden nodes that are offline (\(list)) may know no public node but \(node.id); "
+                        + "wait until they are back, or reconnect them afterwards with: sctl node add USER@HOST"
+                )
+            } else {
+                obstacles.append(
+                    "\(node.id) is the last node that can relay traffic to \(list); "
+                        + "add another node with a public address first"
+                )
+            }
         }
         guard obstacles.isEmpty else {
             throw Failure(
@@ -298,17 +313,19 @@ struct NodeRemove: Verb {
     }
 
     /// The nodes that could be cut off if `relay` is removed.
-    ///
-    /// - Parameter nodes: All nodes, as a node other than `relay` sees them.
     static func stranded(without relay: ClusterNode, among nodes: [ClusterNode]) -> [String] {
-        let others = nodes.filter { $0.id != relay.id }
-        guard !others.contains(where: { $0.nodeStatus == .alive && !$0.publicAddresses.isEmpty }) else { return [] }
+        let isLast = !hasPublicNode(besides: relay, among: nodes)
         let isPublicRelay = relay.hasTunnelAddress && !relay.publicAddresses.isEmpty
-        return others.filter { other in
-            // A hidden node that is offline may have no other way back.
-            let isAway = other.nodeStatus != .alive && other.publicAddresses.isEmpty
-            return other.connection == "via \(relay.id)" || isPublicRelay && isAway
+        return nodes.filter { other in
+            if isLast, other.connection == "via \(relay.id)" { return true }
+            guard isPublicRelay, other.publicAddresses.isEmpty else { return false }
+            // A node that is offline may not have heard of the other public nodes.
+            return isLast || other.nodeStatus != .alive
         }.map(\.id)
+    }
+
+    private static func hasPublicNode(besides node: ClusterNode, among nodes: [ClusterNode]) -> Bool {
+        nodes.contains { $0.id != node.id && $0.nodeStatus == .alive && !$0.publicAddresses.isEmpty }
     }
 
     /// Waits until the drained node no longer has the only copy of any of the volumes.

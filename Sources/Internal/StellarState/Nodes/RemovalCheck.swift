@@ -1,3 +1,4 @@
+import StellarAPI
 import StellarCore
 
 /// Finds the domains and standby copies that depend on a node that is about to be removed.
@@ -29,10 +30,8 @@ package struct RemovalCheck: Sendable {
     /// - Parameter domains: The addresses of each host name that the proxy serves.
     package func obstacles(domains: [String: Set<String>]) -> [String] {
         let stranded = domains.filter { leadOnlyToNode($0.value) }.keys.sorted()
-        let choices = remaining.compactMap { member in member.addresses.first.map { "\(member.name) has \($0)" } }
-        let hint = choices.isEmpty ? "" : " (\(choices.prefix(3).joined(separator: ", ")))"
         let offline = stranded.map {
-            "\($0) points only to \(node); change its DNS record to another node\(hint), and wait for the old one to expire"
+            "\($0) points only to \(node); \(remedy(for: domains[$0] ?? [])), and wait for the old one to expire"
         }
         return offline + volumes.compactMap { obstacle(for: $0) }
     }
@@ -41,6 +40,17 @@ package struct RemovalCheck: Sendable {
     package var standbyVolumes: [String] { volumes.filter { $0.hasPolicy && isAtRisk($0) }.map(\.name) }
 
     private var remaining: [Member] { members.filter { $0.name != node && $0.isUp } }
+
+    /// A record with a public address needs another public one.
+    private func remedy(for record: Set<String>) -> String {
+        let isPublic = record.contains { PublicIP.contains($0) }
+        let choices = remaining.compactMap { member -> String? in
+            let address = member.addresses.first { !isPublic || PublicIP.contains($0) }
+            return address.map { "\(member.name) has \($0)" }
+        }
+        guard !choices.isEmpty else { return "add a node that visitors can reach, change the DNS record to it" }
+        return "change its DNS record to another node (\(choices.prefix(3).joined(separator: ", ")))"
+    }
 
     private func leadOnlyToNode(_ addresses: Set<String>) -> Bool {
         let own = members.first { $0.name == node }?.addresses ?? []
