@@ -38,7 +38,7 @@ function rows() {
       [
         status(nodeStatus(node)),
         Boolean(node.connection) && h('div.note', node.connection === 'direct' ? 'Connected directly' : `Connected ${node.connection}`),
-        node.status !== 'alive' && h('div.note', 'Last seen ', ago(node.last_seen)),
+        node.status !== 'alive' && Boolean(node.last_seen) && h('div.note', 'Last seen ', ago(node.last_seen)),
         health?.problems.map(text => h('div.note', text)),
       ],
       replicas.get(node.id)?.length ?? 0,

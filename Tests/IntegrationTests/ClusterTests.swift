@@ -138,7 +138,9 @@ struct ClusterTests {
             #expect(undrained.status == 5 && undrained.errors.contains("--gone"), "\(undrained)")
             #expect(try await first.sctl("node", "remove", "--gone", dead.name) == "\(dead.name) removed\n")
             for node in [first, second] {
-                #expect(try await node.listed().map(\.node.id) == [first.name, second.name])
+                try await eventually("the removal reaches \(node.name)") {
+                    try await node.listed().map(\.node.id) == [first.name, second.name] ? true : nil
+                }
             }
 
             // The last node no longer needs the peer through which it joined.

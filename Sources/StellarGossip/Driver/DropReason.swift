@@ -65,7 +65,8 @@ package enum DropReason: String, Sendable, Hashable, CaseIterable {
         case .notSendable: "the message does not fit in a datagram, or could not be encrypted"
         case .sendFailed: "the kernel could not send the packet"
         case .datagramsLost:
-            "the node responds over TCP but not UDP: a firewall blocks UDP, or the network drops large datagrams"
+            "the node responds over TCP but not UDP, which can happen while it restarts; "
+                + "if this repeats, a firewall blocks UDP or the network drops large datagrams"
         }
     }
 }

@@ -53,6 +53,9 @@ package final class Certificate {
     /// A SubjectPublicKeyInfo in DER.
     package var publicKey: [UInt8] { RPCPeerCertificate.publicKey(of: pointer) }
 
+    /// A 20-byte hash of the public key, in hexadecimal. Verifiers need it to choose between CAs that have the same name.
+    var keyIdentifier: String { String(Digest.sha256(publicKey).hexadecimal.prefix(40)) }
+
     /// The expiry time in seconds since 1970, or 0 if the date is invalid.
     package var expiry: Int64 { RPCPeerCertificate(pointer)?.expiry ?? 0 }
 

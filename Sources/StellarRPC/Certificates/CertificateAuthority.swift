@@ -35,6 +35,8 @@ package struct CertificateAuthority: Sendable, Hashable {
         let certificate = try Certificate(subject: name, publicKey: key.pointer, end: noEnd)
         try certificate.add(NID_basic_constraints, "critical,CA:TRUE")
         try certificate.add(NID_key_usage, "critical,keyCertSign,cRLSign")
+        // An OCTET STRING of 20 bytes (RFC 5280, section 4.2.1.2).
+        try certificate.add(NID_subject_key_identifier, "DER:0414\(certificate.keyIdentifier)")
         return CertificateAuthority(certificate: try certificate.signed(by: key, as: certificate), key: key.pem)
     }
 
@@ -95,6 +97,8 @@ package struct CertificateAuthority: Sendable, Hashable {
         let subject = String(subject.prefix(64))
         let certificate = try Certificate(subject: subject, publicKey: subjectKey.pointer, end: end)
         try certificate.add(NID_basic_constraints, "critical,CA:FALSE")
+        // A SEQUENCE with only the keyIdentifier field (RFC 5280, section 4.2.1.1).
+        try certificate.add(NID_authority_key_identifier, "DER:30168014\(issuer.keyIdentifier)")
         try certificate.add(NID_ext_key_usage, usage)
         try certificate.add(NID_subject_alt_name, names.joined(separator: ","))
         return try certificate.signed(by: signer, as: issuer)

@@ -32,6 +32,8 @@ struct TLSVerification {
     func describe(_ side: TLSEngine.Side) -> RPCTLSError {
         let whose: String
         switch side {
+        // Such a URI is a prefix that matches any name.
+        case .clientOfURI(let uri) where uri.hasSuffix("/"): whose = "the server's certificate"
         case .client(let name), .clientOfURI(let name): whose = "the certificate of \(name)"
         case .server: whose = "the client's certificate" + (certificate.map { " (\($0.subject))" } ?? "")
         }

@@ -40,6 +40,37 @@ struct HiddenNodeTests {
             try await remote.sees([(shop, "alive"), (neighbour, "alive")])
         }
     }
+
+    /// The removal rotates the gossip key. The site has two nodes, so neither is isolated.
+    @Test func siteRejoinsThroughANodeThatItHasNeverSeen() async throws {
+        try await StellarCluster.with(4) { cluster in
+            let (old, new, shop, neighbour) = (cluster.nodes[0], cluster.nodes[1], cluster.nodes[2], cluster.nodes[3])
+            try await cluster.arrange(servers: [old, new], sites: [[shop, neighbour]])
+            old.flags = ["--overlay", "wireguard"]
+            try await old.start()
+            for node in [shop, neighbour, new] {
+                let token = try await old.sctl("cluster", "token", "create").filter { !$0.isNewline }
+                node.flags = old.flags + ["--peer", old.address, "--join", token]
+            }
+            for node in [shop, neighbour] { try await node.start() }
+            try await shop.exchangesPackets(with: neighbour)
+            try await cluster.runOnRouter("nft add element ip sites offline '{ side0 }'")
+            try await old.sees([(shop, "dead"), (neighbour, "dead")])
+
+            try await new.start()
+            try await new.sees([(old, "alive"), (shop, "dead"), (neighbour, "dead")])
+            await old.stop()
+            try await new.sctl("node", "remove", "--gone", "--force", old.name)
+
+            await shop.stop()
+            shop.flags = old.flags + ["--peer", new.address]
+            try await shop.start()
+            try await shop.sees([(neighbour, "alive")])
+            try await cluster.runOnRouter("nft flush set ip sites offline")
+            try await new.sees([(shop, "alive"), (neighbour, "alive")])
+            #expect(try shop.gossipKeys() != old.gossipKeys())
+        }
+    }
 }
 
 extension StellarCluster {

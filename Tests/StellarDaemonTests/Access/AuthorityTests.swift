@@ -63,6 +63,15 @@ import Testing
                 authority,
                 in: "\(directory)/b"
             )
+            // In the middle of a rotation, the nodes have certificates from two CAs with the same name.
+            let new = try CertificateAuthority.make(cluster: one.own.cluster)
+            let accepting = CertificateAuthority(
+                certificate: authority.certificate + new.certificate,
+                key: authority.key
+            )
+            let using = CertificateAuthority(certificate: new.certificate + authority.certificate, key: new.key)
+            try one.change(to: accepting, renews: false)
+            try other.change(to: using, renews: true)
             let stranger = try NodeIdentity.found(node: "a", in: "\(directory)/c")
             let service = RPCService(
                 name: "test.T",

@@ -58,7 +58,9 @@ struct ClusterUpgrade: Verb {
                 if node.nodeStatus == .alive {
                     try await hosts.waitUntilUp(awaited)
                     awaited = []
-                    if nodes.isEmpty, hosts.nodes.contains(where: { $0.id == node.id && $0.nodeStatus == .dead }) {
+                    // A daemon that has just restarted lists nodes as dead until it first sees them.
+                    let lost = hosts.nodes.filter { $0.nodeStatus == .dead && $0.hasLastSeen }
+                    if nodes.isEmpty, lost.contains(where: { $0.id == node.id }) {
                         offline.append(node.id)
                         continue
                     }

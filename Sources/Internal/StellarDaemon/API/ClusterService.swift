@@ -40,12 +40,13 @@ struct ClusterService: Sendable {
             .unary(StellarMethods.Cluster.nodes) { (_: ClusterNodesRequest, _) in
                 var response = ClusterNodesResponse()
                 let relays = await tunnels?.relays ?? [:]
-                response.nodes = await cluster.nodes().map { message($0, relay: relays[$0.id]) }
+                response.nodes = await cluster.nodesIncludingUnseen().map { message($0, relay: relays[$0.id]) }
                 return response
             },
             .unary(StellarMethods.Cluster.health) { (request: ClusterHealthRequest, _) in
                 var response = ClusterHealthResponse()
-                let shares = await cluster.everywhere {
+                let nodes = await cluster.nodesIncludingUnseen()
+                let shares = await cluster.everywhere(nodes) {
                     await health.health(request.detail)
                 } there: {
                     try await $0.health(request.detail)

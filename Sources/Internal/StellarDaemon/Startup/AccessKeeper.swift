@@ -2,6 +2,7 @@ import Logging
 import ServiceLifecycle
 import StellarAPI
 import StellarCore
+import StellarNode
 import StellarPeers
 import StellarRPC
 import StellarState
@@ -20,6 +21,7 @@ struct AccessKeeper: ServiceLifecycle.Service {
     /// nil in an open cluster.
     var parts: AccessParts?
     var server: RPCServer
+    var tunnels: NodeTunnels?
 
     func run() async throws {
         guard let parts else { return try await gracefulShutdown() }
@@ -106,7 +108,8 @@ struct AccessKeeper: ServiceLifecycle.Service {
     private func keepGossipKeys(_ keys: GossipKeys) async {
         let dateCheck = controller("cannot reach the other nodes; check this node's date")
         await controller("cannot rotate the gossip key").run(waitsFirst: true) {
-            try await keys.reconcile(dateCheck: dateCheck)
+            let tunneled = await tunnels?.nodesWithoutGossip() ?? []
+            try await keys.reconcile(tunneled: tunneled, dateCheck: dateCheck)
         }
     }
 

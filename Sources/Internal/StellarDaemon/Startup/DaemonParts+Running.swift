@@ -56,7 +56,7 @@ extension DaemonParts {
         var base: [any ServiceLifecycle.Service] = [loop { await store.run() }]
         if let tunnels { base.append(loop { await tunnels.run() }) }
         return base + [
-            AccessKeeper(context: context, parts: control.access, server: api.servers[0]),
+            AccessKeeper(context: context, parts: control.access, server: api.servers[0], tunnels: tunnels),
             ReconcileService(controlPlane: runtime.controlPlane, runtime: runtime.runtime),
             StatusService(
                 reconciler: runtime.reconciler,

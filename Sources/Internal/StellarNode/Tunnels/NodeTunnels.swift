@@ -116,6 +116,12 @@ package actor NodeTunnels {
         return deviceController.problems + pathController.problems + blockedTunnels() + seeds
     }
 
+    /// The nodes that have a direct tunnel but are not alive in gossip, for example because their gossip key differs.
+    package func nodesWithoutGossip() async -> [String] {
+        let alive = await aliveNodes()
+        return mesh.peers.keys.filter { mesh.isDirect($0) && !alive.contains($0) }
+    }
+
     func aliveNodes() async -> Set<String> {
         Set(await cluster.gossip.members().filter { $0.state == .alive || $0.state == .suspect }.map(\.name))
     }

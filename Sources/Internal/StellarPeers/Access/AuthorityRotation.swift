@@ -59,13 +59,21 @@ package struct AuthorityRotation: Sendable {
             if let failure = shares.firstFailure() {
                 throw StellarError(
                     .unavailable,
-                    "\(failure); the old and the new CA both stay valid until you run this command again"
+                    "\(failure); \(Self.state(afterFailing: step)). Run this command again when all nodes are up"
                 )
             }
             try await cluster.clock.sleep(for: Self.pause)
         }
         for token in credentials.records.allTokens() { try await credentials.records.setToken(token.id, nil) }
         for login in logins { try await credentials.records.remove(login) }
+    }
+
+    /// A login trusts only the CA that issued it, so it stops working as soon as a node has its new certificate.
+    private static func state(afterFailing step: Step) -> String {
+        guard step != .accept else { return "this attempt replaced no certificates, and the old CA is still valid" }
+        let accepting = step == .use ? "the nodes still accept" : "some nodes may still accept"
+        return "\(accepting) the old CA, but old logins cannot connect to nodes that have switched to the new one, "
+            + "so use SSH or run sctl on a node"
     }
 
     private func pauseBackups() async throws {
@@ -79,7 +87,7 @@ package struct AuthorityRotation: Sendable {
     /// Returns the nodes that need the new CA. Removed nodes are skipped, although gossip lists them until they are
     /// forgotten.
     private func nodes() async -> [NodeView] {
-        await cluster.nodes().filter { $0.isSelf || !credentials.records.isRemoved($0.id) }
+        await cluster.nodesIncludingUnseen().filter { $0.isSelf || !credentials.records.isRemoved($0.id) }
     }
 
     /// Applies one step on this node.

@@ -40,9 +40,11 @@ package struct GossipKeys: Sendable {
 
     /// Fetches the keys that this node missed, and rotates the key if that is due.
     ///
-    /// - Parameter dateCheck: Records whether peers reject this node because its date is wrong.
-    package func reconcile(dateCheck: Controller) async throws {
-        await fetch(dateCheck: dateCheck)
+    /// - Parameters:
+    ///   - tunneled: The nodes that a tunnel reaches but gossip does not. This node may have no record of them.
+    ///   - dateCheck: Records whether peers reject this node because its date is wrong.
+    package func reconcile(tunneled: [String], dateCheck: Controller) async throws {
+        await fetch(tunneled: tunneled, dateCheck: dateCheck)
         guard await isDue(now: WallClock.now()) else { return }
         try await change()
         logger.info("rotated the gossip key on all nodes")
@@ -89,13 +91,18 @@ package struct GossipKeys: Sendable {
 
     /// Asks nodes that gossip cannot reach for their keys, and adopts them if they are newer. This node may not be
     /// alone, because several nodes can miss a rotation together.
-    private func fetch(dateCheck: Controller) async {
+    private func fetch(tunneled: [String], dateCheck: Controller) async {
         let isAlone = await isAlone()
         let known = await cluster.gossip.peers().filter { isAlone || !$0.isReached && $0.node != nil }
         var peers: [Peer] = known.map { (address: $0.address, node: $0.node) }
         for seed in seeds where isAlone { peers.append((address: seed, node: nil)) }
         if !isAlone { await dateCheck.attempt {} }
-        for peer in peers.shuffled().prefix(isAlone ? Self.maximumCalls : 1) {
+        peers = Array(peers.shuffled().prefix(isAlone ? Self.maximumCalls : 1))
+        if let node = tunneled.randomElement() {
+            peers.removeAll { $0.node == node }
+            peers.insert((address: "\(IPv4Address.tunnel(of: node)):\(port)", node: node), at: 0)
+        }
+        for peer in peers {
             guard let response = await ask(peer, dateCheck: dateCheck) else { continue }
             let (keys, old) = (response.keys.compactMap { GossipKey(Array($0)) }, await cluster.keyring.keys)
             let changed = records.gossipKeyTime ?? 0

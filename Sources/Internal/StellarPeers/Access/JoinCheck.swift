@@ -17,14 +17,17 @@ package enum JoinCheck {
     ) -> String? {
         guard hello.usesWireguard == usesWireGuard else {
             return usesWireGuard
-                ? "the cluster uses WireGuard; start this node with --overlay wireguard"
-                : "the cluster does not use WireGuard; start this node without --overlay wireguard, "
+                ? "the cluster uses WireGuard; set \"Overlay\": \"wireguard\" in this node's configuration file, "
+                    + "or start it with --overlay wireguard"
+                : "the cluster does not use WireGuard; start this node without --overlay wireguard "
+                    + "(\"Overlay\" in its configuration file), "
                     + "or switch the cluster first with: sctl network encrypt"
         }
         if !usesWireGuard, IPv4Address(source) != nil, !hello.addresses.isEmpty, !hello.addresses.contains(source) {
             return """
                 this node connects through NAT (as \(source)), so other nodes cannot call it; run 'sctl network \
-                encrypt', and start this node with --overlay wireguard. If its ports are forwarded, use \
+                encrypt', and start this node with --overlay wireguard ("Overlay" in its configuration file). \
+                If its ports are forwarded, use \
                 --advertise-addr \(source) instead. If it shares a private network with the cluster, use a private \
                 address for --peer.
                 """

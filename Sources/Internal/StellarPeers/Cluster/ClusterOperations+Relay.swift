@@ -10,7 +10,7 @@ extension ClusterOperations {
     ///
     /// - Throws: `StellarError` if the node is unknown or unreachable.
     package func client(of name: String) async throws -> APIClient {
-        guard let node = await nodes().first(where: { $0.id == name }) else {
+        guard let node = await nodesIncludingUnseen().first(where: { $0.id == name }) else {
             throw StellarError(.notFound, "node \(name) not found")
         }
         guard node.isReachable else { throw StellarError(.unavailable, node.standing) }

@@ -36,8 +36,15 @@ package struct ClusterOperations: Sendable {
         self.limit = limit
     }
 
-    /// All nodes, this one first.
+    /// All nodes that gossip knows, this one first.
     package func nodes() async -> [NodeView] { store.labeled(NodeView.all(await gossip.members(), own: own)) }
+
+    /// ``nodes()``, followed by the nodes that only the store knows. Gossip does not tell a newcomer about nodes that are down.
+    package func nodesIncludingUnseen() async -> [NodeView] {
+        let seen = await nodes()
+        let unseen = Set(store.machines).subtracting(seen.map(\.id)).subtracting(store.keys(in: Tables.removedNodes))
+        return seen + store.labeled(unseen.sorted().map(NodeView.unseen))
+    }
 
     /// Runs `here` on this node, and `there` concurrently on all other reachable nodes.
     ///

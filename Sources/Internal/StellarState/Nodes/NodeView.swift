@@ -36,6 +36,8 @@ package struct NodeView: Sendable, Hashable {
     private var failure: String?
     /// How long ago the node was last known to be alive.
     package var lastSeen: Duration
+    /// False if ``lastSeen`` is unknown.
+    private var wasSeen = true
     /// The gossip address of another live node that uses the same name.
     package var conflict: String?
     /// The node's gossip address, as `host:port`.
@@ -109,13 +111,21 @@ package struct NodeView: Sendable, Hashable {
         NodeView(unknown: id)
     }
 
+    /// A node that belongs to the cluster according to the store, but has been down since this daemon started.
+    package static func unseen(_ id: String) -> NodeView {
+        var view = NodeView(unknown: id).without("it has not been seen since the answering node started")
+        view.status = .dead
+        view.wasSeen = false
+        return view
+    }
+
     /// Describes the node's state to the user, such as `ctr-02 is down (it does not respond to pings), last seen 3
     /// minutes ago`.
     package var standing: String {
         let ago = lastSeen < .seconds(1) ? "just now" : "\(RelativeTime.format(lastSeen)) ago"
         let detail = reason.isEmpty ? "" : " (\(reason))"
         switch status {
-        case .dead: return "\(id) is down\(detail), last seen \(ago)"
+        case .dead: return "\(id) is down\(detail)" + (wasSeen ? ", last seen \(ago)" : "")
         case .left: return "\(id) has left the cluster, last seen \(ago)"
         case .alive, .suspect, .unreachable, .unknown: return "\(id) is \(status.rawValue)\(detail)"
         }
@@ -153,7 +163,7 @@ package struct NodeView: Sendable, Hashable {
         message.labels = labels.dictionary
         message.status = status.rawValue
         message.reason = reason
-        message.lastSeen.seconds = now - lastSeen.components.seconds
+        if wasSeen { message.lastSeen.seconds = now - lastSeen.components.seconds }
         message.conflict = conflict ?? ""
         message.gossipAddress = gossipAddress
         return message
