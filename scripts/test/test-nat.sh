@@ -304,6 +304,10 @@ serves_a_site_through_one_server() {
 }
 
 replaces_it_while_the_site_is_offline() {
+    # After a revocation, the site trusts only the nodes that it knows.
+    sctl cluster access grant eve --role view > /dev/null
+    sctl cluster access revoke eve
+    sctl deploy
     "$machines" site1 cut
     eventually alive 1
     sctl node add root@server2

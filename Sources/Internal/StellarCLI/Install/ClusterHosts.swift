@@ -2,6 +2,7 @@ import StellarAPI
 import StellarCore
 import StellarPlatform
 import StellarRPC
+import SwiftProtobuf
 
 /// Opens and keeps SSH connections to the nodes of a cluster, including hidden ones.
 final class ClusterHosts {
@@ -55,11 +56,16 @@ final class ClusterHosts {
     /// Whether a node was admitted and not removed, even if no node that is up has ever seen it.
     func isMember(_ node: String) async throws -> Bool {
         if nodes.contains(where: { $0.id == node }) { return true }
-        guard cluster != nil else { return false }
+        return try await credential(of: node) != nil
+    }
+
+    /// The record of a node's public key, as JSON.
+    func credential(of node: String) async throws -> String? {
+        guard cluster != nil else { return nil }
         let credentials: [AccessCredential] = try await command.withClient(endpoint ?? context.endpoint()) {
             try await $0.access.credentials()
         }
-        return credentials.contains { $0.role == AccessRole.node.rawValue && $0.name == node }
+        return try credentials.first { $0.role == AccessRole.node.rawValue && $0.name == node }?.jsonString()
     }
 
     var live: [ClusterNode] { nodes.filter { $0.nodeStatus == .alive } }

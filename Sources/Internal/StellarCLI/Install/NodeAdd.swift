@@ -149,6 +149,7 @@ private struct Enrollment {
     private mutating func reconnect() async throws {
         console.note("\(installer.name) has no contact with the cluster; looking for a peer".singleLine)
         let peer = try findTunnelPeer()
+        installer.configuration["PeerCredential"] = try await hosts.credential(of: peer.name)
         if peer.isHidden {
             try await introduceOverSSH(to: peer)
         } else {
@@ -157,6 +158,8 @@ private struct Enrollment {
         }
         try installer.start()
         try await waitForContact(with: peer)
+        installer.configuration["PeerCredential"] = nil
+        try installer.save()
         isReconnected = true
     }
 

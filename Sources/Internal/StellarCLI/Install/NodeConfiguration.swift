@@ -10,6 +10,7 @@ struct NodeConfiguration: Equatable {
     private static let perNode = [
         "NodeID", "NodeLabels", "GRPCAddress", "ClusterAddress", "AdvertiseAddress", "Peers", "JoinToken", "DataDir",
         "StateDir", "GatewayAddress", "EventsAddress", "EventsClusterAddress", "EventsHTTPAddress", "PublicAddress",
+        "PeerCredential",
     ]
 
     private var members: [JSONNode.Member] = []

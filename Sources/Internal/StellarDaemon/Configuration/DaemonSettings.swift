@@ -366,6 +366,14 @@ package struct DaemonSettings: Sendable {
             environment variable `STELLAR_JOIN` also sets it.
             """
     )
+    let peerCredential = Setting(
+        "PeerCredential",
+        default: "",
+        help: """
+            The public key record of a node that joined while this one was cut off, so that this one trusts it. \
+            `sctl node add` sets it and removes it again.
+            """
+    )
     let overlay = Setting(
         "Overlay",
         default: DaemonConfiguration.OverlayKind.routes,

@@ -31,6 +31,7 @@ struct AccessKeeper: ServiceLifecycle.Service {
                     await recordFounding(parts)
                     await logWindow(parts)
                 }
+                group.addTask { await trustPeer(parts) }
                 group.addTask { await keepCertificate(parts) }
                 group.addTask { await createRevisionKey(parts) }
                 group.addTask {
@@ -60,6 +61,16 @@ struct AccessKeeper: ServiceLifecycle.Service {
                 try await parts.records.openWindow(.initial, length: Self.initialWindow, now: now)
             }
             try await parts.records.setGossipKeyTime(now)
+            controller.stop()
+        }
+    }
+
+    private func trustPeer(_ parts: AccessParts) async {
+        let credential = context.configuration.peerCredential
+        guard !credential.isEmpty else { return }
+        let controller = controller("cannot use PeerCredential; remove it from the configuration file")
+        await controller.run {
+            try await parts.records.addMissedNode(json: credential)
             controller.stop()
         }
     }

@@ -81,6 +81,17 @@ package struct AccessRecords: Sendable {
         try await store.write([Tables.credentials.put(credential, at: Self.key(of: credential))])
     }
 
+    /// Lists a node that was admitted while this one was cut off, unless it is known to be removed.
+    ///
+    /// - Parameter json: The node's credential, from the operator.
+    package func addMissedNode(json: String) async throws {
+        let node = try AccessCredential(jsonString: json)
+        guard node.role == AccessRole.node.rawValue, !isRemoved(node.name), !isRevoked(node.fingerprint),
+            !store.contains(Self.key(of: node), in: Tables.credentials)
+        else { return }
+        try await add(node)
+    }
+
     /// Removes the record of a certificate that is already invalid, without revoking it.
     package func remove(_ credential: AccessCredential) async throws {
         try await store.write([Tables.credentials.delete(Self.key(of: credential))])
