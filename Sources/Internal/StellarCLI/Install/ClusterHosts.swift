@@ -15,6 +15,8 @@ final class ClusterHosts {
     private let context: SavedContext
     /// The node to ask instead of the context's usual one.
     private var endpoint: StellarEndpoint?
+    /// The name under which this machine knows that node. It may have been removed, so it must not vouch for other names.
+    private(set) var onlyPeer: String?
     private var connections: [String: RemoteHost] = [:]
     /// Why a node's own SSH address does not work, so that it times out only once.
     private var failures: [String: Failure] = [:]
@@ -48,7 +50,7 @@ final class ClusterHosts {
                 return checksum == self.cluster && seen.first?.publicAddresses.isEmpty == false
             }
             guard isPublic == true else { continue }
-            endpoint = other
+            (endpoint, onlyPeer) = (other, name)
             return try await refresh()
         }
     }

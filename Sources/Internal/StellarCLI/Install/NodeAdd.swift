@@ -150,6 +150,10 @@ private struct Enrollment {
         console.note("\(installer.name) has no contact with the cluster; looking for a peer".singleLine)
         let peer = try findTunnelPeer()
         installer.configuration["PeerCredential"] = try await hosts.credential(of: peer.name)
+        defer {
+            installer.configuration["PeerCredential"] = nil
+            try? installer.save()
+        }
         if peer.isHidden {
             try await introduceOverSSH(to: peer)
         } else {
@@ -158,8 +162,6 @@ private struct Enrollment {
         }
         try installer.start()
         try await waitForContact(with: peer)
-        installer.configuration["PeerCredential"] = nil
-        try installer.save()
         isReconnected = true
     }
 
@@ -269,10 +271,11 @@ private struct Enrollment {
     /// Returns a node that accepts a tunnel from the new one. If no public node is up, a node that can open one will do.
     private mutating func findTunnelPeer() throws -> Peer {
         // A hidden node on the same LAN would respond, but does not connect the new one to the rest of the cluster.
-        let exposed = hosts.live.filter { !$0.publicAddresses.isEmpty }
+        let live = hosts.live.filter { $0.id == hosts.onlyPeer ?? $0.id }
+        let exposed = live.filter { !$0.publicAddresses.isEmpty }
         var problems: [String] = []
         var hidden: [Peer] = []
-        for node in exposed.isEmpty ? hosts.live : exposed {
+        for node in exposed.isEmpty ? live : exposed {
             guard let host = try hosts.connectIfReachable(to: node.id) else {
                 problems.append(
                     "cannot connect to \(node.id) over SSH; to record its address, run: sctl node add USER@HOST"

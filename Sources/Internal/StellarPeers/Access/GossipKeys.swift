@@ -141,12 +141,14 @@ package struct GossipKeys: Sendable {
     private func keys(of peer: Peer) async throws -> PeerNodeGossipKeysResponse? {
         guard let host = HostPort(peer.address, defaultPort: port)?.host else { return nil }
         let address = HostPort(host: host, port: port).description
+        let clients = await cluster.clients.restrictedToListedNodes(in: records)
+        defer { Task { await clients.close() } }
         var name = peer.node
         // A node lists itself first. The next call verifies that name, which may belong to a removed node.
         if name == nil {
-            name = try await cluster.clients.client(address, of: "", limit: Self.limit).cluster.nodes().first?.id
+            name = try await clients.client(address, of: "", limit: Self.limit).cluster.nodes().first?.id
         }
         guard let name, !name.isEmpty else { return nil }
-        return try await cluster.clients.client(address, of: name, limit: Self.limit).peerNode.gossipKeys()
+        return try await clients.client(address, of: name, limit: Self.limit).peerNode.gossipKeys()
     }
 }
