@@ -1,4 +1,6 @@
 extension IPv4Subnet {
+    // The prefix length is a valid constant.
+    // swift-format-ignore: NeverForceUnwrap
     /// The addresses of nodes inside WireGuard. They come from the reserved block 240.0.0.0/4 (RFC 1112, section 4), which
     /// Linux routes like any other, so that they do not collide with a LAN, a VPN or carrier-grade NAT.
     package static let tunnels = IPv4Subnet(containing: IPv4Address(248, 0, 0, 0), prefixLength: 6)!
