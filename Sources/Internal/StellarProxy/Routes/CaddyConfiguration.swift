@@ -172,8 +172,7 @@ package struct CaddyConfiguration: Sendable, Hashable {
     }
 
     private func publicServer(isTLS: Bool) -> JSONNode {
-        var routes = [Self.normalizeHost, CaddyPages.healthByAddress]
-        if !version.retriesRequestBodies { routes.append(CaddyReverseProxy.bufferSmallBody) }
+        var routes = [Self.normalizeHost, CaddyPages.healthByAddress, CaddyReverseProxy.bufferSmallBody]
         if !isTLS, !trustedProxies.isEmpty {
             // A trusted proxy that has terminated TLS must not be redirected to HTTPS, or its client would loop.
             let wasHTTPS: JSONNode = .dictionary([

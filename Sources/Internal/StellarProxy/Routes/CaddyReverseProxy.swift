@@ -43,6 +43,9 @@ struct CaddyReverseProxy {
 
     /// Reads a small body into memory, as a side effect of evaluating the placeholder. Caddy replaces the body only in the original
     /// request, so this route must come before any handler that copies the request.
+    ///
+    /// Newer versions need this too. Go's HTTP/1 server closes a request's body when the response starts. If the proxy has yet to
+    /// read the end of that body, it drops the connection to the replica, and the response is truncated.
     static let bufferSmallBody = JSONNode.route(
         [.bodyLimit(bufferedBytes), .handler("vars", [("body", .text("{http.request.body}"))])],
         match: hasSmallBody
