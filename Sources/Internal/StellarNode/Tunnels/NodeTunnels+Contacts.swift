@@ -74,7 +74,8 @@ extension NodeTunnels {
         let missing = known.subtracting(alive)
         let indirect = missing.filter { !mesh.isDirect($0) }
         var wanted = missing.subtracting(indirect).map { Contact.gossip(node: $0, relay: nil) }
-        if known.isEmpty || !indirect.isEmpty { wanted += settings.seeds.map(Contact.seed) }
+        // A tunnel outlives its daemon, so even a missing node that answers pings may never come back.
+        if known.isEmpty || !missing.isEmpty { wanted += settings.seeds.map(Contact.seed) }
         wanted += indirect.compactMap { node in mesh.relay(to: node).map { .gossip(node: node, relay: $0) } }
         return wanted + indirect.map(Contact.node)
     }
