@@ -18,7 +18,6 @@ package actor NodeMeter {
     private let namespace: String
     private let clock: HostClock
     private let log: AccessLog
-    package nonisolated let outOfMemory: OutOfMemoryWatch
 
     /// The requests since the daemon started, by app.
     private var totals: [String: RequestCounts] = [:]
@@ -34,7 +33,6 @@ package actor NodeMeter {
         self.proxy = proxy
         self.namespace = namespace
         self.clock = clock
-        outOfMemory = OutOfMemoryWatch(agent: agent, namespace: namespace, clock: clock)
         log = AccessLog(directory: proxy.parts.logDirectory)
         log.skipToEnd()
     }
@@ -118,6 +116,5 @@ package actor NodeMeter {
         let crashing = crashLoops.update(statuses, now: now).map(\.description)
         // The next sample tries again.
         try? await agent.store.update(agent.node.id, in: Tables.crashLoops, to: crashing.isEmpty ? nil : crashing)
-        try? await outOfMemory.update(replicas: Array(statuses.keys))
     }
 }

@@ -327,10 +327,8 @@ struct ServiceTranslator {
             if let pids = limits["pids"] { limit("resources.pids", pids) }
         }
         for reservation in value["reservations"]?.entries ?? [] {
-            if reservation.key == "cpus" {
-                limit("reservations.cpu", reservation)
-            } else if reservation.key == "memory" {
-                size("reservations.memory", reservation)
+            if ["cpus", "memory"].contains(reservation.key) {
+                diagnostics.ignore(reservation, as: "reservations")
             } else {
                 diagnostics.refuse(reservation, "is not supported; list the device files in \"devices\"")
             }

@@ -93,8 +93,7 @@ extension RadiantPolicy {
         case .random: self = .random
         case .leastConnections: self = .leastConn
         case .roundRobin: self = .roundRobin
-        // The original format has no cookie policy, so this is the closest one.
-        case .clientHash, .cookie: self = .ipHash
+        case .clientHash: self = .ipHash
         case .pathHash: self = .uriHash
         }
     }

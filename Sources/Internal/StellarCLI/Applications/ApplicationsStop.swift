@@ -7,8 +7,7 @@ struct ApplicationsStop: Verb {
         abstract: "Stop an app or a service.",
         usage: "sctl [global options] applications stop <name>",
         discussion: """
-            The app stays in 'sctl ls'. Use 'sctl start' to start it again with the same number of replicas. \
-            Global services keep running.
+            The app stays in 'sctl ls'. Use 'sctl start' to start it again with the same number of replicas.
 
             EXAMPLES:
               sctl stop shop     # Stop all services of an app

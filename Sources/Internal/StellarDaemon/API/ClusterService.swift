@@ -45,9 +45,8 @@ struct ClusterService: Sendable {
             },
             .unary(StellarMethods.Cluster.health) { (request: ClusterHealthRequest, _) in
                 var response = ClusterHealthResponse()
-                var operations = cluster
-                if request.detail == .disk { operations.limit = .seconds(120) }
-                let shares = await operations.everywhere(cluster.nodesIncludingUnseen()) {
+                let nodes = await cluster.nodesIncludingUnseen()
+                let shares = await cluster.everywhere(nodes) {
                     await health.health(request.detail)
                 } there: {
                     try await $0.health(request.detail)

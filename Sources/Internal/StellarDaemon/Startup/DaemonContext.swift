@@ -13,7 +13,6 @@ struct DaemonContext: Sendable {
     var warnings = Problems()
     var resources = OpenResources()
     let clock = HostClock.system
-    let reserve: DiskReserve
     /// This node's identity; nil unless the cluster is secured.
     var identity: NodeIdentity?
     private let logger: Logger
@@ -21,7 +20,6 @@ struct DaemonContext: Sendable {
     init(_ configuration: DaemonConfiguration, logger: Logger) {
         self.configuration = configuration
         self.logger = logger
-        reserve = DiskReserve(in: configuration.dataDirectory)
     }
 
     /// This node.

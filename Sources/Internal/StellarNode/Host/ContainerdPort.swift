@@ -189,7 +189,6 @@ package struct ContainerdPort: RuntimePort {
     }
 
     package func startTask(_ id: ContainerID) async throws {
-        await runtime.reserveForHost()
         try await runtime.startTask(id.description)
     }
 

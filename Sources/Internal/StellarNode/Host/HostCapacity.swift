@@ -8,7 +8,7 @@ extension NodeCapacity {
         return NodeCapacity(
             platform: "\(Platform.current)",
             cpuMillis: UInt64(max(0, host.cpus)) * 1000,
-            memory: SharedLimits().memory
+            memory: UInt64(max(0, host.memoryTotal))
         )
     }
 }

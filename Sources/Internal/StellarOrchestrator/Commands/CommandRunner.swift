@@ -257,10 +257,7 @@ package struct CommandRunner: Sendable {
     ) async throws -> (write: AppVersion.Write?, started: Started?) {
         try await pending.publishing(record) {
             let (previous, desired, records) = try await scheduleAndCommit(record, progress)
-            let overcommit = desired.rolledOut.overcommitWarnings(among: Array(cache.apps.values)) {
-                context.store.capacity(of: $0)
-            }
-            for warning in record.command.warnings(given: desired) + overcommit {
+            for warning in record.command.warnings(given: desired) {
                 progress(SlotProgress(.warning(warning), app: records.app))
             }
             // Send the new revision to the nodes, unless the command started or changed a rollout. In that case the rollout

@@ -63,8 +63,7 @@ extension CaddyLog.Entry {
             isError: ["error", "fatal"].contains(text("level")),
             part: text("logger") ?? "",
             message: message,
-            // Depending on Caddy's version, a failed ACME challenge has a problem object instead of an error.
-            error: text("error") ?? root["problem"]?["detail"]?.scalar ?? "",
+            error: text("error") ?? "",
             host: text("identifier") ?? ""
         )
     }
