@@ -266,6 +266,8 @@ struct ProxyRequestTests {
                 for path in ["/admin/../x", "/admin/..%2fx", "/admin/%2e%2e/x", "/x/..;/admin", "/x%5c..%5cadmin"] {
                     #expect(try await lab.curl("http://b.test\(path)", "--path-as-is").hasSuffix(" 400"), "\(path)")
                 }
+                let opaque = try await lab.curl("http://b.test/", "--request-target", "x:http://b.test/admin")
+                #expect(opaque.hasSuffix(" 400"))
                 #expect(try await lab.curl("http://b.test/a..b/.well-known/x").hasSuffix(" 200"))
             }
         }

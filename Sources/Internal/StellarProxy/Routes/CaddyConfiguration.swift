@@ -231,7 +231,8 @@ package struct CaddyConfiguration: Sendable, Hashable {
     private func appRoutes(isTLS: Bool) -> [JSONNode] {
         let challenge = isTLS ? [] : [acmeChallenge]
         let listed = apps.hosts.map { host in
-            let pathCheck = host.restrictsAccessByPath ? [CaddyPages.rejectAmbiguousPath] : []
+            let pathCheck =
+                host.restrictsAccessByPath ? [CaddyPages.rejectOpaqueTarget, CaddyPages.rejectAmbiguousPath] : []
             let routes =
                 host.isSecure && !isTLS
                 ? challenge + [CaddyPages.redirect(httpsPort: httpsPort)]

@@ -23,6 +23,13 @@ enum CaddyPages {
         match: .expression(#"{http.request.uri.path}.matches('[/\\x5c][.][.]?([/\\x5c;]|$)')"#)
     )
 
+    /// Rejects a request target such as `x:http://host/admin`. Go parses it as an opaque URL with an empty path, and forwards
+    /// `http://host/admin` despite any rewrite. That would skip the password of `/admin`.
+    static let rejectOpaqueTarget = JSONNode.route(
+        [.subroute([page(400, "The path must start with a slash.", error: "http_request_denied")])],
+        match: .expression("!{http.request.uri}.startsWith('/')")
+    )
+
     static let forbidden = page(403, "This site is not available from your network.", error: "http_request_denied")
     static let unknownPath = page(404, "No app serves this path.", error: "destination_not_found")
     static let unavailable = page(
