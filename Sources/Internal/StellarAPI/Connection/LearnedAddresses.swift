@@ -42,7 +42,7 @@ struct LearnedAddresses: Codable, Sendable, Equatable {
         for node in nodes where !cluster.isEmpty { ssh[node.name] = SSHHost(untrusted: node.ssh)?.description }
     }
 
-    /// The addresses to try for a login, in order. Those in its file apply only until the cluster has listed its own.
+    /// The addresses to try, in order. Addresses learned from the cluster replace the ones in the login file.
     func candidates(for login: LoginFile, domains extra: [String]) -> [RPCAddress] {
         let known = ([last ?? ""] + api + unlisted).compactMap { RPCAddress($0) }
         let direct = known.isEmpty ? login.addresses : known

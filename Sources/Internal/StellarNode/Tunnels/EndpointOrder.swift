@@ -10,7 +10,7 @@ struct EndpointOrder {
     /// The networks that are routed into the tunnel, and so cannot carry it.
     var tunneled: [IPv4Subnet]
 
-    /// Returns IP addresses. Those on a shared network come first, so that a site does not depend on its uplink.
+    /// Returns a node's IP addresses, with LAN addresses first, so that traffic within a site avoids the uplink.
     ///
     /// - Parameter reachedAt: The addresses at which the node's API has answered.
     func hosts(of addresses: NodeAddresses?, reachedAt: [String] = []) -> [String] {

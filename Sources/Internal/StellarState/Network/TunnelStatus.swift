@@ -1,4 +1,4 @@
-/// What other nodes need, besides its ``NodeAddresses``, to reach a node through WireGuard.
+/// A node's WireGuard key, ports and relays. Its IP addresses are in ``NodeAddresses``.
 package struct TunnelStatus: StoredValue {
     /// The public key, in base64.
     package var key: String
