@@ -162,8 +162,9 @@ function history(app, versions) {
       h('b', `v${version.number}`),
       version.current && h('span.tag.current', 'current'),
       version.failure && h('span.tag', 'failed'),
+      version.image_missing && h('span.tag', 'image missing'),
       h('span.grow.muted', `${version.command} · `, ago(version.created_at)),
-      version.id !== current?.id && !version.failure && canChange(app) && action({
+      version.id !== current?.id && !version.failure && !version.image_missing && canChange(app) && action({
         label: 'Roll back',
         title: `Roll back ${app} to v${version.number}`,
         text: 'This deploys the settings and images of that version. Data in volumes does not change.',

@@ -42,6 +42,8 @@ public struct StellarError: Error, Sendable, Hashable, CustomStringConvertible {
     public var code: Code
     /// A message for the user that describes the failure and how to fix it.
     public var message: String
+    /// The other node that reported the error, if that is known. It is not sent over the network.
+    package var remoteNode: String?
 
     /// Creates an error.
     public init(_ code: Code, _ message: String) {

@@ -54,7 +54,7 @@ public final class ContainerNetwork: Sendable {
     public init(_ configuration: ContainerNetworkConfiguration, logger: Logger = Logger(label: "stellar.network")) {
         self.configuration = configuration
         self.logger = logger
-        policy = PolicyFirewall(bridge: configuration.bridge)
+        policy = PolicyFirewall(bridge: configuration.bridge, logger: logger)
         ipv6 = configuration.daemon == nil ? nil : IPv6Network(configuration, policy: policy, logger: logger)
         place = Mutex(Place(subnet: configuration.subnet))
     }

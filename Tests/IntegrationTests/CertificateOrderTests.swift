@@ -27,7 +27,7 @@ struct CertificateOrderTests {
             }
             try await eventually("the failure is known") {
                 _ = try await node.request("https://lost.org/", "-m", "5")
-                return try await node.run("cluster", "health").errors.contains("lost.org has no certificate")
+                return try await node.run("cluster", "health").errors.contains("no certificate: validation failed")
                     ? true : nil
             }
             let list = try await node.sctl("proxy", "certs").split(separator: "\n").map(String.init)

@@ -5,13 +5,9 @@ import Testing
 /// Runs `Examples/dns` against Knot.
 @Suite(.requires(.root, .netns, .containerd, .cni, .registry, .busybox, .caddy, .knot), .timeLimit(.minutes(20)))
 struct DNSUpdateTests {
-    /// The hub's address.
-    private static let server = "10.77.0.254"
-    private static let key = "c3RlbGxhci10ZXN0LWtleS1zdGVsbGFyLXRlc3Qta2V5"
-
     @Test func recordsFollowTheLossOfTheJobsOwnNode() async throws {
         try await StellarCluster.with(2, containerd: .each) { cluster in
-            let knot = try startKnot(in: cluster)
+            let knot = try Knot.start(in: cluster)
             defer { knot.kill() }
             let programs = try await StandInImages.programs(["/usr/bin/knsupdate"])
             let image = try await cluster.push("knsupdate", .busybox(further: [programs]))
@@ -22,7 +18,7 @@ struct DNSUpdateTests {
             }
             try await cluster.seeEachOther()
 
-            let variables = ["DNS_SERVER=\(Self.server)", "DNS_ZONE=example.test", "DNS_NAME=www.example.test"]
+            let variables = ["DNS_SERVER=\(Knot.address)", "DNS_ZONE=example.test", "DNS_NAME=www.example.test"]
             let example = try ComposeDirectory(example: "dns", in: cluster, variables: variables)
             try example.replace("build: .", with: "image: \(image)")
             try await first.sctl(
@@ -30,7 +26,7 @@ struct DNSUpdateTests {
                 "set",
                 "dns.tsig_key",
                 "--file",
-                first.file("key", "hmac-sha256:stellar:\(Self.key)")
+                first.file("key", "hmac-sha256:stellar:\(Knot.key)")
             )
             try await example.deploy(on: first)
             #expect(try await first.run("jobs", "run", "dns.update").errors.contains("no proxy serves"))
@@ -55,40 +51,8 @@ struct DNSUpdateTests {
     private func expectRecords(of nodes: [StellarCluster.Node]) async throws {
         let expected = nodes.map(\.address)
         try await eventually("the name points to \(expected)", every: .milliseconds(500)) { () -> Bool? in
-            let answer = try await nodes[0].inside("kdig", "@\(Self.server)", "+short", "www.example.test", "A")
+            let answer = try await nodes[0].inside("kdig", "@\(Knot.address)", "+short", "www.example.test", "A")
             return answer.output.split(separator: "\n").map(String.init).sorted() == expected ? true : nil
         }
-    }
-
-    private func startKnot(in cluster: StellarCluster) throws -> BackgroundProcess {
-        let directory = cluster.directory
-        let configuration = """
-            server:
-              listen: \(Self.server)@53
-              rundir: \(directory)
-            database:
-              storage: \(directory)
-            key:
-              - id: stellar
-                algorithm: hmac-sha256
-                secret: \(Self.key)
-            acl:
-              - id: update
-                key: stellar
-                action: update
-            zone:
-              - domain: example.test
-                file: \(directory)/zone
-                acl: update
-
-            """
-        let zone = "@ 60 SOA ns.test. admin.test. 1 60 60 60 60\n@ 60 NS ns.test.\n"
-        try TemporaryDirectory.write(configuration.utf8, to: "\(directory)/knot.conf")
-        try TemporaryDirectory.write(zone.utf8, to: "\(directory)/zone")
-        return try BackgroundProcess(
-            "nsenter",
-            ["--net=/run/netns/\(cluster.hub)", "/usr/sbin/knotd", "-c", "\(directory)/knot.conf"],
-            log: "\(directory)/knot.log"
-        )
     }
 }

@@ -27,7 +27,8 @@ struct DataDirectoryTests {
 
                 // A restart on the full disk loses nothing that was accepted before.
                 await host.stop()
-                // Also fill the space that the daemon freed when it stopped.
+                // Also fill the reserve, and the space that the daemon freed when it stopped.
+                try await ChildProcess.check("rm", ["\(disk.path)/.reserve"])
                 try disk.fill()
                 let refusal = try await host.refusal(host.flags)
                 #expect(refusal.status == 1)

@@ -77,6 +77,9 @@ struct EndingTests {
             let image = try await host.push("busybox", .busybox())
             let never = #", "restart": {"condition": "never"}, "resources": {"memory": "32MiB"}"#
             let hungry = "head -c 200000000 /dev/zero | tail -n 1 > /dev/null; exit 9"
+            let script = "dd if=/dev/zero of=/dev/null bs=200M count=1; exec sleep 1000"
+            let parent = app("parent", image, ["sh", "-c", script], never)
+            try await host.sctl("apps", "create", "-f", host.file("parent.json", parent))
             let first = app("hungry", image, ["sh", "-c", hungry], never)
             let result = try await host.run("apps", "create", "-f", host.file("hungry.json", first))
             // On a busy machine, the startup check may finish before the process has allocated its first 32 MiB.
@@ -103,6 +106,17 @@ struct EndingTests {
             try await host.sctl("apps", "delete", "calm")
             let log = host.tailOfLog(lines: 100_000).split(separator: "\n").filter { $0.contains("process exited") }
             #expect(!log.contains { $0.contains("calm.main.0") }, "\(log)")
+
+            try await eventually("the kill of a child process is reported", within: .seconds(60)) { () -> Bool? in
+                try await host.sctl("why", "parent").contains("parent.main ran out of memory") ? true : nil
+            }
+            #expect(try await host.sctl("events").contains("parent.main.0 ran out of memory"))
+            let group = host.containerd.namespace
+            let read = "cd /sys/fs/cgroup; cat \(group)/memory.max memory/\(group)/memory.limit_in_bytes 2>&-; true"
+            let limits = try await ChildProcess.check("sh", ["-c", read]).split(separator: "\n").compactMap {
+                UInt64($0)
+            }
+            #expect((limits.first ?? UInt64.max) < UInt64(1) << 60, "all containers share a memory limit")
         }
     }
 

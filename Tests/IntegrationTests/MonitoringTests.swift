@@ -23,7 +23,7 @@ struct MonitoringTests {
             process: {args: [sh, -c, 'echo hello > /index.html; exec httpd -f -h /']}
         """
     /// Prints one line for each request.
-    private static let webhook = """
+    static let webhook = """
         from http.server import *
         class Handler(BaseHTTPRequestHandler):
             def do_POST(self):
@@ -205,6 +205,10 @@ struct MonitoringTests {
         for text in expected { try await waitFor("CRITICAL: \(text)") }
         try await cluster.heal()
         for text in expected { try await waitFor("RESOLVED (was: \(text)") }
+        let events = try await nodes[0].sctl("events")
+        for text in ["started", "is down", "is back"] {
+            #expect(events.contains("node \(lone.name) \(text)"), "\(events)")
+        }
         for text in expected {
             #expect(try requests("CRITICAL: \(text)").count == 1)
             #expect(try requests("RESOLVED (was: \(text)").count == 1)

@@ -15,11 +15,13 @@ struct Pebble {
     ///   - names: The IP address of each DNS name. Other names resolve to the hub, which has no listener.
     ///   - validity: The lifetime of issued certificates, in seconds.
     ///   - isLimited: Whether the server responds slowly and rejects orders until ``endLimit()`` is called.
+    ///   - resolver: The address and port of a DNS server to use instead of `names`.
     init(
         _ cluster: StellarCluster,
         names: [String: String],
         validity: Int = 90 * 86_400,
-        isLimited: Bool = false
+        isLimited: Bool = false,
+        resolver: String? = nil
     ) async throws {
         let (folder, hub) = (cluster.directory, Self.hub)
         let authority = try await TestAuthority(directory: folder, name: "pebble-ca")
@@ -45,10 +47,11 @@ struct Pebble {
         let answers = ["-dns01", "\(hub):8053", "-management", "\(hub):8055", "-defaultIPv4", hub, "-defaultIPv6", ""]
         let limit = ["limit", "\(hub):14001", "https://\(hub):14000", own.certificate, own.key, "\(folder)/unlimited"]
         let front = isLimited ? [try start(await WebApp.program(), limit)] : []
+        let dnsServer = resolver ?? "\(hub):8053"
         processes =
             front + [
                 try start("pebble-challtestsrv", none + answers),
-                try start("pebble", ["-config", "\(folder)/pebble.json", "-dnsserver", "\(hub):8053"]),
+                try start("pebble", ["-config", "\(folder)/pebble.json", "-dnsserver", dnsServer]),
             ]
         (directory, roots) = ("https://\(hub):\(isLimited ? 14001 : 14000)/dir", authority.certificate)
         self.cluster = cluster

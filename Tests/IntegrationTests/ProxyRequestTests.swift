@@ -295,6 +295,52 @@ struct ProxyRequestTests {
         }
     }
 
+    @Test func aWebsiteNeedsNoDirectives() async throws {
+        try await withLab(flags: ["--proxy-trusted-range", "127.0.0.9/32"]) { lab in
+            let page = "<p>{env.PATH}"
+            let gate = """
+                "forward_auth": {"service": "main", "port": 8080, "path": "/verify", "copy_headers": ["remote-user", "Role"]}
+                """
+            try await lab.deploy(
+                "site",
+                [
+                    "site.test": #""compress": true, "policy": "cookie", "maintenance_page": "\#(page)""#,
+                    "www.test": #""redirect": "https://safe.test""#, "safe.test": #""tls": true"#, "staff.test": gate,
+                ]
+            )
+            try await lab.waitFor("http://site.test/")
+            #expect(try await lab.curl("http://www.test/a?b", "-w%{redirect_url}") == "https://safe.test/a?b")
+            #expect(try await lab.curl("http://site.test/", "-i").contains("Set-Cookie: stellar_"))
+            #expect(try await lab.curl("http://safe.test/.well-known/acme-challenge/own", "-L").hasSuffix(" 200"))
+
+            #expect(try await lab.curl("http://staff.test/") == " 401")
+            let opaque = try await lab.curl("http://staff.test/", "--request-target", "x:http://staff.test/")
+            #expect(opaque.hasSuffix(" 400"))
+            for name in ["X-Real-IP", "CF-Connecting-IP", "X_Forwarded_For", "Remote-User", "Remote_User", "Role"] {
+                let host = name.hasPrefix("R") ? "staff" : "site"
+                let seen = try await lab.curl("http://\(host).test/headers", "-HToken:1", "-H\(name):forged")
+                #expect(seen.contains("X-Real-Ip:[127.0.0.1]"))
+                #expect(!seen.contains("forged") && !seen.contains("Role"), "\(seen)")
+                #expect(seen.contains("Remote-User:[ann]") == (host == "staff"))
+            }
+            let trusted = try await lab.curl("http://site.test/headers", "-HX-Real-IP:cdn", "--interface", "127.0.0.9")
+            #expect(trusted.contains("X-Real-Ip:[cdn]"))
+
+            let script = """
+                import http.client
+                connection = http.client.HTTPConnection('127.0.0.1', timeout=60)
+                connection.request('GET', '/quiet', headers={'Host': 'site.test', 'Accept-Encoding': 'gzip'})
+                print(connection.getresponse().status)
+                """
+            #expect(try await lab.node.inside("/usr/bin/python3", "-c", script).output.hasPrefix("200"))
+
+            _ = try await lab.node.run("stop", "site")
+            try await lab.waitFor("http://site.test/", status: 503)
+            #expect(try await lab.curl("http://site.test/") == "\(page) 503")
+            try await lab.waitFor("http://staff.test/", status: 503)
+        }
+    }
+
     @Test func onlyAllowedNetworksAreServed() async throws {
         let (proxy, stranger, office) = ("127.0.0.9", "203.0.113.7", "198.51.100.7")
         try await withLab(flags: ["--proxy-trusted-range", "\(proxy)/32"]) { lab in

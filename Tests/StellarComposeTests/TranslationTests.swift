@@ -53,6 +53,11 @@ struct TranslationTests {
             "shm_size: 64MB, mem_limit: 1.5g, cpus: 0.5",
             #""shm_size": "64MiB", "resources": {"memory": "1536MiB", "cpu": 0.5}"#
         ),
+        ("mem_reservation: 64m", #""reservations": {"memory": "64MiB"}"#),
+        (
+            "deploy: {resources: {reservations: {cpus: '0.0001', memory: 20M}}}",
+            #""reservations": {"cpu": "10m", "memory": "20MiB"}"#
+        ),
         ("deploy: {resources: {limits: {cpus: '0', memory: '0'}}}", #""init": false"#),
         (
             "read_only: yes, tty: 'true', cap_drop: [ALL]",

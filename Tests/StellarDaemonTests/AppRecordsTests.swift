@@ -151,6 +151,19 @@ struct AppRecordsTests {
         #expect(cache.undecodable.isEmpty && cache.apps["demo"] == desired("2"))
     }
 
+    @Test func overcommittedLimitsCauseAWarning() {
+        let own = desired("1") { $0.resources.memory = 600 << 20 }
+        var other = own
+        other.app.name = "other"
+        func warnings(_ apps: [DesiredApp]) -> [String] {
+            own.overcommitWarnings(among: apps) { _ in NodeCapacity(platform: "", cpuMillis: 1000, memory: 1 << 30) }
+        }
+        #expect(warnings([own]).isEmpty)
+        #expect(warnings([own, other]).count == 1)
+        other.app.services[0].job = JobPolicy()
+        #expect(warnings([own, other]).isEmpty)
+    }
+
     @Test func nodeLoadExcludesTheAppBeingPlaced() {
         let apps = [desired("1") { $0.resources.memory = 100 << 20 }]
         #expect(apps.load(without: nil)["n1"] != nil && apps.load(without: "demo").isEmpty)

@@ -187,7 +187,7 @@ struct HealingStepTests {
     }
 
     @Test func fullNodeDoesNotBlockGlobalServiceOnOtherNodes() {
-        let global = app { ($0.isGlobal, $0.resources) = (true, Resources(memory: 1 << 30)) }
+        let global = app { ($0.isGlobal, $0.reservations) = (true, Reservations(memory: 1 << 30)) }
         let nodes = ["a", "b", "c", "full", "new"].map { name in
             Node(
                 id: name,

@@ -1,5 +1,6 @@
 import FoundationEssentials
 import StellarCore
+import StellarNet
 import StellarRPC
 import StellarTestKit
 import Testing
@@ -21,6 +22,61 @@ struct HostCertificateTests {
         return ProxyRoutes([
             DesiredApp(app: App(name: "a", services: [service]), assignment: assignment, createdAt: 1)
         ])
+    }
+
+    @Test func splitDNSNeedsNATAndProofOfTheName() throws {
+        var settings = NodeProxy.Settings(
+            httpPort: 80,
+            httpsPort: 443,
+            trustedProxies: [],
+            authority: ACMEAuthority(),
+            probeLimit: .zero
+        )
+        var served = routes(["shop.org", "api.github.com", "own.org", "*.blog.org"])
+        served.use(added: ["own.org": "/own.pem"])
+        let split = try #require(SplitDNS(localAddresses: ["2001:db8::7", "192.168.0.7"], settings: settings))
+        let node = IPv4Address(192, 168, 0, 7)
+        let expected: [String: Zone.ProxiedHost] = [
+            "shop.org": .init(address: node), "ada.blog.org": .init(address: node),
+            "own.org": .init(address: node, app: "a"),
+        ]
+        #expect(
+            split.hosts(in: served, issued: ["shop.org", "ada.blog.org", "removed.org"], atRouters: []) == expected
+        )
+        #expect(SplitDNS.namesToResolve(in: served) == ["own.org"])
+        let proven = split.hosts(in: served, issued: [], atRouters: ["own.org", "removed.org"])
+        #expect(proven == ["own.org": Zone.ProxiedHost(address: node)])
+        #expect(SplitDNS(localAddresses: ["10.0.0.7", "203.0.113.7"], settings: settings) == nil)
+        settings.trustedProxies = ["10.0.0.0/8"]
+        #expect(SplitDNS(localAddresses: ["10.0.0.7"], settings: settings) == nil)
+    }
+
+    @Test func onlyValidCertificatesCountAsIssued() async throws {
+        try await TemporaryDirectory.with { folder in
+            for name in ["a.org", "empty.org"] { try Disk.makeDirectory("\(folder)/\(name)") }
+            let certificate = try CertificateAuthority.make(name: "a.org").certificate
+            try TemporaryDirectory.write(certificate.utf8, to: "\(folder)/a.org/a.org.crt")
+            var names = IssuedNames()
+            let valid = names.read(in: folder, now: 1)
+            let expired = names.read(in: folder, now: .max)
+            #expect(valid == ["a.org"] && expired.isEmpty)
+        }
+    }
+
+    @Test func publicDNSProvesANameThatPointsToANodesRouter() async {
+        let records: [String: Set<String>] = [
+            "home.org": ["203.0.113.7"], "direct.org": ["203.0.113.8"], "moved.org": ["198.51.100.1"],
+        ]
+        let found = await SplitDNS.namesAtRouters(
+            among: ["home.org", "direct.org", "moved.org", "slow.org", "unknown.org"],
+            nodes: [
+                NodeAddresses(local: ["192.168.0.7"], public: ["203.0.113.7"], apiPort: 9000),
+                NodeAddresses(local: ["203.0.113.8"], public: ["203.0.113.8"], apiPort: 9000),
+            ],
+            previous: ["moved.org", "slow.org"],
+            resolve: { records[$0] ?? [] }
+        )
+        #expect(found == ["home.org", "slow.org"])
     }
 
     private func failure(_ host: String, at time: Double, _ reason: String) -> String {
@@ -46,6 +102,25 @@ struct HostCertificateTests {
             // The log was rotated.
             try TemporaryDirectory.write(failure("next.org", at: 4, "why").utf8, to: path)
             #expect(log.news().map(\.error) == ["why"])
+        }
+    }
+
+    @Test(arguments: [#""error":"10.0.0.9 refused""#, #""problem":{"detail":"10.0.0.9 refused"}"#])
+    func failedChallengeExplainsTheOrder(field: String) async throws {
+        try await TemporaryDirectory.with { folder in
+            try Disk.makeDirectory("\(folder)/logs")
+            let challenge = #"{"level":"error","ts":1,"msg":"challenge failed","identifier":"a.org",\#(field)}"#
+            func problem(_ error: String, at time: Double) throws -> String {
+                let log = challenge + "\n" + failure("a.org", at: time, error)
+                try TemporaryDirectory.write(log.utf8, to: "\(folder)/logs/caddy.log")
+                return HostCertificate.problem(routes(["a.org"]), in: folder) ?? ""
+            }
+            let first = try problem("[a.org] solving challenges: a.org: no solvers available", at: 2)
+            #expect(first.contains("10.0.0.9 refused") && !first.contains("solvers"))
+            let limited = try problem("rateLimited", at: 900)
+            #expect(limited.contains("10.0.0.9 refused") && limited.contains("rateLimited"))
+            let unrelated = try problem("timeout", at: 9000)
+            #expect(unrelated == "a.org has no certificate: timeout")
         }
     }
 

@@ -207,7 +207,8 @@ import Testing
                 try await source.send(id, to: .unknown("n2"), token: token(1), isFinal: false) { _ in }
             }
             let failure = VolumeTransfer.failure(of: "\(id)", to: "n2", try #require(refusal))
-            #expect(VolumeTransfer.isLackOfRoom(failure.message, on: "n2") && failure.message.contains("it needs"))
+            #expect(VolumeTransfer.isLackOfRoom(failure, on: "n2") && failure.message.contains("it needs"))
+            #expect(!VolumeTransfer.isLackOfRoom(StellarError(failure.code, failure.message), on: "n2"))
             #expect(try VolumeFolders.names(in: target.folders.stage(id, token: token(1))).isEmpty)
 
             // An archive of unknown size, whose sender stalls.

@@ -22,6 +22,18 @@ struct ImageRetentionTests {
         return Set(retention.expired(unused).map { "\($0.path):\($0.tag ?? "")" })
     }
 
+    @Test func aTagProtectsItsImageOnlyUntilItIsDeployed() throws {
+        let tag = try #require(ImageReference("shop.pushed.stellar/web:1"))
+        let digest = "sha256:" + String(repeating: "a", count: 64)
+        let image = tag.pinned(to: digest)
+        let tags = [tag: PushedImage(digest: digest, time: 100, isRestricted: false)]
+        #expect(ImageRetention.undeployed(tags, deployed: [:], now: Self.day) == [image])
+        #expect(ImageRetention.undeployed(tags, deployed: [image.description: 100], now: 101).isEmpty)
+        // An old version that was pushed again.
+        #expect(ImageRetention.undeployed(tags, deployed: [image.description: 50], now: 101) == [image])
+        #expect(ImageRetention.undeployed(tags, deployed: [image.description: 50], now: Self.day).isEmpty)
+    }
+
     @Test func unusedImagesAreRemovedByCountAgeAndDiskPressure() throws {
         let images = [
             ("r.test/a:1", 0), ("r.test/a:2", 0), ("r.test/a:3", 0), ("r.test/a:4", 600), ("r.test/b:1", 8 * Self.day),

@@ -96,6 +96,21 @@ import Testing
         #expect(ProxyRoutes.placeWithTwoSettings(of: app([("x.test", guarded), ("x.test", guarded)]).app) == nil)
     }
 
+    @Test func aLoginGateFollowsOnlyItsOwnAppsService() {
+        let gate = Endpoint.HTTP.ForwardAuth(service: "login", port: 81, path: "/verify")
+        var gated = app([("x.test", http { $0.forwardAuth = gate })])
+        let file = ProxyTable.file(ofRoute: ProxyRoutes.Place(host: "x.test").key(of: gate))
+        let replicas = [Replica(address: IPv4Address(172, 16, 0, 2))]
+        var routes = ProxyRoutes([gated], replicas: ["other.login": replicas])
+        #expect(routes.files[file] == [])
+        #expect(routes.files["x.test"] == nil)
+        let files = routes.update(["a.login"]) { $0.contains("a.login") ? ["a.login": replicas] : [:] }
+        #expect(files[file]?.map(\.description) == ["172.16.0.2:81"])
+        #expect(ProxyRoutes.unusableGate(of: gated.app) == "login")
+        gated.app.services.append(Service(name: "login", image: "i"))
+        #expect(ProxyRoutes.unusableGate(of: gated.app) == nil)
+    }
+
     @Test func replicaChangeUpdatesOnlyItsRoutes() {
         let apps = (0..<100).map { app("app\($0)", ["h\($0).test"], since: 1) }
         let replicas = ["app7.web": [Replica(address: IPv4Address(172, 16, 0, 2))]]

@@ -40,6 +40,20 @@ import Testing
         }
     }
 
+    @Test func stoppingAGlobalServiceIsExplained() async throws {
+        try await FakeNodes.with { nodes in
+            let apps = try nodes["n1"].apps
+            var global = App.sample("demo", [.sample("agent")])
+            global.services[0].isGlobal = true
+            try await apps.create(global) { _ in }
+            var message = ""
+            do { try await apps.commands.run(.stop("demo")) { _ in } } catch {
+                message = StellarError(of: error).message
+            }
+            #expect(message.contains("demo.agent, which is a global service"))
+        }
+    }
+
     /// An app file without a number says nothing about how many replicas there are.
     @Test func stoppedAppKeepsItsScaleThroughADeploy() async throws {
         try await FakeNodes.with { nodes in

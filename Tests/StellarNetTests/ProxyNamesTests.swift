@@ -61,7 +61,7 @@ import Testing
         }
         #expect(try Set(targets("token.web.test.challenge.route")) == Set(all))
         // A route of the configuration, which no client can name.
-        #expect(try targets("0a.path") == Self.table["=0a"] && targets("0b.path") == [Self.unknown])
+        #expect(try targets("0a.path") == Self.table["=0a"] && targets("0b.path") == [Self.unavailable])
         // Routes with TLS replicas cannot use the built-in pages, which are plain HTTP.
         #expect(try targets("0a.tls.path") == Self.table["=0a"] && targets("0b.tls.path").isEmpty)
         #expect(try targets("=0a.http.route").isEmpty && targets("x.=0a.challenge.route").isEmpty)

@@ -55,6 +55,21 @@ import Testing
         #expect(records.count == 61 && records.allSatisfy { $0.text.count == LogSplitter.maximumText && !$0.isEnd })
     }
 
+    /// The new content is shorter than, as long as, or longer than the old content.
+    @Test(arguments: [1, 5, 9]) func followingContinuesAfterTruncation(count: Int) async throws {
+        try await TemporaryDirectory.with { directory in
+            let path = "\(directory)/log"
+            var log = LogFile(path, maximumBytes: 500, maximumFiles: 1)
+            var reader = LogReader(path)
+            for number in 1...5 { log.append(Self.line(number, "old \(number)")) }
+            _ = reader.next()
+            #expect(truncate(path, 0) == 0)
+            for number in 1...count { log.append(Self.line(10 + number, "new \(number)")) }
+            let texts = Self.texts(reader.next())
+            #expect(texts == (1...count).map { "new \($0)" })
+        }
+    }
+
     @Test func logIsBoundedAndReadAcrossRotations() async throws {
         try await TemporaryDirectory.with { directory in
             let path = "\(directory)/log"

@@ -16,15 +16,15 @@ unit="bubblewrap curl iproute2 openssl procps python3 restic rsync tzdata zstd"
 run="bubblewrap ca-certificates containerd containernetworking-plugins iproute2 iptables libyaml-0-2 nftables openssh-client procps restic rsync runc tini tzdata zstd"
 demo="busybox-static caddy curl dnsutils docker-registry redis-server redis-tools"
 package="binutils dpkg-dev python3"
-servers="$demo apt-utils dnsmasq-base iproute2 jq mmdebstrap nginx openssh-client openssl pebble procps python3 runc skopeo"
-test="$servers $package buildah chromium chromium-driver e2fsprogs fish golang-github-hashicorp-memberlist-dev golang-go golang-golang-x-net-dev gunicorn jq knot knot-dnsutils ldnsutils libnss3-tools lintian musl-tools
+servers="$demo apt-utils dnsmasq-base e2fsprogs iproute2 jq mmdebstrap nginx openssh-client openssl pebble procps python3 runc skopeo"
+test="$servers $package buildah chromium chromium-driver fish golang-github-hashicorp-memberlist-dev golang-go golang-golang-x-net-dev gunicorn jq knot knot-dnsutils ldnsutils libnss3-tools lintian musl-tools
     libprotobuf-dev protobuf-compiler protobuf-compiler-grpc nghttp2-client nginx openssh-client openssh-server openssl pebble postgresql prometheus python3 python3-croniter python3-flask python3-grpcio python3-grpc-tools python3-jsonschema python3-pip python3-pkg-resources python3-protobuf python3-psycopg2 serf sqlite3 systemd
-    wireguard-go wireguard-tools zsh zstd"
+    lego rsyslog wireguard-go wireguard-tools zsh zstd"
 vm="apt-utils buildah busybox-static curl e2fsprogs mmdebstrap nftables openssh-client openssl python3 qemu-system-x86 qemu-utils
     redis-server redis-tools"
 bench="$test dnsperf iperf3 unbound wrk xfsprogs"
 # Packages that Debian starts as services.
-services="caddy docker-registry knot nginx postgresql prometheus redis-server serf unbound"
+services="caddy docker-registry knot nginx postgresql prometheus redis-server rsyslog serf unbound"
 
 fail() { echo "packages: $*" >&2; exit 1; }
 

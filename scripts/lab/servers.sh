@@ -10,6 +10,7 @@
 #   router COMMAND... runs a command in the router's network namespace, such as `ip link set server2 down`
 #   cut N             cuts the power of server N, by killing all its processes
 #   boot N            starts or restarts server N, and waits for ssh
+#   shrink N MEMORY DISK  restarts server N with this much memory and disk space, in MiB. It works once for each server.
 #   destroy N         removes server N and its disk
 #   new-laptop        replaces the laptop with a bare one, which has the same SSH key and SERVERS_DIR/work
 #   down              removes everything except the cached image
@@ -172,6 +173,28 @@ power_on_server() {
         cloud) power_on "server$1" "cloud$1:lan" "10.0.0.$((6 + $1))" ;;
         *) power_on "server$1" "$(place "$1"):lan" "192.168.0.$((6 + $1))" ;;
     esac
+    [ -e "$dir/server$1/memory" ] || return 0
+    local bytes
+    bytes=$(< "$dir/server$1/memory")
+    runc update --memory "$bytes" --memory-swap "$bytes" "server$1"
+    console "$1" mount --bind /etc/meminfo /proc/meminfo
+}
+
+# shrink N MEMORY DISK. A cgroup limit does not show in /proc/meminfo, so the server gets a copy with constant values.
+shrink() {
+    local server=$dir/server$1
+    [[ ${*:2} =~ ^[1-9][0-9]*\ [1-9][0-9]*$ ]] || fail "give the memory and the disk size in MiB, as in: shrink 1 1024 4096"
+    [ ! -e "$server/disk" ] || fail "server$1 has already been shrunk"
+    power_off "server$1"
+    echo $(($2 << 20)) > "$server/memory"
+    printf '%s: %s kB\n' MemTotal $(($2 << 10)) MemFree $(($2 << 9)) MemAvailable $(($2 << 9)) Buffers 0 Cached 0 \
+        > "$server/root/etc/meminfo"
+    # systemd mounts a new /proc for the daemon.
+    install -D -m 644 <(printf '[Service]\nBindReadOnlyPaths=/etc/meminfo:/proc/meminfo\n') \
+        "$server/root/etc/systemd/system/stellar.service.d/meminfo.conf"
+    quietly mkfs.ext4 -d "$server/root" "$server/disk" "$3M"
+    mount -o loop "$server/disk" "$server/root"
+    "$0" boot "$1"
 }
 
 # power_off NAME. Deleting the container also removes the cgroups of the containers inside it.
@@ -222,6 +245,7 @@ create_laptop() {
 
 destroy() {
     power_off "$1"
+    ! mountpoint -q "$dir/$1/root" || umount --lazy "$dir/$1/root"
     rm -rf --one-file-system "${dir:?}/$1"
 }
 
@@ -260,7 +284,7 @@ down() {
     [ -e "$dir" ] || return 0
     echo "servers: removing the servers, the laptop and $dir/work"
     remove_gateways
-    for machine in "$dir"/{server*,laptop,router}; do [ ! -d "$machine" ] || power_off "${machine##*/}"; done
+    for machine in "$dir"/{server*,laptop,router}; do [ ! -d "$machine" ] || destroy "${machine##*/}"; done
     # The hidden marker goes last, so that an interrupted run can be repeated.
     rm -rf --one-file-system "$dir"/* "/run/$lab-runc" "$dir"
 }
@@ -270,7 +294,7 @@ down() {
     fail "$dir exists and is not a lab; set SERVERS_DIR to a path that does not exist yet"
 command=${1:-}
 shift || true
-case $command in cut | boot | destroy | console) [ -d "$dir/server${1:-}" ] || fail "there is no server${1:-}; give the number of a server, as in: $command 1" ;; esac
+case $command in cut | boot | shrink | destroy | console) [ -d "$dir/server${1:-}" ] || fail "there is no server${1:-}; give the number of a server, as in: $command 1" ;; esac
 case $command in
     up) up "${@:-2}" ;;
     console) console "$@" ;;
@@ -289,6 +313,7 @@ case $command in
         # The laptop may have no way to reach a site.
         if [[ $(place "$1") == site* ]]; then eventually console "$1" systemctl is-active ssh; else wait_for_ssh "$1"; fi
         ;;
+    shrink) shrink "$@" ;;
     destroy) destroy "server$1" ;;
     new-laptop)
         destroy laptop

@@ -85,6 +85,17 @@ volumes: {data: {}}
 END
 }
 
+# write_tutorial: writes the tutorial's project to $work. It needs `push debian:12-slim postgres:17`.
+write_tutorial() {
+    local file
+    for file in app.py Dockerfile compose.yaml; do
+        awk -v title="title=\"$file\"" 'inside && /^```/ {exit} inside; $2 == title {inside = 1}' \
+            "$checkout/Docs/GettingStarted.md" > "$work/$file"
+    done
+    # The laptop has no internet access, so the base image already has the packages.
+    sed -i "/^RUN apt-get /d" "$work/Dockerfile"
+}
+
 enable_ufw() { quietly on "$1" 'apt-get update && apt-get install -y --no-install-recommends ufw && ufw allow 22 && ufw --force enable'; }
 
 deploys_behind_ufw() {

@@ -90,7 +90,7 @@ expect "an app in code" 0 '{
                 "delay": "1s",
                 "max_delay": "1m0s"
             },
-            "resources": {
+            "reservations": {
                 "cpu": "500m",
                 "memory": 1073741824
             }

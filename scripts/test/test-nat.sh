@@ -189,8 +189,17 @@ deploys_from_a_new_runner() {
     serves_version 4 2 web
 }
 
+calls_its_own_host_name_without_hairpin_nat() {
+    local nft=(nsenter "--net=/run/netns/${SERVERS_DIR##*/}-cloud1" nft)
+    "${nft[@]}" 'table ip hairpin { chain block { type filter hook prerouting priority raw; iifname lan ip daddr 203.0.113.7 drop; }; }'
+    # This busybox cannot verify certificates, so check for the proxy's redirect to HTTPS.
+    eventually has https://web.example.com sctl exec shop.db -- sh -c 'timeout 10 wget -S -O - http://web.example.com 2>&1; true'
+    "${nft[@]}" delete table ip hairpin
+}
+
 replace() {
-    steps sets_up_a_server_behind_nat deploys_from_ci adds_two_servers_at_another_provider keeps_the_only_server_in_dns \
+    steps sets_up_a_server_behind_nat deploys_from_ci calls_its_own_host_name_without_hairpin_nat
+    steps adds_two_servers_at_another_provider keeps_the_only_server_in_dns \
         removes_the_first_server upgrades_without_the_first_server deploys_from_ci_again deploys_from_a_new_runner never_crashed
 }
 

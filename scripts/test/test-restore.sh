@@ -25,8 +25,6 @@ guestbook() { laptop curl -fsS -m 30 --connect-to "::server$1:" https://guestboo
 sign() { guestbook "$1" -d "name=$2" > /dev/null && echo "$2" >> "$SERVERS_DIR/acknowledged"; }
 has_every_guest() { guestbook "$1" | sed 's/^Guests: //; s/, /\n/g' | sort | diff <(sort "$SERVERS_DIR/acknowledged") -; }
 
-tutorial_file() { awk -v title="title=\"$1\"" 'inside && /^```/ {exit} inside; $2 == title {inside = 1}' "$checkout/Docs/GettingStarted.md"; }
-
 starts_the_storage() { start_s3 5; }
 
 runs_the_tutorials_app() {
@@ -34,9 +32,7 @@ runs_the_tutorials_app() {
     install_sctl buildah
     sctl cluster init root@server1 --name node-0
     for number in 1 2; do sctl node add root@server$((number + 1)) --name node-$number; done
-    for file in app.py Dockerfile compose.yaml; do tutorial_file $file > "$work/$file"; done
-    # The laptop has no internet access, so the base image already has the packages.
-    sed -i "/^RUN apt-get /d" "$work/Dockerfile"
+    write_tutorial
     sctl volumes create guestbook.data --node node-1
     sctl deploy
     for number in 1 2 3; do

@@ -40,7 +40,7 @@ EXAMPLES = r"ExampleProgramTests/"
 NEWEST = INTEGRATION + r"(Proxy\w*|CertificateOrder|NewestPrograms|Compatibility|Docker\w+|BuiltCode)Tests/|\.(ProxyConfiguration|ComposeOracle)Tests/"
 # The suites of the plan `long`. With them, `make test` would take over 90 minutes on two slow cores.
 SOAK = (
-    INTEGRATION + r"(\w*Fault|HealingOnNodes|Shop|Tutorial|ProxyProtocol|ManyCommands|Outage|Crash|StreamInterruption|WordPress)Tests/|"
+    INTEGRATION + r"(\w*Fault|HealingOnNodes|Recipe|Shop|Tutorial|ProxyProtocol|ManyCommands|Outage|Crash|StreamInterruption|WordPress)Tests/|"
     + SIMULATIONS + r"(DaemonSeed|\w*Scenario)Tests/"
 )
 # Only `long` repeats these with the newest programs.

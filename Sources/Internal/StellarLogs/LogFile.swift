@@ -51,6 +51,8 @@ package struct LogFile: ~Copyable {
     private mutating func write(_ bytes: [UInt8]) -> Bool {
         if descriptor < 0 { open() }
         while descriptor >= 0 {
+            // Another program may have truncated the file.
+            size = max(0, Int(lseek(descriptor, 0, SEEK_END)))
             var written = 0
             while written < bytes.count {
                 let count = bytes.withUnsafeBytes { bytes in

@@ -6,10 +6,14 @@ package struct LogReader: ~Copyable {
     private static let chunk = 64 << 10
     /// How many times to list the files again if the writer has just rotated them.
     private static let maximumTries = 8
+    /// Enough for the timestamp of a file's first record.
+    private static let headBytes = 64
 
     private let path: String
     private var descriptor: Int32 = -1
     private var file: ino_t = 0
+    /// The first bytes of the open file.
+    private var head: [UInt8] = []
     /// The start of an incomplete line.
     private var rest: [UInt8] = []
     /// Whether reading began in the middle of a line.
@@ -55,6 +59,7 @@ package struct LogReader: ~Copyable {
     package mutating func next() -> [LogRecord] {
         while true {
             guard end?.file != 0, descriptor >= 0 || advance() else { return [] }
+            recoverFromTruncation()
             let room = room ?? Self.chunk
             guard room > 0 else { return [] }
             var buffer = [UInt8](repeating: 0, count: min(room, Self.chunk))
@@ -68,6 +73,22 @@ package struct LogReader: ~Copyable {
                 return []
             }
         }
+    }
+
+    /// Moves back if the open file was truncated. Its size alone does not show that, because it may have grown again.
+    private mutating func recoverFromTruncation() {
+        var current = [UInt8](repeating: 0, count: Self.headBytes)
+        let count = pread(descriptor, &current, Self.headBytes, 0)
+        var status = stat()
+        guard count >= 0, fstat(descriptor, &status) == 0 else { return }
+        current.removeLast(Self.headBytes - count)
+        let wasEmptied = zip(head, current).contains { $0 != $1 }
+        head = current
+        guard wasEmptied || status.st_size < lseek(descriptor, 0, SEEK_CUR) else { return }
+        // If only the end was removed, as the writer does on a full disk, do not repeat the earlier lines.
+        lseek(descriptor, wasEmptied ? 0 : status.st_size, SEEK_SET)
+        rest = []
+        isCut = false
     }
 
     private mutating func take(_ bytes: ArraySlice<UInt8>) -> [LogRecord] {
@@ -140,6 +161,7 @@ package struct LogReader: ~Copyable {
         lseek(opened, off_t(offset), SEEK_SET)
         // A nonzero offset is treated as the middle of a line.
         (descriptor, file, rest, isCut) = (opened, wanted.number, [], offset > 0)
+        head = []
         return true
     }
 }

@@ -41,8 +41,9 @@ package struct CurlAlertTransport: AlertTransport {
 }
 
 extension AlertReceiver {
-    /// Longer lists are cut, because ntfy turns a message of over 4 KiB into an attachment.
-    private static let maximumLines = 15
+    /// Longer lists are cut. Discord rejects a message of over 2,000 characters, including the closing lines.
+    /// Telegram and ntfy allow twice as much.
+    private static let maximumListBytes = 1650
 
     /// The request that tells this receiver about `changes`.
     ///
@@ -66,6 +67,15 @@ extension AlertReceiver {
             // Slack reads <…> as a link or a mention.
             let escaped = text.replacing("&", with: "&amp;").replacing("<", with: "&lt;").replacing(">", with: "&gt;")
             return post(json: .dictionary([("text", .text(escaped))]))
+        case .discord:
+            // A code block turns off Markdown and link previews.
+            let block = "```\n" + text.replacing("`", with: "'") + "\n```"
+            let noMentions = JSONNode.dictionary([("parse", .list([]))])
+            return post(json: .dictionary([("content", .text(block)), ("allowed_mentions", noMentions)]))
+        case .telegram:
+            // The URL names the chat.
+            let noPreview = JSONNode.dictionary([("is_disabled", .flag(true))])
+            return post(json: .dictionary([("text", .text(text)), ("link_preview_options", noPreview)]))
         case .ntfy:
             let isUrgent = changes.firing.contains { $0.severity == .critical }
             let headers = [
@@ -81,7 +91,14 @@ extension AlertReceiver {
         let lines =
             changes.firing.map { "\($0.severity.rawValue.uppercased()): \($0.summary) See: \($0.hint)" }
             + changes.resolved.map { "RESOLVED (was: \($0.summary))" }
-        let rest = lines.count > maximumLines ? ["…and \(lines.count - maximumLines) more. See: sctl alerts list"] : []
-        return (lines.prefix(maximumLines) + rest + ["Sent by \(node)."]).joined(separator: "\n")
+        var shown: [String] = []
+        var room = maximumListBytes
+        for line in lines {
+            guard shown.isEmpty || line.utf8.count <= room else { break }
+            shown.append(String(decoding: line.utf8.prefix(room), as: UTF8.self))
+            room -= line.utf8.count + 1
+        }
+        let rest = lines.count > shown.count ? ["…and \(lines.count - shown.count) more. See: sctl alerts list"] : []
+        return (shown + rest + ["Sent by \(node)."]).joined(separator: "\n")
     }
 }

@@ -29,10 +29,18 @@ package struct AlertReceivers: Sendable {
                 "any node may send alerts, so use an address that all nodes can reach, not \(host)"
             )
         }
-        let detected: AlertReceiver.Format =
-            host == "hooks.slack.com" ? .slack : host.hasPrefix("ntfy.") ? .ntfy : .json
+        let detected = Self.defaultFormat(of: url, host: host)
         guard let format = format.isEmpty ? detected : AlertReceiver.Format(rawValue: format) else {
-            throw StellarError(.invalidArgument, "unknown format; use json, slack, ntfy or heartbeat")
+            throw StellarError(
+                .invalidArgument,
+                "unknown format; use json, slack, discord, telegram, ntfy or heartbeat"
+            )
+        }
+        guard format != .telegram || url.lowercased().contains("/sendmessage?") && url.contains("chat_id=") else {
+            throw StellarError(
+                .invalidArgument,
+                "invalid Telegram URL; use 'https://api.telegram.org/botTOKEN/sendMessage?chat_id=ID'"
+            )
         }
         let existing = store.rows(in: Tables.alertReceivers)
         let names = (1...Self.maximumCount).map { $0 == 1 ? host : "\(host)_\($0)" }
@@ -43,6 +51,17 @@ package struct AlertReceivers: Sendable {
         let receiver = AlertReceiver(url: url, format: format)
         try await store.write((name == free ? cleanup(of: name) : []) + [Tables.alertReceivers.put(receiver, at: name)])
         return message(for: receiver, named: name)
+    }
+
+    private static func defaultFormat(of url: String, host: String) -> AlertReceiver.Format {
+        switch host {
+        case "hooks.slack.com": .slack
+        // Each Discord webhook also has a Slack-compatible URL.
+        case "discord.com", "ptb.discord.com", "canary.discord.com", "discordapp.com":
+            url.hasSuffix("/slack") ? .slack : .discord
+        case "api.telegram.org": .telegram
+        default: host.hasPrefix("ntfy.") ? .ntfy : .json
+        }
     }
 
     package func delete(_ name: String) async throws {

@@ -1,5 +1,6 @@
 package import Logging
 import StellarCore
+package import StellarNode
 package import StellarPeers
 package import StellarProxy
 package import StellarState
@@ -10,12 +11,17 @@ import StellarSystem
 package actor ClusterMonitor {
     /// How often the disk is measured and the certificate files are read.
     private static let slowInterval = Duration.seconds(60)
+    /// These two limits keep a node's record of certificate errors to about 10 KB.
+    private static let maximumCertificateErrors = 20
+    private static let maximumErrorBytes = 500
 
     package nonisolated let meter: NodeMeter
     package nonisolated let receivers: AlertReceivers
     private let cluster: ClusterOperations
     private let cache: LiveAppCache
     private let proxy: NodeProxy
+    private let events: EventLog
+    private var nodeEvents = NodeEvents()
     private var certificates: (periods: [String: ClosedRange<Int64>], validUntil: ContinuousClock.Instant)?
     /// Set only while this node is running out of disk space.
     private var freeDiskPercent: Int?
@@ -25,12 +31,14 @@ package actor ClusterMonitor {
         cache: LiveAppCache,
         proxy: NodeProxy,
         meter: NodeMeter,
+        events: EventLog,
         transport: any AlertTransport
     ) {
         self.cluster = cluster
         self.cache = cache
         self.proxy = proxy
         self.meter = meter
+        self.events = events
         receivers = AlertReceivers(store: cluster.store, transport: transport)
     }
 
@@ -48,6 +56,43 @@ package actor ClusterMonitor {
         return snapshot
     }
 
+    private nonisolated func watchNodes(logger: Logger) async {
+        events.add(CallLog.subject, "node \(cluster.own.id) started")
+        let controller = Controller(failure: "cannot record node events", clock: cluster.clock, logger: logger)
+        await controller.run(on: [cluster.gossip.changes()]) { await self.recordNodeEvents() }
+    }
+
+    private func recordNodeEvents() async {
+        let members = await cluster.nodes()
+        let isReporter = AlertSender.isSender(among: members, store: cluster.store)
+        for text in nodeEvents.update(members, isReporter: isReporter) { events.add(CallLog.subject, text) }
+    }
+
+    private nonisolated func watchCertificates(logger: Logger) async {
+        let controller = Controller(
+            failure: "cannot report certificate errors",
+            interval: Self.slowInterval,
+            clock: cluster.clock,
+            logger: logger
+        )
+        await controller.run(waitsFirst: true) { try await self.reportCertificateErrors() }
+    }
+
+    /// Publishes this node's failed orders, because another node may send the alerts.
+    private func reportCertificateErrors() async throws {
+        let hosts = await proxy.routes.publicHosts
+        let missing = await proxy.listCertificates().filter { $0.file == nil && hosts.contains($0.host) }
+        let earlier = cluster.store.get(cluster.own.id, from: Tables.certificateErrors) ?? [:]
+        var errors: [String: String] = [:]
+        for certificate in missing where errors.count < Self.maximumCertificateErrors {
+            // Only the end of Caddy's log is read, so an error can disappear from it while the problem remains.
+            guard let reason = certificate.problem ?? earlier[certificate.host] else { continue }
+            errors[certificate.host] = String(decoding: reason.utf8.prefix(Self.maximumErrorBytes), as: UTF8.self)
+        }
+        guard errors != earlier else { return }
+        try await cluster.store.update(cluster.own.id, in: Tables.certificateErrors, to: errors.isEmpty ? nil : errors)
+    }
+
     private func certificatePeriods() async -> [String: ClosedRange<Int64>] {
         if let certificates, cluster.clock.now < certificates.validUntil { return certificates.periods }
         var periods: [String: ClosedRange<Int64>] = [:]
@@ -59,7 +104,7 @@ package actor ClusterMonitor {
     /// Runs until the task is cancelled.
     ///
     /// - Parameter directories: The directories whose file systems are watched for low disk space.
-    package nonisolated func run(watching directories: [String], logger: Logger) async {
+    package nonisolated func run(watching directories: [String], images: ImageKeeper, logger: Logger) async {
         let store = cluster.store
         let sender = AlertSender(store: store, transport: receivers.transport, clock: cluster.clock)
         let alerts = Controller(failure: "cannot send alerts", clock: cluster.clock, logger: logger)
@@ -70,8 +115,14 @@ package actor ClusterMonitor {
             logger: logger
         )
         await withDiscardingTaskGroup { group in
+            group.addTask { await self.watchNodes(logger: logger) }
+            group.addTask { await self.watchCertificates(logger: logger) }
             group.addTask { try? await self.meter.run() }
-            group.addTask { await disk.run(waitsFirst: true) { try await self.reportDiskSpace(of: directories) } }
+            group.addTask {
+                await disk.run(waitsFirst: true) {
+                    try await self.reportDiskSpace(of: directories, short: images.shortDisk)
+                }
+            }
             await alerts.run(on: [store.changes(in: Tables.alertReceivers)]) {
                 guard !store.entries(in: Tables.alertReceivers).isEmpty else { return await sender.pause() }
                 alerts.wake(after: AlertSender.interval)
@@ -85,10 +136,11 @@ package actor ClusterMonitor {
 
     /// Publishes the free disk space once it falls below 10%, until it recovers to 12%. A node with enough space writes
     /// nothing.
-    private func reportDiskSpace(of directories: [String]) async throws {
-        let disks = directories.compactMap { DiskSpace(at: $0) }.filter { $0.totalBytes > 0 }
-        guard let free = disks.map({ Int(100 * Double($0.freeBytes) / Double($0.totalBytes)) }).min() else { return }
-        freeDiskPercent = free < (freeDiskPercent == nil ? 10 : 12) ? free : nil
+    ///
+    /// - Parameter short: A disk that may be too full for the next deploy. It is reported at any percentage.
+    private func reportDiskSpace(of directories: [String], short: DiskRoom?) async throws {
+        guard let free = directories.compactMap({ DiskRoom(at: $0)?.freePercent }).min() else { return }
+        freeDiskPercent = free < (freeDiskPercent == nil ? 10 : 12) ? free : short?.freePercent
         try await cluster.store.update(cluster.own.id, in: Tables.lowDiskSpace, to: freeDiskPercent)
     }
 }

@@ -8,12 +8,14 @@ extension ClusterSnapshot {
     private static let failureLifetime = day
     /// How many seconds late a scheduled run may be.
     private static let scheduleTolerance: Int64 = 120
+    /// How long an out-of-memory kill counts as current, in seconds. Repeated kills within this time are one alert.
+    private static let killLifetime: Int64 = 3600
     private static let day: Int64 = 24 * 3600
 
     /// The cluster's current problems, the most severe first.
     package var alerts: [Alert] {
         let all =
-            nodeAlerts + diskAlerts + services.compactMap(alert) + failedDeploys.compactMap(alert)
+            nodeAlerts + diskAlerts + memoryAlerts + services.compactMap(alert) + failedDeploys.compactMap(alert)
             + jobs.compactMap(alert) + volumeAlerts + backupAlerts + certificateAlerts + receiverAlerts
         return Alert.Severity.allCases.reversed().flatMap { severity in all.filter { $0.severity == severity } }
     }
@@ -63,7 +65,7 @@ extension ClusterSnapshot {
                 subject: node.name,
                 severity: free < 3 ? .critical : .warning,
                 summary: "The disk of \(node.name) has \(free)% free space left.",
-                hint: "sctl images prune"
+                hint: "sctl cluster health --disk"
             )
         }
     }
@@ -92,6 +94,22 @@ extension ClusterSnapshot {
             hint: "sctl why \(service.name)",
             app: service.app
         )
+    }
+
+    private var memoryAlerts: [Alert] {
+        serviceNames.compactMap { name -> Alert? in
+            guard let time = outOfMemoryKills[name]?.map(\.time).max(), time > now - Self.killLifetime else {
+                return nil
+            }
+            return Alert(
+                kind: Alert.outOfMemory,
+                subject: name,
+                severity: .warning,
+                summary: "\(name) ran out of memory, and the kernel killed one of its processes.",
+                hint: "sctl why \(name)",
+                app: String(name.prefix { $0 != "." })
+            )
+        }
     }
 
     private func alert(_ deploy: FailedDeploy) -> Alert? {
@@ -172,7 +190,22 @@ extension ClusterSnapshot {
         ]
     }
 
-    private var certificateAlerts: [Alert] {
+    private var certificateAlerts: [Alert] { missingCertificateAlerts + expiringCertificateAlerts }
+
+    private var missingCertificateAlerts: [Alert] {
+        certificateErrors.sorted { $0.key < $1.key }.compactMap { host, reason in
+            guard certificates[host] == nil else { return nil }
+            return Alert(
+                kind: Alert.certificateMissing,
+                subject: host,
+                severity: .critical,
+                summary: "\(host) has no certificate: \(reason).",
+                hint: "sctl cluster health"
+            )
+        }
+    }
+
+    private var expiringCertificateAlerts: [Alert] {
         certificates.sorted { $0.key < $1.key }.compactMap { host, period in
             let (left, lifetime) = (period.upperBound - now, period.upperBound - period.lowerBound)
             // Caddy renews a certificate when a third of its lifetime is left, so renewal has been failing for a while.
@@ -215,6 +248,8 @@ extension Alert {
     /// Warning. A replica restarted 3 times in 10 minutes. Critical if no replica is ready. Clears after 5 minutes
     /// without a restart.
     static let crashLoop = "crash_loop"
+    /// Warning. The kernel killed a process of a service or job for lack of memory. Clears after an hour without a kill.
+    static let outOfMemory = "out_of_memory"
     /// Warning. A failure paused a rolling update, or a deploy was rolled back. After a rollback, clears at the next
     /// deploy or after 24 hours.
     static let deployFailed = "deploy_failed"
@@ -229,12 +264,15 @@ extension Alert {
     /// Warning. The last backup was not complete, or the nightly maintenance failed. Critical if stored data is damaged, or
     /// if no backup has completed for 36 hours.
     static let backupFailed = "backup_failed"
-    /// Warning. The file system of the data directory or of `/var/lib/containerd` has under 10% free space. Critical
-    /// under 3%.
+    /// Warning. The file system of the data directory or of `/var/lib/containerd` has under 10% free space, or too
+    /// little for a new build of the largest image in use. Critical under 3%.
     static let diskFull = "disk_full"
     /// Warning. A certificate has under 14 days left, or a sixth of its lifetime if that is shorter. Critical under 2
     /// days. Certificates from the cluster's own CA are excluded.
     static let certificateExpiring = "certificate_expiring"
+    /// Critical. A public host name has no certificate because the order failed, for example because DNS points to
+    /// another host. Names under a wildcard are excluded.
+    static let certificateMissing = "certificate_missing"
     /// Warning. The last notification could not be delivered to a receiver.
     static let deliveryFailed = "delivery_failed"
 

@@ -64,13 +64,20 @@ package struct ClusterSnapshot: Sendable {
     package var services: [ServiceState] = []
     package var jobs: [JobsJob] = []
     var failedDeploys: [FailedDeploy] = []
+    /// The record of each node, by `app.service`.
+    var outOfMemoryKills: [String: [OutOfMemoryKills]] = [:]
     package var volumes: [(report: VolumeReport, standby: StandbyPolicy?)] = []
     /// The validity period of each host name's certificate, in seconds since 1970.
     package var certificates: [String: ClosedRange<Int64>] = [:]
+    /// Why the order of a host name's first certificate failed.
+    var certificateErrors: [String: String] = [:]
     /// The receivers that did not accept their last notification.
     var failingReceivers: [String] = []
     /// nil if nightly backups are off.
     var backups: BackupStatus?
+
+    /// The names of all services and jobs, as `app.service`.
+    var serviceNames: [String] { services.map(\.name) + jobs.map(\.name) }
 }
 
 extension ClusterSnapshot {
@@ -99,7 +106,13 @@ extension ClusterSnapshot {
         let apps = cache.current.apps
         for (_, desired) in apps.sorted(by: { $0.key < $1.key }) { add(desired, up: up, store: store) }
         volumes = cache.volumeReports(nodes: members).map { ($0, apps[$0.volume.app]?.standby(of: $0.volume)) }
+        for name in up.sorted() {
+            certificateErrors.merge(store.get(name, from: Tables.certificateErrors) ?? [:]) { first, _ in first }
+        }
         backups = BackupStatus(in: store)
+        for row in store.rows(in: Tables.outOfMemoryKills) {
+            for (service, kills) in row.value { outOfMemoryKills[service, default: []].append(kills) }
+        }
         failingReceivers = store.keys(in: Tables.deliveryErrors).filter {
             store.contains($0, in: Tables.alertReceivers)
         }

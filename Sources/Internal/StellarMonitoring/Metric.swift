@@ -145,6 +145,12 @@ extension Metric {
         labels: ["app", "service"],
         help: "The number of replicas that are running and healthy."
     )
+    static let outOfMemoryKills = Metric(
+        "stellar_service_oom_kills_total",
+        .counter,
+        labels: ["app", "service"],
+        help: "Processes that the kernel killed for lack of memory, including child processes."
+    )
     static let lastJobSuccess = Metric(
         "stellar_job_last_success_timestamp_seconds",
         .gauge,

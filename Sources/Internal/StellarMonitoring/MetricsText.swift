@@ -93,6 +93,11 @@ package struct MetricsText {
         add(.desiredReplicas, desired)
         let ready = cluster.services.map { Sample(labels($0.name), Double($0.count(.ready))) }
         add(.readyReplicas, ready)
+        let kills = cluster.serviceNames.map { name -> Sample in
+            let totals = cluster.outOfMemoryKills[name, default: []].map { Double($0.total) }
+            return (labels(name), totals.reduce(0, +))
+        }
+        add(.outOfMemoryKills, kills)
         let successes = cluster.jobs.map { job in
             let run = job.runs.first { $0.state == JobRun.State.succeeded.rawValue }
             return Sample(labels(job.name), Double(run?.finishedAt.seconds ?? 0))

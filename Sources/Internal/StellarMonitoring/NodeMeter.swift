@@ -18,6 +18,7 @@ package actor NodeMeter {
     private let namespace: String
     private let clock: HostClock
     private let log: AccessLog
+    package nonisolated let outOfMemory: OutOfMemoryWatch
 
     /// The requests since the daemon started, by app.
     private var totals: [String: RequestCounts] = [:]
@@ -33,6 +34,7 @@ package actor NodeMeter {
         self.proxy = proxy
         self.namespace = namespace
         self.clock = clock
+        outOfMemory = OutOfMemoryWatch(agent: agent, namespace: namespace, clock: clock)
         log = AccessLog(directory: proxy.parts.logDirectory)
         log.skipToEnd()
     }
@@ -116,5 +118,6 @@ package actor NodeMeter {
         let crashing = crashLoops.update(statuses, now: now).map(\.description)
         // The next sample tries again.
         try? await agent.store.update(agent.node.id, in: Tables.crashLoops, to: crashing.isEmpty ? nil : crashing)
+        try? await outOfMemory.update(replicas: Array(statuses.keys))
     }
 }

@@ -2,6 +2,7 @@ import Glibc
 package import Logging
 package import StellarCore
 package import StellarNet
+import StellarPeers
 import StellarRPC
 package import StellarState
 import StellarStore
@@ -47,6 +48,8 @@ package actor NodeProxy {
     package static let period = Duration.seconds(2)
     /// How often to check whether Caddy is installed while no app uses the proxy.
     private static let unusedPeriod = Duration.seconds(30)
+    /// How often host names are looked up in public DNS for ``SplitDNS``.
+    private static let lookupPeriod = Duration.seconds(60)
 
     package nonisolated let settings: Settings
     package nonisolated let parts: ProxyProcesses
@@ -54,8 +57,11 @@ package actor NodeProxy {
     private let directory: ServiceDirectory
     private let certificates: ProxyCertificates
     private let clock: HostClock
+    private var issuedNames = IssuedNames()
     private let logger: Logger
     private let supervisor: Controller
+    /// Separate from ``supervisor``, so that a slow resolver cannot delay a restart of Caddy.
+    private let lookups: Controller
 
     private let runner: CaddyRunner
     private let inFlight: ProxyRequests
@@ -65,6 +71,8 @@ package actor NodeProxy {
     /// This node's gateway, which serves the published dashboard; nil until it listens.
     private var gateway: ProxyTarget?
     private var log: CaddyLog
+    private var namesToResolve: Set<String> = []
+    private var namesAtRouters: Set<String> = []
     /// Held while the routes and their files are updated.
     private let routeLock = AsyncLock()
     /// Held while Caddy loads a configuration.
@@ -101,6 +109,7 @@ package actor NodeProxy {
             clock: clock,
             logger: logger
         )
+        lookups = Controller(failure: "cannot resolve the proxy's host names", clock: clock, logger: logger)
         table = RouteTable(parts: parts, logger: logger)
         log = CaddyLog(directory: parts.logDirectory)
     }
@@ -186,6 +195,7 @@ package actor NodeProxy {
             let hostChanges = cache.store.changes(in: Tables.dashboardHost)
             group.addTask { await dashboard.run(on: [hostChanges], waitsFirst: true) { await self.updateDashboard() } }
             group.addTask { await self.supervise() }
+            group.addTask { await self.lookups.run(waitsFirst: true) { await self.resolveNames() } }
             group.addTask {
                 await self.certificates.follow(clock: self.clock, logger: self.logger) {
                     await self.shareCertificates()
@@ -200,10 +210,35 @@ package actor NodeProxy {
             await shareCertificates()
             await endSilent()
             await keepRunning()
+            await publishHosts()
             await certificates.order(for: routes, status: status)
             await passOnErrors()
             await scheduleCheck()
         }
+    }
+
+    /// Tells the nameserver which public host names containers should reach at this node.
+    private func publishHosts() {
+        let local = cache.store.addresses(of: cache.store.node)?.local ?? []
+        let split = state.isRunning ? SplitDNS(localAddresses: local, settings: settings) : nil
+        let issued = split == nil ? [] : issuedNames.read(in: certificates.issuedDirectory, now: clock.unixSeconds)
+        let hosts = split?.hosts(in: routes, issued: issued, atRouters: namesAtRouters)
+        directory.zone.apply(.proxiedHosts(hosts ?? [:]))
+        let names: Set<String> = split == nil ? [] : SplitDNS.namesToResolve(in: routes)
+        if names != namesToResolve { lookups.wake() }
+        namesToResolve = names
+    }
+
+    private func resolveNames() async {
+        let clock = self.clock
+        namesAtRouters = await SplitDNS.namesAtRouters(
+            among: namesToResolve,
+            nodes: cache.store.rows(in: Tables.nodeAddresses).map { $0.value },
+            previous: namesAtRouters,
+            resolve: { await HostResolver.addresses(of: $0, includesIPv6: false, clock: clock) }
+        )
+        publishHosts()
+        if !namesToResolve.isEmpty { lookups.wake(after: Self.lookupPeriod) }
     }
 
     /// Checks the proxy again within ``period`` if any app uses it.

@@ -84,10 +84,10 @@ package struct URLCheck: Sendable {
         }
     }
 
-    /// The response of one of the route's replicas; nil if there is none, or if it speaks only HTTP/2.
+    /// The response of one of the route's replicas; nil if there is none, if it speaks only HTTP/2, or for a redirect.
     private func responseOfReplica(at place: ProxyRoutes.Place) async -> URLReport.Response? {
         guard let route = await proxy.routes.routes[place], let backend = route.backends.first,
-            route.options.upstream != .h2c
+            route.options.upstream != .h2c, route.options.redirect == nil
         else { return nil }
         return await Self.response(
             of: backend,

@@ -112,7 +112,7 @@ struct TraefikRoute {
             case "passhostheader" where value.isTraefikTrue: break
             case let option where option.hasPrefix("healthcheck."): break
             case "server.scheme": config.set("upstream", to: value.node)
-            case let option where option.hasPrefix("sticky"): config.set("policy", to: value.with("ip_hash"))
+            case let option where option.hasPrefix("sticky"): config.set("policy", to: value.with("cookie"))
             default:
                 withhold("its service sets \(quoted(key)), which Stellar cannot translate")
                 protections.insert(name)

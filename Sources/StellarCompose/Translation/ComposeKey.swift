@@ -68,11 +68,8 @@ package struct ComposeKey: Sendable {
         ComposeKey("sysctls", as: field("sysctls", \.node)),
         ComposeKey("ulimits", as: .translated { $0.ulimits($1) }),
         ComposeKey("shm_size", as: .translated { $0.size("shm_size", $1) }),
-        ComposeKey(
-            "mem_limit",
-            as: .translated { $0.size("resources.memory", $1) },
-            "also reserves the memory on the node"
-        ),
+        ComposeKey("mem_limit", as: .translated { $0.size("resources.memory", $1) }),
+        ComposeKey("mem_reservation", as: .translated { $0.size("reservations.memory", $1) }, "affects only placement"),
         ComposeKey("cpus", as: .translated { $0.limit("resources.cpu", $1) }),
         ComposeKey("cpu_quota", as: .translated { $0.cpuQuota($1) }, "becomes `cpus`"),
         ComposeKey("cpu_period", as: elsewhere, "only scales `cpu_quota`"),
@@ -121,7 +118,7 @@ package struct ComposeKey: Sendable {
         ComposeKey(
             "deploy",
             as: .translated { $0.deploy($1) },
-            "`mode`, `replicas`, `resources.limits`, `restart_policy`, `update_config` and `placement`"
+            "`mode`, `replicas`, `resources`, `restart_policy`, `update_config` and `placement`"
         ),
         ComposeKey("triggers", as: .translated { $0.triggers($1) }, "in `x-jobs` and `jobs`: `manual` or `schedule`"),
         ComposeKey("x-ports", as: .translated { $0.proxyPorts($1) }, "see [HTTPS](../Guides/HTTPS.md)"),
@@ -145,7 +142,6 @@ package struct ComposeKey: Sendable {
         ),
         ComposeKey(
             "cpu_shares",
-            "mem_reservation",
             "mem_swappiness",
             "memswap_limit",
             "oom_kill_disable",

@@ -35,6 +35,10 @@ extension ServiceTranslator {
         if let directory = fields["process"]?["workdir"], directory.text.isAbsolutePath {
             output.set("process.workdir", to: directory.with(LexicalPath.absolute(directory.text, in: "/")))
         }
+        if let cpus = fields["reservations"]?["cpu"], let count = Double(cpus.text) {
+            let millis = max((count * 1000).rounded(), Double(Resources.minimumCPUMillis))
+            output.set("reservations.cpu", to: cpus.with("\(millis / 1000)"))
+        }
         if let cpus = fields["resources"]?["cpu"], let count = Double(cpus.text) {
             output.set("resources.cpu", to: cpus.with("\((count * 1000).rounded() / 1000)"))
         }

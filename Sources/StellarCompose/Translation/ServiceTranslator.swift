@@ -327,8 +327,10 @@ struct ServiceTranslator {
             if let pids = limits["pids"] { limit("resources.pids", pids) }
         }
         for reservation in value["reservations"]?.entries ?? [] {
-            if ["cpus", "memory"].contains(reservation.key) {
-                diagnostics.ignore(reservation, as: "reservations")
+            if reservation.key == "cpus" {
+                limit("reservations.cpu", reservation)
+            } else if reservation.key == "memory" {
+                size("reservations.memory", reservation)
             } else {
                 diagnostics.refuse(reservation, "is not supported; list the device files in \"devices\"")
             }

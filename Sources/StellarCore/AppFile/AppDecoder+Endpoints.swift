@@ -58,7 +58,8 @@ extension AppDecoder {
         let hints = [
             "tls": config, "timeouts": config, "limits": config, "proxy_upstream_headers": config,
             "proxy_try_duration": config, "proxy_fail_timeout": config, "path": config, "headers": config,
-            "basic_auth": config, "name": "use \"service\"",
+            "basic_auth": config, "redirect": config, "forward_auth": config, "maintenance_page": config,
+            "name": "use \"service\"",
         ]
         guard let fields = reader.object(place.node, place.path, of: "an endpoint", known: known, hints: hints) else {
             return nil
@@ -67,7 +68,7 @@ extension AppDecoder {
         let kind = kind(fields)
         let host = host(fields, kind: kind)
         let port = endpointPort(fields)
-        let http = http(fields, kind: kind)
+        let http = http(fields, kind: kind, host: host)
         guard let name, let kind, let port else { return nil }
         return Endpoint(service: name, protocol: kind, host: host, port: port, http: http)
     }
@@ -139,7 +140,7 @@ extension AppDecoder {
         return nil
     }
 
-    private mutating func endpointPort(_ fields: DocumentReader.Fields) -> UInt16? {
+    mutating func endpointPort(_ fields: DocumentReader.Fields) -> UInt16? {
         guard let node = fields.node("port") else {
             reader.report(fields.path("port"), at: fields.offset("port"), "is missing; set a port (1-65535)")
             return nil

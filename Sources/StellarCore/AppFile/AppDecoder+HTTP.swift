@@ -4,10 +4,10 @@ extension AppDecoder {
     static let proxyTimeouts = Duration.milliseconds(1)...Duration.seconds(86_400)
     private static let hints = [
         "max_body": "use \"limits\"", "compression": "use \"compress\"", "strip_prefix": "use \"strip_path\"",
-        "upstream_protocol": "use \"upstream\"",
+        "upstream_protocol": "use \"upstream\"", "sticky": "use \"policy\": \"cookie\"",
     ]
 
-    mutating func http(_ fields: DocumentReader.Fields, kind: Endpoint.Kind?) -> Endpoint.HTTP? {
+    mutating func http(_ fields: DocumentReader.Fields, kind: Endpoint.Kind?, host: String?) -> Endpoint.HTTP? {
         guard let node = fields.node("config") else { return nil }
         let path = fields.path("config")
         let known = AppSchema.http.names
@@ -33,10 +33,17 @@ extension AppDecoder {
         http.headers = headers(inner, "headers")
         http.allowedNetworks = allowedNetworks(inner)
         http.users = users(inner)
+        http.forwardAuth = forwardAuth(inner)
+        http.redirect = redirect(inner, from: host)
+        http.maintenancePage = maintenancePage(inner)
         http.compresses = reader.bool(inner, "compress") ?? false
         http.directives = directives(inner)
         if http.stripsPath, http.path.isEmpty {
             reader.report(inner.path("strip_path"), at: inner.offset("strip_path"), "has no effect without \"path\"")
+        }
+        if http.stripsPath, http.redirect != nil {
+            let message = "cannot be combined with \"redirect\", which keeps the path; remove one of them"
+            reader.report(inner.path("strip_path"), at: inner.offset("strip_path"), message)
         }
         if http.skipsVerification, http.upstream != .https {
             let message = "applies only to replicas that serve HTTPS; set \"upstream\": \"https\", or remove it"

@@ -109,7 +109,25 @@ extension AppDecoder {
         return resources
     }
 
-    /// Decodes a CPU limit such as `0.5`, `"0.5"` or `"500m"`, in thousandths of a CPU.
+    mutating func reservations(_ fields: DocumentReader.Fields, limits: Resources) -> Reservations {
+        guard let node = fields.node("reservations"),
+            let inner = reader.object(
+                node,
+                fields.path("reservations"),
+                of: "reservations",
+                known: AppSchema.reservations.names,
+                hints: ["cpus": "use \"cpu\""]
+            )
+        else { return Reservations() }
+        let reserved = Reservations(cpuMillis: cpu(inner), memory: bytes(inner, "memory"))
+        if let memory = reserved.memory, let limit = limits.memory, memory > limit {
+            let message = "the reservation exceeds the memory limit; lower it, or raise the limit"
+            reader.report(inner.path("memory"), at: inner.offset("memory"), message)
+        }
+        return reserved
+    }
+
+    /// Decodes a number of CPUs such as `0.5`, `"0.5"` or `"500m"`, in thousandths of a CPU.
     private mutating func cpu(_ fields: DocumentReader.Fields) -> UInt64? {
         guard let node = fields.node("cpu") else { return nil }
         let path = fields.path("cpu")
@@ -128,7 +146,7 @@ extension AppDecoder {
             return nil
         }
         guard let millis, (Resources.minimumCPUMillis...Resources.maximumCPUMillis).contains(millis) else {
-            let message = "invalid CPU limit \(shown): use 0.01 to 8192 CPUs in steps of 0.001, such as 0.5 or \"500m\""
+            let message = "invalid CPU count \(shown): use 0.01 to 8192 CPUs in steps of 0.001, such as 0.5 or \"500m\""
             reader.report(path, at: node.offset, message)
             return nil
         }

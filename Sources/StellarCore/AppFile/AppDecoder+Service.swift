@@ -36,7 +36,7 @@ extension AppDecoder {
         "domainname": "include the domain in \"hostname\"",
         "env_file": "put the variables in \"process\", as \"env\"",
         "links": "containers find each other by name: <app>.<service>.stellar",
-        "mem_reservation": "use \"resources\": {\"memory\": …}",
+        "mem_reservation": "use \"reservations\": {\"memory\": …}",
         "memswap_limit": "\"resources\": {\"memory\": …} includes swap",
         "network_mode": "use \"network\"",
         "oom_score_adj": "put it in \"resources\"",

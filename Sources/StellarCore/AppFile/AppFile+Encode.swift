@@ -118,10 +118,22 @@ extension AppFile {
         config.add("headers", map: http.headers)
         config.add("allow", strings: http.allowedNetworks)
         config.add("basic_auth", map: http.users)
+        if let gate = http.forwardAuth { config.add("forward_auth", value(of: gate)) }
+        if let origin = http.redirect { config.add("redirect", .string(origin)) }
+        if let page = http.maintenancePage { config.add("maintenance_page", .string(page)) }
         if http.compresses { config.add("compress", .bool(true)) }
         config.add("caddy", strings: http.directives)
         members.add("config", config.node.value)
         return members.node
+    }
+
+    private static func value(of gate: Endpoint.HTTP.ForwardAuth) -> JSONNode.Value {
+        var members = ObjectBuilder()
+        members.add("service", .string(gate.service))
+        members.add("port", .number("\(gate.port)"))
+        members.add("path", .string(gate.path))
+        members.add("copy_headers", strings: gate.copiedHeaders)
+        return members.node.value
     }
 
     private static func value(of certificate: Endpoint.HTTP.Certificate) -> JSONNode.Value {

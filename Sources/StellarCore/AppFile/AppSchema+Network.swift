@@ -115,8 +115,9 @@ extension AppSchema {
             .words(of: Endpoint.HTTP.Policy.self).described(
                 """
                 The load balancing policy. `least_conn` picks the replica with the fewest requests. `ip_hash` and \
-                `uri_hash` pick the same replica for each client or path. Those two and `round_robin` work only with \
-                up to 24 replicas. Default: `random`.
+                `uri_hash` pick the same replica for each client or path. `cookie` keeps each browser on one \
+                replica (sticky sessions). Those three and `round_robin` work only with up to 24 replicas. \
+                Default: `random`.
                 """
             )
         ),
@@ -175,7 +176,25 @@ extension AppSchema {
                 "Requires HTTP basic authentication. Maps each user name to a bcrypt hash from `caddy hash-password`."
             )
         ),
-        ("compress", .boolean.described("If true, responses are compressed with zstd or gzip.")),
+        ("forward_auth", forwardAuth.described("A login gate: a service that must approve each request.")),
+        (
+            "redirect",
+            .string.described(
+                "Redirects all requests to another site, such as `https://example.com`, with status 308. "
+                    + "The path and query are kept."
+            )
+        ),
+        (
+            "maintenance_page",
+            .string.described(
+                "The HTML to send with status 503 while the service is stopped or has no ready replica, "
+                    + "up to \(AppDecoder.maximumPageBytes >> 10) KiB. Default: a built-in page."
+            )
+        ),
+        (
+            "compress",
+            .boolean.described("If true, responses other than event streams are compressed with zstd or gzip.")
+        ),
         (
             "caddy",
             .strings.described(
@@ -188,6 +207,22 @@ extension AppSchema {
         Endpoints with the same host and path must have the same settings. `caddy`, certificate files, and headers \
         that contain `{file.PATH}` or `{env.NAME}` need the `admin` role.
         """
+    )
+
+    static let forwardAuth = JSONSchema.object(
+        required: ["service", "port", "path"],
+        [
+            ("service", name.described("The service that checks logins. It must be in the same app.")),
+            ("port", portNumber.described("The port on which that service accepts plain HTTP.")),
+            ("path", .string.described("The path to request, such as `/verify`. It can have a query.")),
+            (
+                "copy_headers",
+                .strings.described(
+                    "Up to \(AppDecoder.maximumCopiedHeaders) headers, such as `Remote-User`, to copy from the "
+                        + "service's response to the approved request. The visitor's own values are removed."
+                )
+            ),
+        ]
     )
 
     static let certificate = JSONSchema.object(

@@ -158,7 +158,7 @@ enum AppSchema {
             .size.described(
                 """
                 The memory limit, including swap, in bytes or with a unit such as `256MB` or `256MiB`. At least \
-                \(Resources.minimumMemory >> 20) MiB. The memory is also reserved on the node. Default: no limit.
+                \(Resources.minimumMemory >> 20) MiB. It reserves nothing; see `reservations`. Default: no limit.
                 """
             )
         ),
@@ -174,6 +174,24 @@ enum AppSchema {
                 """
                 When the node runs out of memory, the kernel kills containers with higher scores first. A negative \
                 score needs the `admin` role. Default: 0.
+                """
+            )
+        ),
+    ])
+
+    static let reservations = JSONSchema.object([
+        (
+            "cpu",
+            .anyOf(.number, .string).described(
+                "Cores, such as `0.5` or `500m`. Nodes with this much unreserved CPU are preferred. Default: none."
+            )
+        ),
+        (
+            "memory",
+            .size.described(
+                """
+                A replica is placed only on a node with this much unreserved memory. A job must fit when it is \
+                placed, but holds no reservation. At most `resources.memory`. Default: none.
                 """
             )
         ),

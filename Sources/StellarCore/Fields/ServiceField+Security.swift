@@ -103,7 +103,7 @@ extension PreStartStep {
 }
 
 extension Endpoint {
-    /// Passwords, headers and directives are secret.
+    /// Passwords, login gates, headers and directives are secret.
     var visibleParts: Self {
         var endpoint = Self(service: service, protocol: `protocol`, host: host, port: port)
         guard let http else { return endpoint }
@@ -122,6 +122,8 @@ extension Endpoint {
         visible.upstream = http.upstream
         visible.skipsVerification = http.skipsVerification
         visible.compresses = http.compresses
+        visible.redirect = http.redirect
+        visible.maintenancePage = http.maintenancePage
         endpoint.http = visible
         return endpoint
     }

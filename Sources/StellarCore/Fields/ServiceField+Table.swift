@@ -330,6 +330,19 @@ extension ServiceField {
             visibility: .visible
         ),
         ServiceField(
+            "reservations",
+            \.reservations,
+            summary: "The CPU and memory that placement sets aside for each replica.",
+            format: FieldFormat(
+                schema: AppSchema.reservations,
+                decode: { $0.reservations($1.fields, limits: $1.service.resources) },
+                encode: { AppFile.node(of: Resources(cpuMillis: $0.cpuMillis, memory: $0.memory)).value }
+            ),
+            change: .keepsContainer,
+            role: .deploy,
+            visibility: .visible
+        ),
+        ServiceField(
             "health_check",
             \.healthCheck,
             summary: "The check that decides whether a replica gets traffic.",

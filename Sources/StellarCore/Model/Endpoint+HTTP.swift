@@ -14,6 +14,8 @@ extension Endpoint {
             case clientHash = "ip_hash"
             /// Choose by a hash of the request URI.
             case pathHash = "uri_hash"
+            /// Choose at random, and set a cookie that keeps the client on that replica.
+            case cookie
         }
 
         /// The protocol that the proxy uses to connect to replicas. The raw values are those used in app files.
@@ -36,6 +38,26 @@ extension Endpoint {
             /// Use PEM files on the nodes, given as the absolute paths of the certificate chain and the private key.
             /// This requires the admin role.
             case files(certificate: String, key: String)
+        }
+
+        /// A login gate: a service that must approve each request with a 2xx status.
+        public struct ForwardAuth: Sendable, Hashable {
+            /// The name of a service in the same app.
+            public var service: String
+            /// The port on which that service accepts plain HTTP.
+            public var port: UInt16
+            /// The path to request, with an optional query.
+            public var path: String
+            /// The headers to copy from the service's response to the approved request.
+            public var copiedHeaders: [String]
+
+            /// Creates a login gate. ``App/validate()`` checks its values.
+            public init(service: String, port: UInt16, path: String, copiedHeaders: [String] = []) {
+                self.service = service
+                self.port = port
+                self.path = path
+                self.copiedHeaders = copiedHeaders
+            }
         }
 
         /// The path prefix to serve, up to 256 bytes. `/api` matches `/api` and every path below it. Empty matches all
@@ -72,6 +94,12 @@ extension Endpoint {
         /// The client networks that the proxy serves, as at most 256 IPv4 or IPv6 addresses or CIDR ranges. If empty, a
         /// private host name is served only to private networks, and a public one to everyone.
         public var allowedNetworks: [String] = []
+        /// The login gate, or `nil` for none.
+        public var forwardAuth: ForwardAuth?
+        /// The site to redirect all requests to, such as `https://example.com`. The path and query are kept.
+        public var redirect: String?
+        /// The HTML page to show while no replica is ready, up to 16 KiB. `nil` means the built-in page.
+        public var maintenancePage: String?
         /// Whether the proxy compresses responses.
         public var compresses = false
         /// Additional Caddyfile directives that run before a request is forwarded, up to 16 KiB in total. They require

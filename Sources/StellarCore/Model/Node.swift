@@ -24,7 +24,7 @@ public struct NodeCapacity: Sendable, Hashable, Codable {
     public var platform: String
     /// The number of CPUs, in thousandths. For example, 2000 is two CPUs.
     public var cpuMillis: UInt64
-    /// The total memory, in bytes.
+    /// The memory that containers may use, in bytes.
     public var memory: UInt64
 
     /// Creates a capacity from a platform, thousandths of a CPU, and bytes of memory.
@@ -39,9 +39,9 @@ public struct NodeCapacity: Sendable, Hashable, Codable {
 public struct NodeLoad: Sendable, Hashable {
     /// The number of replicas.
     public var slots: Int
-    /// The sum of the replicas' CPU limits, in thousandths of a CPU. A replica without a limit counts as 0.
+    /// The sum of the replicas' CPU reservations, in thousandths of a CPU.
     public var cpuMillis: UInt64
-    /// The sum of the replicas' memory limits, in bytes. A replica without a limit counts as 0.
+    /// The sum of the replicas' memory reservations, in bytes.
     public var memory: UInt64
 
     /// Creates a load. The defaults describe an empty node.
@@ -52,23 +52,26 @@ public struct NodeLoad: Sendable, Hashable {
     }
 
     /// Adds one replica of `service` to the load. The sums saturate at `UInt64.max`.
+    ///
+    /// A job reserves nothing, because it is usually not running.
     public mutating func add(_ service: Service) {
         slots += 1
-        cpuMillis = cpuMillis.addingClamped(service.resources.cpuMillis ?? 0)
-        memory = memory.addingClamped(service.resources.memory ?? 0)
+        guard service.job == nil else { return }
+        cpuMillis = cpuMillis.addingClamped(service.reservations.cpuMillis ?? 0)
+        memory = memory.addingClamped(service.reservations.memory ?? 0)
     }
 
     /// Returns whether the node has enough unreserved memory for another replica. This is always true if the service
-    /// has no memory limit or the capacity is unknown.
+    /// reserves no memory or the capacity is unknown.
     func hasMemory(for service: Service, on capacity: NodeCapacity?) -> Bool {
-        guard let capacity, let wanted = service.resources.memory else { return true }
+        guard let capacity, let wanted = service.reservations.memory else { return true }
         return memory.addingClamped(wanted) <= capacity.memory
     }
 
     /// Returns whether another replica would overcommit the node's CPUs. CPUs are time-shared, so this lowers the
     /// node's rank but does not exclude it.
     func lacksCPU(for service: Service, on capacity: NodeCapacity?) -> Bool {
-        guard let capacity, let wanted = service.resources.cpuMillis else { return false }
+        guard let capacity, let wanted = service.reservations.cpuMillis else { return false }
         return cpuMillis.addingClamped(wanted) > capacity.cpuMillis
     }
 }

@@ -1,6 +1,6 @@
 /// Resource limits for each replica of a service. A `nil` limit means unlimited.
 ///
-/// ``Placement`` also treats the CPU and memory limits as reservations.
+/// Limits do not affect ``Placement``. See ``Reservations``.
 public struct Resources: Sendable, Hashable {
     /// The CPU limit in thousandths of a CPU, from ``minimumCPUMillis`` to ``maximumCPUMillis``. 500 is half a CPU.
     public var cpuMillis: UInt64?
@@ -31,4 +31,18 @@ public struct Resources: Sendable, Hashable {
     public static let maximumMemory = UInt64(Int64.max)
     /// The maximum value of ``pids``: the kernel's `PID_MAX_LIMIT` on 64-bit systems.
     public static let maximumPids: UInt64 = 4_194_304
+}
+
+/// The CPU and memory that ``Placement`` sets aside for each replica of a service. The kernel does not enforce them.
+public struct Reservations: Sendable, Hashable {
+    /// Thousandths of a CPU, in the range of ``Resources/cpuMillis``.
+    public var cpuMillis: UInt64?
+    /// Bytes of memory, at most the service's memory limit.
+    public var memory: UInt64?
+
+    /// Creates reservations. By default, nothing is reserved.
+    public init(cpuMillis: UInt64? = nil, memory: UInt64? = nil) {
+        self.cpuMillis = cpuMillis
+        self.memory = memory
+    }
 }

@@ -68,6 +68,8 @@ public struct Service: Sendable, Hashable {
     public var restart: RestartPolicy
     /// The resource limits of each replica.
     public var resources: Resources
+    /// The CPU and memory that placement sets aside for each replica.
+    public var reservations: Reservations
     /// The health check. If nil, the image's check is used. If the image has none, a replica with a TCP port is ready once the
     /// port accepts connections.
     public var healthCheck: HealthCheck?
@@ -187,6 +189,7 @@ public struct Service: Sendable, Hashable {
         placementPreference: PlacementPreference? = nil,
         restart: RestartPolicy = .always,
         resources: Resources = Resources(),
+        reservations: Reservations = Reservations(),
         healthCheck: HealthCheck? = nil,
         readOnly: Bool = false,
         capabilities: Capabilities = Capabilities(),
@@ -207,6 +210,7 @@ public struct Service: Sendable, Hashable {
         self.placementPreference = placementPreference
         self.restart = restart
         self.resources = resources
+        self.reservations = reservations
         self.healthCheck = healthCheck
         self.readOnly = readOnly
         self.capabilities = capabilities

@@ -57,7 +57,7 @@ public enum Placement {
     /// Places every replica of an app, taking capacity, platforms, volumes and other apps into account.
     ///
     /// Existing replicas keep their numbers, and stay on their nodes as long as those nodes are eligible, even if they
-    /// are unavailable. If a service's memory limit has grown since ``PlacementInput/before`` and a replica no longer
+    /// are unavailable. If a service's memory reservation has grown since ``PlacementInput/before`` and a replica no longer
     /// fits, the replica moves. If it has volumes or mounts node-specific host paths, placement fails instead.
     ///
     /// A replica with volumes runs on the node that has them (``PlacementInput/homes``). Replicas that share a new
@@ -182,7 +182,7 @@ public struct PlacementInput: Sendable, Hashable {
     package var skipsFullNodes = false
     /// The previous version of the app, if any.
     ///
-    /// If a service's memory limit has grown since that version, its replicas stay only on nodes with enough memory.
+    /// If a service's memory reservation has grown since that version, its replicas stay only on nodes with enough memory.
     public var before: App?
     /// The load from other apps on each node, by node ID. A node without an entry is empty.
     ///

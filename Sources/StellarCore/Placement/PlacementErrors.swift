@@ -117,7 +117,7 @@ public struct PlacementError: Error, Sendable, Hashable, CustomStringConvertible
             needs.append("fewer than \(most) replicas of the service")
         }
         if !ports.isEmpty { needs.append("the published ports free") }
-        if let memory = service.resources.memory { needs.append("\(HumanSize.format(memory)) of unreserved memory") }
+        if let memory = service.reservations.memory { needs.append("\(HumanSize.format(memory)) of unreserved memory") }
         let available = nodes.map { node in
             let has = load[node.id] ?? NodeLoad()
             var parts = ["\(replicas[node.id] ?? 0) replicas"]

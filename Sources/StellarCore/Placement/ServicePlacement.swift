@@ -168,17 +168,17 @@ struct ServicePlacement {
         return .success(chosen.map { ($0.value, $0.key) }.sorted { $0.0 < $1.0 })
     }
 
-    /// Whether the memory limit is higher than in the previous version.
+    /// Whether the memory reservation is higher than in the previous version.
     private var hasGrown: Bool {
         guard let before = input.before?.service(named: service.name) else { return false }
-        return service.resources.memory ?? 0 > before.resources.memory ?? 0
+        return service.reservations.memory ?? 0 > before.reservations.memory ?? 0
     }
 
-    /// Whether the service has no spread, per-node limit or resource limits, so that round-robin placement is enough.
+    /// Whether the service has no spread, per-node limit or reservations, so that round-robin placement is enough.
     private var isPlain: Bool {
         let preference = service.placementPreference ?? PlacementPreference()
-        return preference.spread.isEmpty && service.maxReplicasPerNode == nil && service.resources.memory == nil
-            && service.resources.cpuMillis == nil
+        return preference.spread.isEmpty && service.maxReplicasPerNode == nil && service.reservations.memory == nil
+            && service.reservations.cpuMillis == nil
     }
 
     /// Counts one more replica on the node.

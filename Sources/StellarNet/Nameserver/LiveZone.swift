@@ -75,6 +75,7 @@ public final class LiveZone: Sendable {
                 case .services(let names, let app): zone.setServices(names, of: app)
                 case .subnets(let subnets): zone.subnets = subnets
                 case .networks(let services, let app): zone.names.set(services, of: app)
+                case .proxiedHosts(let hosts): zone.setProxiedHosts(hosts)
                 case .clients, .resolvers: break
                 }
             }

@@ -141,6 +141,7 @@ enum NameserverExplanation {
         guard zone.entries(name, for: client) == nil else { return nil }
         if zone.entries(name) != nil { return "a service that shares no network with \(app)" }
         guard let full = zone.services(named: name, for: client).first else {
+            if zone.proxyAddress(of: name, for: client) != nil { return "a host name that this node's proxy serves" }
             return zone.names.isShortHostname(name, of: client) ? "the short host name of \(app)'s replicas" : nil
         }
         let owner = full == name.ofService(in: app) ? "a service of \(app)" : "a service on a shared network"

@@ -14,6 +14,7 @@ import StellarCore
 /// - A container sees only the services that it can reach. It can use their short names (`redis`, `redis.0`, `tasks.redis`)
 ///   and aliases; see ``ServiceNames``. Within an app, an alias hides all other records of that name.
 /// - Nothing is forwarded for a container on internal networks, because queries can carry data out (CVE-2024-29018).
+/// - A container's address query for a ``Zone/ProxiedHost`` gets the address of this node.
 /// - Any other address query for a single-label name is tried only in the host's search domains.
 /// - Everything else is forwarded, if the client requests recursion.
 /// - Owner names in responses point at the question, which preserves the client's case (draft-vixie-dnsext-dns0x20).
@@ -170,6 +171,11 @@ private struct Answering {
         // Erlang programs such as RabbitMQ do not start unless the output of `hostname -s` resolves.
         if let client, zone.names.isShortHostname(name, of: client) {
             return question.type == .a ? answer([DNSRecordData(.a, [127, 0, 0, 1])]) : denial(.noError, of: name)
+        }
+        if let client, question.type == .a || question.type == .aaaa,
+            let address = zone.proxyAddress(of: name, for: client)
+        {
+            return question.type == .a ? answer([DNSRecordData(.a, address.octets)]) : denial(.noError, of: name)
         }
         let wantsRecursion = query.header.flags & DNSHeader.recursionDesired != 0
         if name.parent == .root, name != .root, question.type == .a || question.type == .aaaa {

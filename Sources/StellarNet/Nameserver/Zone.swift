@@ -19,6 +19,18 @@ package struct Zone: Sendable {
         case service(String)
     }
 
+    /// A public host name that containers reach at this node's proxy. Only its address queries are answered locally.
+    package struct ProxiedHost: Sendable, Hashable, Codable {
+        var address: IPv4Address
+        /// The only app that gets this answer; nil for all apps.
+        var app: String?
+
+        package init(address: IPv4Address, app: String? = nil) {
+            self.address = address
+            self.app = app
+        }
+    }
+
     /// A record with its owner name.
     struct Owned: Sendable {
         var owner: DNSName
@@ -45,6 +57,7 @@ package struct Zone: Sendable {
     /// The service names of each app. They exist even while no replica is running.
     private var services: [String: [DNSName]] = [:]
     var names = ServiceNames()
+    private var proxiedHosts: [DNSName: ProxiedHost] = [:]
     /// The number of wildcard records. Lookups skip the wildcard search if it is 0.
     private var wildcards = 0
 
@@ -116,6 +129,13 @@ package struct Zone: Sendable {
         services[app] = new.isEmpty ? nil : new
     }
 
+    mutating func setProxiedHosts(_ hosts: [String: ProxiedHost]) {
+        proxiedHosts = [:]
+        for (text, host) in hosts {
+            if let name = DNSName(text) { proxiedHosts[name.lowercased] = host }
+        }
+    }
+
     private mutating func exists(_ name: DNSName, _ change: Int) {
         if name.isWildcard { wildcards += change }
         var name = name
@@ -147,6 +167,12 @@ package struct Zone: Sendable {
             present[name.parent] != nil
         else { return nil }
         return name.parent
+    }
+
+    /// The address of this node's proxy, if the container should use it for a public host name.
+    func proxyAddress(of name: DNSName, for client: ZoneClient) -> IPv4Address? {
+        guard let host = proxiedHosts[name], !client.access.isInternal else { return nil }
+        return host.app == nil || host.app == client.app ? host.address : nil
     }
 
     /// Whether the name has user-created records.

@@ -19,6 +19,8 @@ package enum ZoneChange: Sendable, Hashable, Codable {
     case resolvers([IPv4Address: ClientResolution])
     /// The networks and aliases of an app's services.
     case networks([String: NetworkTopology.Member], app: String)
+    /// The public host names that resolve to this node's proxy.
+    case proxiedHosts([String: Zone.ProxiedHost])
 
     /// The same change without contents.
     fileprivate var key: ZoneChange {
@@ -26,6 +28,7 @@ package enum ZoneChange: Sendable, Hashable, Codable {
         case .records(_, let source): .records([], of: source)
         case .services(_, let app): .services([], app: app)
         case .subnets: .subnets([])
+        case .proxiedHosts: .proxiedHosts([:])
         case .clients: .clients([:])
         case .resolvers: .resolvers([:])
         case .networks(_, let app): .networks([:], app: app)

@@ -1,15 +1,20 @@
+import Logging
 import StellarSystem
 
 /// Installs a ``NetworkPolicy`` with nft(8). Each update is one transaction, and contains only what has changed.
 actor PolicyFirewall {
     private let bridge: String
+    private let logger: Logger
     private let lock = AsyncLock()
     private var policy: NetworkPolicy?
     private var ipv6Guards: NodeGuards?
     /// The tables in the kernel; nil if their contents are unknown.
     private var installed: [NFTable]?
 
-    init(bridge: String) { self.bridge = bridge }
+    init(bridge: String, logger: Logger) {
+        self.bridge = bridge
+        self.logger = logger
+    }
 
     func apply(_ policy: NetworkPolicy) async throws {
         try await lock.withLock {
@@ -63,8 +68,21 @@ actor PolicyFirewall {
         let update = installed.take().map { zip(tables, $0).flatMap { $0.commands(from: $1) } }
         // An update fails if another program has changed the tables.
         let isUpdated = if let update { (try? await nft(update)) != nil } else { false }
-        if !isUpdated { try await nft(tables.flatMap { $0.commands(from: nil) }) }
+        if !isUpdated {
+            try await nft(tables.flatMap { $0.commands(from: nil) })
+            await limitConnections()
+        }
         installed = tables
+    }
+
+    /// This is a separate transaction, so that a kernel without `nft_connlimit` still gets the policy.
+    private func limitConnections() async {
+        let text = ProcFile.read("/proc/sys/net/netfilter/nf_conntrack_max") ?? ""
+        let size = Int(text.prefix { $0 != "\n" }) ?? 0
+        let commands = ConnectionLimit.all(tableSize: size).flatMap { $0.commands(bridge: bridge) }
+        do { try await nft(commands) } catch {
+            logger.warning("cannot limit the connections of containers", metadata: ["reason": "\(error)"])
+        }
     }
 
     @discardableResult

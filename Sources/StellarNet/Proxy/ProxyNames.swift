@@ -44,6 +44,14 @@ package enum ProxyNames {
     /// How long the proxy retries a request, unless its route sets another duration.
     private static let defaultTrySeconds: UInt32 = 5
 
+    /// An address that nothing listens on, which makes the proxy retry.
+    package static let retryAddress = IPv4Address(127, 0, 0, 4)
+
+    /// The target of an SRV record for this address, such as `172-16-0-2.address`.
+    package static func target(for address: IPv4Address) -> String {
+        "\(address)".replacing(".", with: "-") + ".address"
+    }
+
     /// The addresses of the proxy's built-in pages.
     package struct Pages: Sendable, Hashable {
         /// The page for host names that belong to no app.
@@ -125,7 +133,8 @@ package enum ProxyNames {
             var (file, seconds) = (host, defaultTrySeconds)
             if kind == "path" {
                 (file, seconds) = (ProxyTable.file(ofRoute: labels[0]), UInt32(labels[1]) ?? defaultTrySeconds)
-                backends = table(file) ?? [pages.unknown]
+                // The page for unknown hosts answers `/healthz` with 200, which would open a login gate.
+                backends = table(file) ?? [pages.unavailable]
             } else if labels[labels.count - 2] != "https", isSecure(host) || isSecure(wildcard) && table(host) == nil {
                 backends = [isChallenge ? challenge(host, String(labels[0].dropFirst().dropLast())) : pages.redirect]
             } else if let replicas = table(host) {
@@ -136,7 +145,7 @@ package enum ProxyNames {
             }
             if backends.isEmpty { backends = [waiting(file, .seconds(seconds)) ?? pages.unavailable] }
             // Without an answer, the proxy itself responds with 503.
-            let isPage = backends == [pages.unavailable] || backends == [pages.unknown]
+            let isPage = backends == [pages.unavailable]
             if kind == "path", labels[labels.count - 2] == "tls", isPage { break }
             // If they do not all fit, each query gets a different part of the list.
             let first = backends.count > maximumRecords ? Int(query.header.id) % backends.count : 0
@@ -152,7 +161,7 @@ package enum ProxyNames {
     /// (RFC 2782), and round robin needs a stable order.
     private static func answer(_ targets: some Sequence<ProxyTarget>, in builder: inout DNSResponseBuilder) {
         for (priority, target) in targets.enumerated() {
-            guard let name = DNSName("\(target.address)".replacing(".", with: "-") + ".address") else { continue }
+            guard let name = DNSName(Self.target(for: target.address)) else { continue }
             var writer = DNSWriter(capacity: 32)
             for number in [UInt16(priority), 1, target.port] { writer.append(number) }
             writer.append(name.wire)

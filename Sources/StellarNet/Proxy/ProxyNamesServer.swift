@@ -7,8 +7,7 @@ package struct ProxyNamesServer: Sendable {
     /// The proxy's queries are a few hundred bytes at most.
     private static let maximumBytes = 1500
 
-    /// An address that nothing listens on, which makes the proxy retry.
-    private var nobody: ProxyTarget { ProxyTarget(address: IPv4Address(127, 0, 0, 4), port: pages.unavailable.port) }
+    private var nobody: ProxyTarget { ProxyTarget(address: ProxyNames.retryAddress, port: pages.unavailable.port) }
 
     private let table: ProxyTable
     private let storage: String

@@ -2,7 +2,7 @@ package import FoundationEssentials
 package import StellarCore
 import StellarRPC
 import StellarRPCProtobuf
-import StellarSystem
+package import StellarSystem
 
 // Receives pushed images, and serves image content to other nodes.
 extension ContainerRuntime {
@@ -80,13 +80,13 @@ extension ContainerRuntime {
         }
     }
 
-    /// The size and the free space of the file system with containerd's images, in bytes; nil if they are unknown.
-    package func imageDisk() async throws -> (total: UInt64, free: UInt64)? {
-        guard let root = try await plugins(filter: "type==io.containerd.content.v1").first?.exports["root"],
-            let space = DiskSpace(at: root), space.totalBytes > 0
-        else { return nil }
-        return (space.totalBytes, space.freeBytes)
+    /// The directory of containerd's content store; nil if it is unknown.
+    package func contentDirectory() async throws -> String? {
+        try await plugins(filter: "type==io.containerd.content.v1").first?.exports["root"]
     }
+
+    /// Measures the file system with containerd's images; nil if it is unknown.
+    package func imageDisk() async throws -> DiskRoom? { try await contentDirectory().flatMap { DiskRoom(at: $0) } }
 
     /// Checks that a registry accepts the credentials in `options`.
     ///

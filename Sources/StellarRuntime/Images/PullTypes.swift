@@ -8,6 +8,8 @@ public struct PullOptions: Sendable {
     public var registry: RegistryOptions
     /// The nodes to ask before the registry.
     package var peers: (any ImagePeers)?
+    /// Called with the size of the missing layers, in bytes, before they are fetched. It throws if they do not fit.
+    package var makeRoom: (@Sendable (UInt64) async throws -> Void)?
 
     /// Creates options that default to this machine's platform.
     public init(

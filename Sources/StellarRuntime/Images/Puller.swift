@@ -173,9 +173,22 @@ struct Puller: Sendable {
 
     // MARK: Layers
 
+    private func makeRoom(for layers: [Descriptor]) async throws {
+        guard let makeRoom = options.makeRoom else { return }
+        var bytes: UInt64 = 0
+        var seen: Set<ContentDigest> = []
+        for layer in layers where seen.insert(layer.digest).inserted {
+            guard try await store.info(layer.digest) == nil else { continue }
+            // The sizes are not verified yet, and their sum must not overflow.
+            bytes += min(UInt64(clamping: layer.size), 1 << 40)
+        }
+        if bytes > 0 { try await makeRoom(bytes) }
+    }
+
     private func layers(_ layers: [Descriptor], diffIDs: [ContentDigest], chain: [ContentDigest]) async throws {
         // An unknown snapshotter fails here, before any layer is downloaded.
         if let top = chain.last { _ = try await unpacker.has(top) }
+        try await makeRoom(for: layers)
         var schedule = PullSchedule(layers: layers.count)
         let order = LayerOrder()
         for layer in layers { note(.layer, layer, .waiting) }

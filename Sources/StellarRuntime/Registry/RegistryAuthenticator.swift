@@ -8,6 +8,7 @@ import StellarSystem
 /// helpers therefore run only for registries that require credentials.
 actor RegistryAuthenticator {
     private let registry: String
+    private let repository: String
     private let configs: [DockerConfig]
     private let lookedIn: [String]
     private let logins: [String: Credentials]
@@ -43,6 +44,7 @@ actor RegistryAuthenticator {
         http: CurlClient
     ) {
         registry = reference.domain
+        repository = reference.path
         scope = "repository:\(reference.path):pull"
         self.configs = configs
         self.lookedIn = lookedIn
@@ -96,7 +98,7 @@ actor RegistryAuthenticator {
             return "the password was not sent because \(registry) uses HTTPS and redirected to \(host), which does not"
         }
         let found = found[host] ?? Found()
-        let advice = "run 'sctl registry login \(host)'"
+        let advice = "run 'sctl registry login \(loginName(for: host) ?? host)'"
         if found.credentials != .none { return "it rejected the credentials from \(found.giver); \(advice)" }
         if !found.failures.isEmpty { return (found.failures + [advice]).joined(separator: "; ") }
         let places = lookedIn + found.empty.map { "'\($0)'" }
@@ -109,13 +111,18 @@ actor RegistryAuthenticator {
         endpoint.namespace == nil ? registry : endpoint.authority
     }
 
+    /// The key of the login with the longest path that contains the repository.
+    private func loginName(for host: String) -> String? {
+        LoginScope.names(host: host, repository: repository).first { logins[$0] != nil }
+    }
+
     /// The first credentials found. A failed helper is skipped, as the image may be public; its failure is reported if
     /// the registry refuses.
     private func credentials(for endpoint: RegistryEndpoint) async throws -> Credentials {
         if endpoint.isUnprotected { return .none }
         let host = host(of: endpoint)
         if let known = found[host] { return known.credentials }
-        var found = Found(credentials: logins[host] ?? .none, giver: "sctl registry login")
+        var found = Found(credentials: logins[loginName(for: host) ?? host] ?? .none, giver: "sctl registry login")
         search: for config in configs where found.credentials == .none {
             for source in try config.sources(for: host) {
                 switch source {

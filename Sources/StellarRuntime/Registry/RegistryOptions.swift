@@ -7,7 +7,7 @@ public struct RegistryOptions: Sendable, Hashable {
     public var dockerConfigs: [String]?
     /// Registries (`host` or `host:port`) without TLS, in addition to loopback.
     public var plainHTTP: Set<String>
-    /// Credentials, by `host` or `host:port`. They take precedence over docker's.
+    /// Credentials, by `host[:port][/path]`. An image uses the longest path that contains it. They take precedence over docker's.
     public var logins: [String: Credentials] = [:]
 
     /// Creates options that default to containerd's and Docker's files.

@@ -54,7 +54,7 @@ package struct ContainerCgroup: Sendable {
         throw SpecError(description: "timed out waiting for \(control)")
     }
 
-    private static func write(_ value: String, to control: String) async throws {
+    static func write(_ value: String, to control: String) async throws {
         // systemd can make the daemon's own view of the cgroups read-only.
         try await VolumeFolders.blocking {
             try HostMounts.run {
@@ -105,7 +105,7 @@ package struct ContainerCgroup: Sendable {
     }
 
     /// Reads a number from a file. Returns nil for `max` or a missing file.
-    private static func number(in path: String) -> UInt64? {
+    static func number(in path: String) -> UInt64? {
         ProcFile.read(path).flatMap { UInt64($0.prefix { $0 != "\n" }) }
     }
 
@@ -122,6 +122,12 @@ package struct ContainerCgroup: Sendable {
     package func processes() -> [Int32] {
         let text = ProcFile.read("\(unified)/cgroup.procs") ?? ProcFile.read("\(memory)/cgroup.procs") ?? ""
         return text.split(separator: "\n").compactMap { Int32($0) }
+    }
+
+    /// The cgroup's inode number, which changes when the container restarts; nil if there is no group.
+    package var inode: UInt64? {
+        var status = stat()
+        return stat(unified, &status) == 0 || stat(memory, &status) == 0 ? UInt64(status.st_ino) : nil
     }
 
     /// The number of its processes that the kernel killed because the container or the node ran out of memory.

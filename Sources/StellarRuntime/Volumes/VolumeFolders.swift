@@ -135,10 +135,14 @@ package struct VolumeFolders: Sendable {
     }
 
     /// The disk space that a volume uses, in bytes.
-    package func size(_ id: VolumeID) async throws -> UInt64 {
-        let end = try await Sandbox(readable: [data(id)]).run("du", ["-s", "--block-size=1", "--", data(id)])
+    package func size(_ id: VolumeID) async throws -> UInt64 { try await Self.size(ofDirectory: data(id)) }
+
+    /// The disk space that a directory uses, in bytes.
+    package static func size(ofDirectory path: String, excluding excluded: [String] = []) async throws -> UInt64 {
+        let arguments = excluded.map { "--exclude=\($0)" } + ["-s", "--block-size=1", "--", path]
+        let end = try await Sandbox(readable: [path]).run("du", arguments)
         guard let size = end.output.split(separator: "\t").first.flatMap({ UInt64($0) }) else {
-            throw SpecError(description: "cannot measure \(id): \(end.reason)")
+            throw SpecError(description: "cannot measure \(path): \(end.reason)")
         }
         return size
     }

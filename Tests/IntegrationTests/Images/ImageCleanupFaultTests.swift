@@ -25,4 +25,35 @@ struct ImageCleanupFaultTests {
             try await node.sctl("restart", "app")
         }
     }
+
+    @Test func oldVersionsMakeWayAndAFullDiskCanBeFreed() async throws {
+        try await StellarCluster.with(1, containerd: .each) { cluster in
+            let node = cluster.nodes[0]
+            try await node.onDisk(mebibytes: 256) { disk in
+                try await cluster.form()
+                for version in 1...8 {
+                    let image = try await cluster.randomImage("v\(version)", bytes: 20_000_000)
+                    try await node.sctl("images", "push", image.layout.directory, "--name", "shop:\(version)")
+                    let result = try await node.deployIdle("shop", image: "shop:\(version)", on: [node])
+                    try #require(result.status == 0, "\(result)")
+                }
+                let history = try await node.sctl("history", "shop")
+                #expect(history.contains("1 (image missing)") && !history.contains("7 (image missing)"), "\(history)")
+                #expect(try await node.run("rollback", "shop", "1").errors.contains("push it again"))
+                try await node.sctl("rollback", "shop")
+                #expect(try await node.sctl("cluster", "health", "--disk", "-o", "json").contains(#""images""#))
+
+                // A restart leaves no spare room in the write-ahead log.
+                await node.stop()
+                try disk.fill()
+                try await node.start()
+                try disk.fill()
+                try await node.sctl("rm", "shop")
+                try disk.fill()
+                try await node.sctl("images", "rm", "shop:8")
+                await node.stop()
+                await node.containerd?.stop()
+            }
+        }
+    }
 }

@@ -85,7 +85,7 @@ struct ImageSharingFaultTests {
             _ = await pruning.result
             let used = try await node.images().filter { $0.apps == ["shop"] && $0.nodes.count == 2 }
             #expect(used.map(\.name) == versions)
-            #expect(try await node.run("images", "rm", versions[1]).errors.contains("is used by shop"))
+            #expect(try await node.run("images", "rm", versions[4]).errors.contains("is used by shop"))
 
             try await node.sctl("rm", "shop")
             try await eventually("three versions are left as a cache", within: .seconds(300), every: .milliseconds(500))
@@ -105,9 +105,13 @@ struct ImageSharingFaultTests {
             try await StellarHost.with { host in
                 let built = try await ImageBuilder.busybox().build(in: "\(host.directory)/image")
                 let image = try await built.push(to: registry, "private")
-                func logIn(with password: String) async throws -> ChildProcess.Result {
+                func logIn(
+                    with password: String,
+                    as user: String = TestRegistry.user,
+                    path: String = ""
+                ) async throws -> ChildProcess.Result {
                     let sctl = "\(BuiltProduct.path("sctl")) --addr \(host.address)"
-                    let script = "echo \(password) | \(sctl) registry login \(registry.host) -u \(TestRegistry.user)"
+                    let script = "echo \(password) | \(sctl) registry login \(registry.host)\(path) -u \(user)"
                     return try await ChildProcess.run("sh", ["-c", script])
                 }
                 let refusal = try await host.run("images", "pull", image).errors
@@ -121,7 +125,13 @@ struct ImageSharingFaultTests {
                 #expect(try await host.sctl("registry", "list", "-o", "name") == registry.host + "\n")
                 let search = ["-rlsF", "--devices=skip", TestRegistry.password, host.dataDirectory, host.log]
                 #expect(try await ChildProcess.run("grep", search).output == "")
+                #expect(try await logIn(with: "other", as: "other").errors.contains("already logged in"))
+                for path in ["/private", "/other"] {
+                    #expect(try await logIn(with: TestRegistry.password, path: path).status == 0)
+                }
                 try await host.sctl("registry", "logout", registry.host)
+                try await host.sctl("images", "pull", image)
+                try await host.sctl("registry", "logout", registry.host + "/private")
                 #expect(try await host.run("images", "pull", image).status != 0)
             }
         }

@@ -4,7 +4,7 @@ import Testing
 
 /// A copy of an example's directory, in which a test edits files and runs `sctl deploy` as a user would.
 struct ComposeDirectory {
-    private let path: String
+    let path: String
     private let variables: [String]
 
     /// - Parameter variables: `NAME=value` pairs for the environment of `sctl`.

@@ -32,6 +32,19 @@ func serve(port string) {
 	http.HandleFunc("/forwarded", func(out http.ResponseWriter, request *http.Request) {
 		fmt.Fprintln(out, request.Host, request.Header.Get("X-Forwarded-Proto"), request.Header.Get("X-Forwarded-For"))
 	})
+	http.HandleFunc("/headers", func(out http.ResponseWriter, request *http.Request) { fmt.Fprint(out, request.Header) })
+	http.HandleFunc("/verify", func(out http.ResponseWriter, request *http.Request) {
+		if request.Header.Get("Token") == "" {
+			out.WriteHeader(http.StatusUnauthorized)
+			return
+		}
+		out.Header().Set("Remote-User", "ann")
+	})
+	http.HandleFunc("/quiet", func(out http.ResponseWriter, request *http.Request) {
+		out.Header().Set("Content-Type", "text/event-stream")
+		out.(http.Flusher).Flush()
+		<-request.Context().Done()
+	})
 	http.HandleFunc("/name", func(out http.ResponseWriter, _ *http.Request) { fmt.Fprintln(out, must(os.Hostname())) })
 	http.HandleFunc("/peer", func(out http.ResponseWriter, request *http.Request) { fmt.Fprintln(out, request.RemoteAddr) })
 	http.HandleFunc("/close", func(http.ResponseWriter, *http.Request) {

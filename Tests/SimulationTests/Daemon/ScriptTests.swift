@@ -56,7 +56,7 @@ struct ScriptTests {
     }
 
     @Test func anAppWithoutRoomIsAnError() async throws {
-        let script = try decode("", #", "node": "c", "resources": {"memory": "2GB"}"#)
+        let script = try decode("", #", "node": "c", "reservations": {"memory": "2GB"}"#)
         await #expect(throws: AppError.self) { try await ScriptRun.play(script) }
     }
 

@@ -78,7 +78,7 @@ import Testing
 
     @Test func reservesMemoryAndOvercommitsCPUAsLastResort() throws {
         let nodes = [Self.node("small", memory: 1 << 30), Self.node("large", memory: 4 << 30)]
-        let app = Self.app(3) { $0.resources.memory = 1 << 30 }
+        let app = Self.app(3) { $0.reservations.memory = 1 << 30 }
         let load = ["large": NodeLoad(slots: 1, memory: 2 << 30)]
         #expect(
             Self.counts(try Placement.assign(app, to: PlacementInput(nodes: nodes, load: load))) == [
@@ -87,7 +87,7 @@ import Testing
         )
         do {
             _ = try Placement.assign(
-                Self.app(4) { $0.resources.memory = 1 << 30 },
+                Self.app(4) { $0.reservations.memory = 1 << 30 },
                 to: PlacementInput(nodes: nodes, load: load)
             )
             Issue.record("it was placed")
@@ -102,9 +102,20 @@ import Testing
         #expect(try Placement.assign(app, to: PlacementInput(nodes: nodes, load: load), keeping: kept) == kept)
 
         let busy = ["a1": NodeLoad(cpuMillis: 2000), "a2": NodeLoad(cpuMillis: 1500)]
-        let cpu = Self.app(3) { $0.resources.cpuMillis = 1000 }
+        let cpu = Self.app(3) { $0.reservations.cpuMillis = 1000 }
         let placed = try Placement.assign(cpu, to: PlacementInput(nodes: Array(Self.zones.prefix(3)), load: busy))
         #expect(Self.counts(placed) == ["a3": 2, "a1": 1])
+    }
+
+    @Test func limitsAndJobsReserveNothing() throws {
+        let app = Self.app(3) { $0.resources.memory = 400 << 20 }
+        let input = PlacementInput(nodes: [Self.node("small", memory: 1 << 30)])
+        #expect(try Placement.assign(app, to: input).entries.count == 3)
+        var job = Service(name: "s", image: "i", reservations: Reservations(memory: 1 << 30))
+        job.job = JobPolicy()
+        var load = NodeLoad()
+        load.add(job)
+        #expect(load == NodeLoad(slots: 1))
     }
 
     @Test func requiresNodeWithImagePlatform() throws {
@@ -138,30 +149,30 @@ import Testing
         #expect(error?.errors.map(\.reason) == [.noNodes])
     }
 
-    @Test func loadIsClampedAndIgnoresServicesWithoutLimits() {
+    @Test func loadIsClampedAndIgnoresServicesWithoutReservations() {
         var load = NodeLoad(slots: 1, cpuMillis: .max - 1, memory: .max - 1)
         var service = Service(name: "s", image: "i")
         load.add(service)
         #expect(load == NodeLoad(slots: 2, cpuMillis: .max - 1, memory: .max - 1))
-        service.resources = Resources(cpuMillis: 1000, memory: 1 << 30)
+        service.reservations = Reservations(cpuMillis: 1000, memory: 1 << 30)
         load.add(service)
         #expect(load == NodeLoad(slots: 3, cpuMillis: .max, memory: .max))
     }
 
     @Test func nodeWithUnknownCapacityAcceptsAnyService() throws {
-        let app = Self.app(1) { $0.resources = Resources(cpuMillis: 64_000, memory: 1 << 50) }
+        let app = Self.app(1) { $0.reservations = Reservations(cpuMillis: 64_000, memory: 1 << 50) }
         let input = PlacementInput(nodes: [Node(id: "n")], platforms: ["i": ["linux/s390x"]])
         #expect(try Placement.assign(app, to: input).entries.map(\.node) == ["n"])
     }
 
-    /// A higher memory limit must fit in the node's unreserved memory, just as for a new replica.
-    @Test func raisingMemoryLimitRechecksCapacity() throws {
+    /// A higher memory reservation must fit in the node's unreserved memory, just as for a new replica.
+    @Test func raisingMemoryReservationRechecksCapacity() throws {
         func node(_ id: String) -> Node {
             Node(id: id, address: "", capacity: NodeCapacity(platform: "linux/amd64", cpuMillis: 1000, memory: 8 << 30))
         }
         func app(_ memory: UInt64, mounts: [Mount] = []) -> App {
             var service = Service(name: "s", image: "i", mounts: mounts)
-            service.resources.memory = memory
+            service.reservations.memory = memory
             return App(name: "a", services: [service])
         }
         var previous = Assignment()
@@ -178,7 +189,7 @@ import Testing
         let bound = app(3 << 30, mounts: [Mount(source: "/data", destination: "/data")])
         let error = #expect(throws: PlacementErrors.self) { try Placement.assign(bound, to: input, keeping: previous) }
         #expect(error?.description.contains("full (") == true && error?.description.contains("free (") == false)
-        // A replica whose limit is unchanged stays, even if its node is overcommitted.
+        // A replica whose reservation is unchanged stays, even if its node is overcommitted.
         input.before = app(3 << 30)
         #expect(try Placement.assign(bound, to: input, keeping: previous).entries.map(\.node) == ["full"])
     }

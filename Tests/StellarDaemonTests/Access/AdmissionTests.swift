@@ -148,6 +148,13 @@ import Testing
         #expect(isRefused { $0.mounts = [Mount(type: "proc", destination: "/p")] })
         #expect(isRefused { $0.mounts = [Mount(type: "tmpfs", source: "/", destination: "/h", options: ["rbind"])] })
         #expect(isRefused { $0.endpoints = [endpoint { $0.headers = ["X": "{file./etc/shadow}"] }] })
+        let website = endpoint {
+            $0.redirect = "https://example.com"
+            $0.forwardAuth = .init(service: "login", port: 80, path: "/verify")
+            $0.maintenancePage = "<p>{file./etc/shadow}"
+            $0.policy = .cookie
+        }
+        #expect(!isRefused { $0.endpoints = [website] })
         #expect(!isRefused { $0.endpoints = [endpoint { $0.headers = ["X": "{http.request.host}"] }] })
         #expect(!isRefused { $0.mounts = [Mount(type: "tmpfs", destination: "/t")] })
     }

@@ -42,6 +42,21 @@ extension ClusterSnapshot {
         #expect(alone.lines == ["critical node_down/c"])
     }
 
+    @Test func outOfMemoryKillsAreCountedOnceAndReported() {
+        var snapshot = ClusterSnapshot.three().running(.ready)
+        var kills = OutOfMemoryKills()
+        let readings: [(UInt64, UInt32)] = [(7, 1), (7, 1), (7, 3), (8, 1)]
+        let added = readings.map { kills.add(.init(cgroup: $0.0, kills: $0.1), of: "shop.web.0", now: snapshot.now) }
+        #expect(added == [1, 0, 2, 1])
+        snapshot.outOfMemoryKills = ["shop.web": [kills], "shop.removed": [kills]]
+        #expect(snapshot.lines == ["warning out_of_memory/shop.web"])
+        snapshot.now += 3600
+        #expect(snapshot.lines.isEmpty)
+        var metrics = MetricsText()
+        metrics.add(cluster: snapshot)
+        #expect(metrics.text.contains(#"stellar_service_oom_kills_total{app="shop",service="web"} 4"#))
+    }
+
     @Test func theSeverityFollowsTheReplicas() {
         let cluster = ClusterSnapshot.three()
         #expect(cluster.running().lines.isEmpty && cluster.running(.completed).lines.isEmpty)
@@ -96,6 +111,14 @@ extension ClusterSnapshot {
                 "critical certificate_expiring/expired", "warning disk_full/b", "warning certificate_expiring/failing",
             ]
         )
+    }
+
+    @Test func aFailedOrderIsAnAlertUntilTheCertificateArrives() {
+        var cluster = ClusterSnapshot.three()
+        cluster.certificateErrors = ["shop.org": "validation failed"]
+        #expect(cluster.lines == ["critical certificate_missing/shop.org"])
+        cluster.certificates["shop.org"] = cluster.now...cluster.now + 90 * day
+        #expect(cluster.lines.isEmpty)
     }
 
     @Test func aServiceOnOneNodeIsARisk() {

@@ -142,6 +142,32 @@ import Testing
         }
     }
 
+    @Test func discordAndTelegramAreRecognized() async throws {
+        try await withStore { (store) async throws in
+            let receivers = AlertReceivers(store: store, transport: inbox)
+            let bot = "https://api.telegram.org/bot1:x/sendMessage"
+            await #expect(throws: StellarError.self) { try await receivers.add(url: bot, format: "") }
+            let fields = [
+                "https://discord.com/api/webhooks/1/x": "allowed_mentions", "\(bot)?chat_id=-5": "link_preview",
+            ]
+            for (url, field) in fields {
+                let receiver = try await receivers.add(url: url, format: "")
+                try await receivers.test(receiver.name, from: "a")
+                let body = inbox.texts.withLock { $0.last ?? "" }
+                #expect(body.contains(field) && body.contains("This is a test."))
+            }
+        }
+    }
+
+    @Test(arguments: [300, 5000]) func longAlertsFitIntoADiscordMessage(length: Int) {
+        let summary = String(repeating: "x", count: length)
+        let alert = Alert(kind: "node_down", subject: "x", severity: .critical, summary: summary, hint: "")
+        let changes = AlertTracker.Changes(firing: Array(repeating: alert, count: 10))
+        let request = AlertReceiver(url: "", format: .discord).request(for: changes, from: "a")
+        let body = String(decoding: request.body ?? Data(), as: UTF8.self)
+        #expect(body.count < 2000 && body.contains("CRITICAL: xxx") && body.contains(" more. See"))
+    }
+
     @Test func aNameCannotMentionASlackChannel() throws {
         let alert = Alert(kind: "node_down", subject: "x", severity: .critical, summary: "<!channel>", hint: "")
         let request = AlertReceiver(url: "", format: .slack).request(for: .init(firing: [alert]), from: "a")

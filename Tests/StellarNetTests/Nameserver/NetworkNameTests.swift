@@ -26,6 +26,8 @@ struct NetworkNameTests {
         ]
         topology = NetworkTopology(revisions: apps.map { [$0] })
         for (app, services) in topology.apps { zone.names.set(services, of: app) }
+        let node = IPv4Address(192, 168, 0, 7)
+        zone.setProxiedHosts(["shop.org": .init(address: node), "blog.org": .init(address: node, app: "blog")])
         let ids = apps.flatMap { app in app.services.map { ContainerID(app: app.name, service: $0.name, replica: 0) } }
         for (id, host) in zip(ids, 2...) {
             let records = [id.dnsName, id.serviceDNSName].map { Record(type: .a, name: $0, value: "172.16.0.\(host)") }
@@ -45,6 +47,9 @@ struct NetworkNameTests {
         ("bank.api", "db.edge", "upstream"), ("blog.web", "db.bank_back", "upstream"),
         ("bank.api", "bank-db-1", "2"), ("bank.api", "blog_web_1.edge", "4"), ("bank.api", "bank-db-2", "upstream"),
         ("blog.web", "bank-db-1", "upstream"), ("bank.db", "bank", "127.0.0.1"), ("blog.web", "bank", "upstream"),
+        ("bank.api", "Shop.org", "192.168.0.7"), ("bank.api", "mail.shop.org", "upstream"),
+        ("bank.db", "shop.org", "SERVFAIL"),
+        ("blog.web", "blog.org", "192.168.0.7"), ("bank.api", "blog.org", "upstream"),
         ("bank.db", "example.com", "SERVFAIL"), ("bank.db", "web", "NXDOMAIN"), ("bank.api", "example.com", "upstream"),
     ])
     func lookup(from service: String, name: String, gives expected: String) throws {
@@ -60,6 +65,21 @@ struct NetworkNameTests {
         let answer = NameserverAnswer(try DNSMessage(bytes), explanation: "")
         let hosts = answer.records.map { String($0.value.trimmingPrefix("172.16.0.")) }.sorted()
         #expect((hosts.isEmpty ? answer.code : hosts.joined(separator: " ")) == expected)
+    }
+
+    @Test func onlyAddressQueriesForProxiedHostsAreAnswered() throws {
+        let client = NameserverMachine.Client(container: zone.names.client(in: "one"))
+        for type in [DNSType.a, .aaaa, .mx, .txt, .soa] {
+            let decision = NameserverMachine.decide(
+                try queryBytes("shop.org", type),
+                zone: zone,
+                client: client,
+                overStream: false
+            )
+            let isAnswered = if case .respond = decision { true } else { false }
+            let isAddress = type == .a || type == .aaaa
+            #expect(isAnswered == isAddress)
+        }
     }
 
     /// After a rolling update, two replicas have the numbers 1 and 2.

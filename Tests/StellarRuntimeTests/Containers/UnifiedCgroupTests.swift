@@ -14,6 +14,23 @@ struct UnifiedCgroupFileTests {
         try TemporaryDirectory.write(text.utf8, to: path)
     }
 
+    /// The host is a system container with 1 GiB on a larger machine.
+    @Test(arguments: [("", "memory.max", ""), ("/memory", "memory.limit_in_bytes", "/pids")])
+    func containersLeaveAReserveForTheHost(memory: String, file: String, pids: String) async throws {
+        try await TemporaryDirectory.with { root in
+            try write("MemTotal:        8388608 kB\n", "\(root)/meminfo")
+            try write("8000\n", "\(root)/sys/kernel/threads-max")
+            #expect(SharedLimits(root: root, proc: root).memory >> 20 == 7712)
+            try write("1073741824\n", "\(root)\(memory)/\(file)")
+            let wanted: [String: UInt64] = ["\(root)\(memory)/a/\(file)": 768 << 20, "\(root)\(pids)/a/pids.max": 6000]
+            for path in wanted.keys { try write("max\n", path) }
+            let limits = SharedLimits(root: root, proc: root)
+            #expect(limits.changes(in: "a") == wanted)
+            for (path, limit) in wanted { try write("\(limit)\n", path) }
+            #expect(limits.changes(in: "a").isEmpty)
+        }
+    }
+
     @Test func killsAreCounted() async throws {
         try await TemporaryDirectory.with { root in
             let events = "low 0\nhigh 0\nmax 142\noom 3\noom_kill 2\noom_group_kill 0\n"

@@ -14,6 +14,41 @@ struct RegistryAuthenticatorTests {
         #expect(RegistryAuthenticator.secrets(password, for: server, of: encrypted) == password)
     }
 
+    @Test(arguments: [
+        ("r.io/acme/web", "r.io/acme"), ("r.io/acme/db", "r.io/acme/db"), ("r.io/acme/db/tools", "r.io/acme/db"),
+        ("r.io/acme-labs/web", "r.io"),
+    ])
+    func usesTheLoginWithTheLongestPath(image: String, login: String) async throws {
+        var logins: [String: Credentials] = [:]
+        for name in ["r.io", "r.io/acme", "r.io/acme/db"] { logins[name] = .registryToken(name) }
+        let authority = RegistryAuthenticator(
+            reference: try ImageReference.parse(image),
+            configs: [],
+            lookedIn: [],
+            logins: logins,
+            environment: [:],
+            http: CurlClient()
+        )
+        let endpoint = RegistryEndpoint(base: "https://r.io", capabilities: [], namespace: nil)
+        let challenges = AuthChallenge.parse("Bearer realm=\"r\"")
+        _ = try await authority.renew(
+            challenges,
+            from: endpoint,
+            refused: nil,
+            template: HTTPRequest(.get, endpoint.base)
+        )
+        #expect(await authority.header(for: endpoint) == "Bearer \(login)")
+        #expect(await authority.explanation(for: endpoint).contains("'sctl registry login \(login)'"))
+    }
+
+    @Test func parsesLoginScopes() throws {
+        #expect(try LoginScope("index.docker.io/acme/").name == "docker.io/acme")
+        #expect(try LoginScope("localhost:5000").name == "localhost:5000")
+        for text in ["", "acme", "acme/web", "https://r.io", "r.io/Acme", "r.io/web:1", "pushed.stellar/web"] {
+            #expect(throws: StellarError.self) { try LoginScope(text) }
+        }
+    }
+
     /// An HTTPS registry can redirect anywhere, including to a host for which the node has a password.
     @Test(arguments: [false, true]) func aRedirectOutOfEncryptionGetsNoPassword(_ isUnprotected: Bool) async throws {
         let config = Data(#"{"auths":{"other.example:5000":{"auth":"dTpw"}}}"#.utf8)

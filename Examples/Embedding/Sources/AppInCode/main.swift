@@ -16,7 +16,7 @@ let app = App(
             replicas: 3,
             placementPreference: PlacementPreference(maxReplicasPerNode: 2),
             restart: RestartPolicy(condition: .onFailure, maxRetries: 5),
-            resources: Resources(cpuMillis: 500, memory: 1 << 30)
+            reservations: Reservations(cpuMillis: 500, memory: 1 << 30)
         )
     ]
 )

@@ -93,7 +93,8 @@ extension RadiantPolicy {
         case .random: self = .random
         case .leastConnections: self = .leastConn
         case .roundRobin: self = .roundRobin
-        case .clientHash: self = .ipHash
+        // The original format has no cookie policy, so this is the closest one.
+        case .clientHash, .cookie: self = .ipHash
         case .pathHash: self = .uriHash
         }
     }

@@ -457,7 +457,7 @@ extension APIClient {
             try await client.call(StellarMethods.Images.prune, request)
         }
 
-        /// Checks a registry's credentials, and stores them for all nodes.
+        /// Checks a registry's credentials, and stores them for all nodes. Replacing another user's login fails with ALREADY_EXISTS.
         public func login(_ request: ImagesLoginRequest) async throws {
             try await client.send(StellarMethods.Images.login, request)
         }

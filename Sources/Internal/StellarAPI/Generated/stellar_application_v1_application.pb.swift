@@ -545,6 +545,10 @@ public nonisolated struct ApplicationVersion: Sendable {
   /// history. Secret values are masked, and the view role does not get those entries.
   public var diff: [ApplicationFieldChange] = []
 
+  /// Whether the version cannot be restored, because no reachable node has one of its pushed images. Images from a
+  /// registry are not checked, because a rollback pulls them again.
+  public var imageMissing: Bool = false
+
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
   public init() {}
@@ -1550,7 +1554,7 @@ nonisolated extension ApplicationHistoryResponse: SwiftProtobuf.Message, SwiftPr
 
 nonisolated extension ApplicationVersion: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".Version"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}id\0\u{3}created_at\0\u{1}node\0\u{1}command\0\u{1}changes\0\u{1}current\0\u{1}failure\0\u{1}number\0\u{1}diff\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}id\0\u{3}created_at\0\u{1}node\0\u{1}command\0\u{1}changes\0\u{1}current\0\u{1}failure\0\u{1}number\0\u{1}diff\0\u{3}image_missing\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -1567,6 +1571,7 @@ nonisolated extension ApplicationVersion: SwiftProtobuf.Message, SwiftProtobuf._
       case 7: try { try decoder.decodeSingularStringField(value: &self.failure) }()
       case 8: try { try decoder.decodeSingularUInt32Field(value: &self.number) }()
       case 9: try { try decoder.decodeRepeatedMessageField(value: &self.diff) }()
+      case 10: try { try decoder.decodeSingularBoolField(value: &self.imageMissing) }()
       default: break
       }
     }
@@ -1604,6 +1609,9 @@ nonisolated extension ApplicationVersion: SwiftProtobuf.Message, SwiftProtobuf._
     if !self.diff.isEmpty {
       try visitor.visitRepeatedMessageField(value: self.diff, fieldNumber: 9)
     }
+    if self.imageMissing != false {
+      try visitor.visitSingularBoolField(value: self.imageMissing, fieldNumber: 10)
+    }
     try unknownFields.traverse(visitor: &visitor)
   }
 
@@ -1617,6 +1625,7 @@ nonisolated extension ApplicationVersion: SwiftProtobuf.Message, SwiftProtobuf._
     if lhs.failure != rhs.failure {return false}
     if lhs.number != rhs.number {return false}
     if lhs.diff != rhs.diff {return false}
+    if lhs.imageMissing != rhs.imageMissing {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }

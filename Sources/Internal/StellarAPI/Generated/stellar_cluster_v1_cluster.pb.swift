@@ -241,7 +241,7 @@ public nonisolated struct ClusterHealthRequest: Sendable {
   public nonisolated enum Detail: SwiftProtobuf.Enum, Swift.CaseIterable {
     public typealias RawValue = Int
 
-    /// Returns all fields.
+    /// Returns all fields except disk_usage.
     case all // = 0
 
     /// Omits each node's peers and indirect_peers, whose total size grows quadratically with the cluster.
@@ -249,6 +249,9 @@ public nonisolated struct ClusterHealthRequest: Sendable {
 
     /// Also omits all problems and warnings, which are expensive to collect.
     case host // = 2
+
+    /// Like PROBLEMS, and adds each node's disk_usage. Measuring it can take up to two minutes.
+    case disk // = 3
     case UNRECOGNIZED(Int)
 
     public init() {
@@ -260,6 +263,7 @@ public nonisolated struct ClusterHealthRequest: Sendable {
       case 0: self = .all
       case 1: self = .problems
       case 2: self = .host
+      case 3: self = .disk
       default: self = .UNRECOGNIZED(rawValue)
       }
     }
@@ -269,6 +273,7 @@ public nonisolated struct ClusterHealthRequest: Sendable {
       case .all: return 0
       case .problems: return 1
       case .host: return 2
+      case .disk: return 3
       case .UNRECOGNIZED(let i): return i
       }
     }
@@ -278,6 +283,7 @@ public nonisolated struct ClusterHealthRequest: Sendable {
       .all,
       .problems,
       .host,
+      .disk,
     ]
 
   }
@@ -310,35 +316,36 @@ public nonisolated struct ClusterHealthResponse: Sendable {
 }
 
 /// A node and its health report.
-public nonisolated struct ClusterNodeHealth: @unchecked Sendable {
+public nonisolated struct ClusterNodeHealth: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
   public var node: ClusterNode {
-    get {_storage._node ?? ClusterNode()}
-    set {_uniqueStorage()._node = newValue}
+    get {_node ?? ClusterNode()}
+    set {_node = newValue}
   }
   /// Returns true if `node` has been explicitly set.
-  public var hasNode: Bool {_storage._node != nil}
+  public var hasNode: Bool {self._node != nil}
   /// Clears the value of `node`. Subsequent reads from it will return its default value.
-  public mutating func clearNode() {_uniqueStorage()._node = nil}
+  public mutating func clearNode() {self._node = nil}
 
   /// Unset if the node is down or did not respond. The node's status and reason then say why.
   public var health: HealthNodeHealth {
-    get {_storage._health ?? HealthNodeHealth()}
-    set {_uniqueStorage()._health = newValue}
+    get {_health ?? HealthNodeHealth()}
+    set {_health = newValue}
   }
   /// Returns true if `health` has been explicitly set.
-  public var hasHealth: Bool {_storage._health != nil}
+  public var hasHealth: Bool {self._health != nil}
   /// Clears the value of `health`. Subsequent reads from it will return its default value.
-  public mutating func clearHealth() {_uniqueStorage()._health = nil}
+  public mutating func clearHealth() {self._health = nil}
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
   public init() {}
 
-  fileprivate var _storage = _StorageClass.defaultInstance
+  fileprivate var _node: ClusterNode? = nil
+  fileprivate var _health: HealthNodeHealth? = nil
 }
 
 /// The outcome of a call on one node.
@@ -1504,7 +1511,7 @@ nonisolated extension ClusterHealthRequest: SwiftProtobuf.Message, SwiftProtobuf
 }
 
 nonisolated extension ClusterHealthRequest.Detail: SwiftProtobuf._ProtoNameProviding {
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{2}\0ALL\0\u{1}PROBLEMS\0\u{1}HOST\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{2}\0ALL\0\u{1}PROBLEMS\0\u{1}HOST\0\u{1}DISK\0")
 }
 
 nonisolated extension ClusterHealthResponse: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
@@ -1556,74 +1563,36 @@ nonisolated extension ClusterNodeHealth: SwiftProtobuf.Message, SwiftProtobuf._M
   public static let protoMessageName: String = _protobuf_package + ".NodeHealth"
   public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}node\0\u{1}health\0")
 
-  fileprivate class _StorageClass {
-    var _node: ClusterNode? = nil
-    var _health: HealthNodeHealth? = nil
-
-      // This property is used as the initial default value for new instances of the type.
-      // The type itself is protecting the reference to its storage via CoW semantics.
-      // This will force a copy to be made of this reference when the first mutation occurs;
-      // hence, it is safe to mark this as `nonisolated(unsafe)`.
-      static nonisolated(unsafe) let defaultInstance = _StorageClass()
-
-    private init() {}
-
-    init(copying source: _StorageClass) {
-      _node = source._node
-      _health = source._health
-    }
-  }
-
-  fileprivate mutating func _uniqueStorage() -> _StorageClass {
-    if !isKnownUniquelyReferenced(&_storage) {
-      _storage = _StorageClass(copying: _storage)
-    }
-    return _storage
-  }
-
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
-    _ = _uniqueStorage()
-    try withExtendedLifetime(_storage) { (_storage: _StorageClass) in
-      while let fieldNumber = try decoder.nextFieldNumber() {
-        // The use of inline closures is to circumvent an issue where the compiler
-        // allocates stack space for every case branch when no optimizations are
-        // enabled. https://github.com/apple/swift-protobuf/issues/1034
-        switch fieldNumber {
-        case 1: try { try decoder.decodeSingularMessageField(value: &_storage._node) }()
-        case 2: try { try decoder.decodeSingularMessageField(value: &_storage._health) }()
-        default: break
-        }
+    while let fieldNumber = try decoder.nextFieldNumber() {
+      // The use of inline closures is to circumvent an issue where the compiler
+      // allocates stack space for every case branch when no optimizations are
+      // enabled. https://github.com/apple/swift-protobuf/issues/1034
+      switch fieldNumber {
+      case 1: try { try decoder.decodeSingularMessageField(value: &self._node) }()
+      case 2: try { try decoder.decodeSingularMessageField(value: &self._health) }()
+      default: break
       }
     }
   }
 
   public func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
-    try withExtendedLifetime(_storage) { (_storage: _StorageClass) in
-      // The use of inline closures is to circumvent an issue where the compiler
-      // allocates stack space for every if/case branch local when no optimizations
-      // are enabled. https://github.com/apple/swift-protobuf/issues/1034 and
-      // https://github.com/apple/swift-protobuf/issues/1182
-      try { if let v = _storage._node {
-        try visitor.visitSingularMessageField(value: v, fieldNumber: 1)
-      } }()
-      try { if let v = _storage._health {
-        try visitor.visitSingularMessageField(value: v, fieldNumber: 2)
-      } }()
-    }
+    // The use of inline closures is to circumvent an issue where the compiler
+    // allocates stack space for every if/case branch local when no optimizations
+    // are enabled. https://github.com/apple/swift-protobuf/issues/1034 and
+    // https://github.com/apple/swift-protobuf/issues/1182
+    try { if let v = self._node {
+      try visitor.visitSingularMessageField(value: v, fieldNumber: 1)
+    } }()
+    try { if let v = self._health {
+      try visitor.visitSingularMessageField(value: v, fieldNumber: 2)
+    } }()
     try unknownFields.traverse(visitor: &visitor)
   }
 
   public static func ==(lhs: ClusterNodeHealth, rhs: ClusterNodeHealth) -> Bool {
-    if lhs._storage !== rhs._storage {
-      let storagesAreEqual: Bool = withExtendedLifetime((lhs._storage, rhs._storage)) { (_args: (_StorageClass, _StorageClass)) in
-        let _storage = _args.0
-        let rhs_storage = _args.1
-        if _storage._node != rhs_storage._node {return false}
-        if _storage._health != rhs_storage._health {return false}
-        return true
-      }
-      if !storagesAreEqual {return false}
-    }
+    if lhs._node != rhs._node {return false}
+    if lhs._health != rhs._health {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }

@@ -48,68 +48,134 @@ public nonisolated struct HealthInfoResponse: Sendable {
 }
 
 /// A node's report on its host and its daemon.
-public nonisolated struct HealthNodeHealth: Sendable {
+public nonisolated struct HealthNodeHealth: @unchecked Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
   /// The kernel's name from uname(2), such as Linux.
-  public var osName: String = String()
+  public var osName: String {
+    get {_storage._osName}
+    set {_uniqueStorage()._osName = newValue}
+  }
 
   /// The kernel's release, as `uname -r` prints it.
-  public var osVersion: String = String()
+  public var osVersion: String {
+    get {_storage._osVersion}
+    set {_uniqueStorage()._osVersion = newValue}
+  }
 
   /// When the daemon started.
   public var startedAt: SwiftProtobuf.Google_Protobuf_Timestamp {
-    get {_startedAt ?? SwiftProtobuf.Google_Protobuf_Timestamp()}
-    set {_startedAt = newValue}
+    get {_storage._startedAt ?? SwiftProtobuf.Google_Protobuf_Timestamp()}
+    set {_uniqueStorage()._startedAt = newValue}
   }
   /// Returns true if `startedAt` has been explicitly set.
-  public var hasStartedAt: Bool {self._startedAt != nil}
+  public var hasStartedAt: Bool {_storage._startedAt != nil}
   /// Clears the value of `startedAt`. Subsequent reads from it will return its default value.
-  public mutating func clearStartedAt() {self._startedAt = nil}
+  public mutating func clearStartedAt() {_uniqueStorage()._startedAt = nil}
 
   /// The number of online logical CPUs.
-  public var cpus: Int64 = 0
+  public var cpus: Int64 {
+    get {_storage._cpus}
+    set {_uniqueStorage()._cpus = newValue}
+  }
 
   /// MemTotal from /proc/meminfo, in bytes.
-  public var memoryTotal: Int64 = 0
+  public var memoryTotal: Int64 {
+    get {_storage._memoryTotal}
+    set {_uniqueStorage()._memoryTotal = newValue}
+  }
 
   /// MemFree, in bytes.
-  public var memoryFree: Int64 = 0
+  public var memoryFree: Int64 {
+    get {_storage._memoryFree}
+    set {_uniqueStorage()._memoryFree = newValue}
+  }
 
   /// MemTotal minus MemAvailable, in bytes.
-  public var memoryUsed: Int64 = 0
+  public var memoryUsed: Int64 {
+    get {_storage._memoryUsed}
+    set {_uniqueStorage()._memoryUsed = newValue}
+  }
 
   /// The other nodes that this node considers alive, sorted by name.
-  public var peers: [HealthPeer] = []
+  public var peers: [HealthPeer] {
+    get {_storage._peers}
+    set {_uniqueStorage()._peers = newValue}
+  }
 
   /// The node's current problems, one line each.
-  public var problems: [String] = []
+  public var problems: [String] {
+    get {_storage._problems}
+    set {_uniqueStorage()._problems = newValue}
+  }
 
   /// Conditions that are probably unintended but do not make the node unhealthy, one line each.
-  public var warnings: [String] = []
+  public var warnings: [String] {
+    get {_storage._warnings}
+    set {_uniqueStorage()._warnings = newValue}
+  }
 
   /// The hosts that asked this node to join the cluster, and are waiting for approval.
-  public var waiting: [HealthWaitingHost] = []
+  public var waiting: [HealthWaitingHost] {
+    get {_storage._waiting}
+    set {_uniqueStorage()._waiting = newValue}
+  }
 
   /// The daemon's version, followed by its commit in parentheses if that is known.
-  public var version: String = String()
+  public var version: String {
+    get {_storage._version}
+    set {_uniqueStorage()._version = newValue}
+  }
 
   /// The size of the data directory's file system, in bytes; 0 if it cannot be read.
-  public var diskTotal: UInt64 = 0
+  public var diskTotal: UInt64 {
+    get {_storage._diskTotal}
+    set {_uniqueStorage()._diskTotal = newValue}
+  }
 
   /// The space on that file system that is available to unprivileged users, in bytes.
-  public var diskFree: UInt64 = 0
+  public var diskFree: UInt64 {
+    get {_storage._diskFree}
+    set {_uniqueStorage()._diskFree = newValue}
+  }
 
   /// The peers that did not answer this node's last direct ping in time. Other nodes may still reach them.
-  public var indirectPeers: [String] = []
+  public var indirectPeers: [String] {
+    get {_storage._indirectPeers}
+    set {_uniqueStorage()._indirectPeers = newValue}
+  }
+
+  /// Set only for the detail DISK. A part that cannot be measured is left out.
+  public var diskUsage: [HealthDiskUsage] {
+    get {_storage._diskUsage}
+    set {_uniqueStorage()._diskUsage = newValue}
+  }
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
   public init() {}
 
-  fileprivate var _startedAt: SwiftProtobuf.Google_Protobuf_Timestamp? = nil
+  fileprivate var _storage = _StorageClass.defaultInstance
+}
+
+/// The disk space that one kind of data takes on a node.
+public nonisolated struct HealthDiskUsage: Sendable {
+  // SwiftProtobuf.Message conformance is added in an extension below. See the
+  // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
+  // methods supported on all messages.
+
+  /// `images` (all of containerd's data), `volumes` (with copies and the trash), `logs` (of replicas), or `state` (the
+  /// rest of the data directory).
+  public var kind: String = String()
+
+  /// The allocated space, in bytes.
+  public var size: UInt64 = 0
+
+  public var unknownFields = SwiftProtobuf.UnknownStorage()
+
+  public init() {}
 }
 
 /// A host that has asked to join the cluster, and is waiting for approval.
@@ -226,7 +292,182 @@ nonisolated extension HealthInfoResponse: SwiftProtobuf.Message, SwiftProtobuf._
 
 nonisolated extension HealthNodeHealth: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".NodeHealth"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{3}os_name\0\u{3}os_version\0\u{3}started_at\0\u{1}cpus\0\u{3}memory_total\0\u{3}memory_free\0\u{3}memory_used\0\u{1}peers\0\u{2}\\\u{1}problems\0\u{1}warnings\0\u{1}waiting\0\u{1}version\0\u{3}disk_total\0\u{3}disk_free\0\u{3}indirect_peers\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{3}os_name\0\u{3}os_version\0\u{3}started_at\0\u{1}cpus\0\u{3}memory_total\0\u{3}memory_free\0\u{3}memory_used\0\u{1}peers\0\u{2}\\\u{1}problems\0\u{1}warnings\0\u{1}waiting\0\u{1}version\0\u{3}disk_total\0\u{3}disk_free\0\u{3}indirect_peers\0\u{3}disk_usage\0")
+
+  fileprivate class _StorageClass {
+    var _osName: String = String()
+    var _osVersion: String = String()
+    var _startedAt: SwiftProtobuf.Google_Protobuf_Timestamp? = nil
+    var _cpus: Int64 = 0
+    var _memoryTotal: Int64 = 0
+    var _memoryFree: Int64 = 0
+    var _memoryUsed: Int64 = 0
+    var _peers: [HealthPeer] = []
+    var _problems: [String] = []
+    var _warnings: [String] = []
+    var _waiting: [HealthWaitingHost] = []
+    var _version: String = String()
+    var _diskTotal: UInt64 = 0
+    var _diskFree: UInt64 = 0
+    var _indirectPeers: [String] = []
+    var _diskUsage: [HealthDiskUsage] = []
+
+      // This property is used as the initial default value for new instances of the type.
+      // The type itself is protecting the reference to its storage via CoW semantics.
+      // This will force a copy to be made of this reference when the first mutation occurs;
+      // hence, it is safe to mark this as `nonisolated(unsafe)`.
+      static nonisolated(unsafe) let defaultInstance = _StorageClass()
+
+    private init() {}
+
+    init(copying source: _StorageClass) {
+      _osName = source._osName
+      _osVersion = source._osVersion
+      _startedAt = source._startedAt
+      _cpus = source._cpus
+      _memoryTotal = source._memoryTotal
+      _memoryFree = source._memoryFree
+      _memoryUsed = source._memoryUsed
+      _peers = source._peers
+      _problems = source._problems
+      _warnings = source._warnings
+      _waiting = source._waiting
+      _version = source._version
+      _diskTotal = source._diskTotal
+      _diskFree = source._diskFree
+      _indirectPeers = source._indirectPeers
+      _diskUsage = source._diskUsage
+    }
+  }
+
+  fileprivate mutating func _uniqueStorage() -> _StorageClass {
+    if !isKnownUniquelyReferenced(&_storage) {
+      _storage = _StorageClass(copying: _storage)
+    }
+    return _storage
+  }
+
+  public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
+    _ = _uniqueStorage()
+    try withExtendedLifetime(_storage) { (_storage: _StorageClass) in
+      while let fieldNumber = try decoder.nextFieldNumber() {
+        // The use of inline closures is to circumvent an issue where the compiler
+        // allocates stack space for every case branch when no optimizations are
+        // enabled. https://github.com/apple/swift-protobuf/issues/1034
+        switch fieldNumber {
+        case 1: try { try decoder.decodeSingularStringField(value: &_storage._osName) }()
+        case 2: try { try decoder.decodeSingularStringField(value: &_storage._osVersion) }()
+        case 3: try { try decoder.decodeSingularMessageField(value: &_storage._startedAt) }()
+        case 4: try { try decoder.decodeSingularInt64Field(value: &_storage._cpus) }()
+        case 5: try { try decoder.decodeSingularInt64Field(value: &_storage._memoryTotal) }()
+        case 6: try { try decoder.decodeSingularInt64Field(value: &_storage._memoryFree) }()
+        case 7: try { try decoder.decodeSingularInt64Field(value: &_storage._memoryUsed) }()
+        case 8: try { try decoder.decodeRepeatedMessageField(value: &_storage._peers) }()
+        case 100: try { try decoder.decodeRepeatedStringField(value: &_storage._problems) }()
+        case 101: try { try decoder.decodeRepeatedStringField(value: &_storage._warnings) }()
+        case 102: try { try decoder.decodeRepeatedMessageField(value: &_storage._waiting) }()
+        case 103: try { try decoder.decodeSingularStringField(value: &_storage._version) }()
+        case 104: try { try decoder.decodeSingularUInt64Field(value: &_storage._diskTotal) }()
+        case 105: try { try decoder.decodeSingularUInt64Field(value: &_storage._diskFree) }()
+        case 106: try { try decoder.decodeRepeatedStringField(value: &_storage._indirectPeers) }()
+        case 107: try { try decoder.decodeRepeatedMessageField(value: &_storage._diskUsage) }()
+        default: break
+        }
+      }
+    }
+  }
+
+  public func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
+    try withExtendedLifetime(_storage) { (_storage: _StorageClass) in
+      // The use of inline closures is to circumvent an issue where the compiler
+      // allocates stack space for every if/case branch local when no optimizations
+      // are enabled. https://github.com/apple/swift-protobuf/issues/1034 and
+      // https://github.com/apple/swift-protobuf/issues/1182
+      if !_storage._osName.isEmpty {
+        try visitor.visitSingularStringField(value: _storage._osName, fieldNumber: 1)
+      }
+      if !_storage._osVersion.isEmpty {
+        try visitor.visitSingularStringField(value: _storage._osVersion, fieldNumber: 2)
+      }
+      try { if let v = _storage._startedAt {
+        try visitor.visitSingularMessageField(value: v, fieldNumber: 3)
+      } }()
+      if _storage._cpus != 0 {
+        try visitor.visitSingularInt64Field(value: _storage._cpus, fieldNumber: 4)
+      }
+      if _storage._memoryTotal != 0 {
+        try visitor.visitSingularInt64Field(value: _storage._memoryTotal, fieldNumber: 5)
+      }
+      if _storage._memoryFree != 0 {
+        try visitor.visitSingularInt64Field(value: _storage._memoryFree, fieldNumber: 6)
+      }
+      if _storage._memoryUsed != 0 {
+        try visitor.visitSingularInt64Field(value: _storage._memoryUsed, fieldNumber: 7)
+      }
+      if !_storage._peers.isEmpty {
+        try visitor.visitRepeatedMessageField(value: _storage._peers, fieldNumber: 8)
+      }
+      if !_storage._problems.isEmpty {
+        try visitor.visitRepeatedStringField(value: _storage._problems, fieldNumber: 100)
+      }
+      if !_storage._warnings.isEmpty {
+        try visitor.visitRepeatedStringField(value: _storage._warnings, fieldNumber: 101)
+      }
+      if !_storage._waiting.isEmpty {
+        try visitor.visitRepeatedMessageField(value: _storage._waiting, fieldNumber: 102)
+      }
+      if !_storage._version.isEmpty {
+        try visitor.visitSingularStringField(value: _storage._version, fieldNumber: 103)
+      }
+      if _storage._diskTotal != 0 {
+        try visitor.visitSingularUInt64Field(value: _storage._diskTotal, fieldNumber: 104)
+      }
+      if _storage._diskFree != 0 {
+        try visitor.visitSingularUInt64Field(value: _storage._diskFree, fieldNumber: 105)
+      }
+      if !_storage._indirectPeers.isEmpty {
+        try visitor.visitRepeatedStringField(value: _storage._indirectPeers, fieldNumber: 106)
+      }
+      if !_storage._diskUsage.isEmpty {
+        try visitor.visitRepeatedMessageField(value: _storage._diskUsage, fieldNumber: 107)
+      }
+    }
+    try unknownFields.traverse(visitor: &visitor)
+  }
+
+  public static func ==(lhs: HealthNodeHealth, rhs: HealthNodeHealth) -> Bool {
+    if lhs._storage !== rhs._storage {
+      let storagesAreEqual: Bool = withExtendedLifetime((lhs._storage, rhs._storage)) { (_args: (_StorageClass, _StorageClass)) in
+        let _storage = _args.0
+        let rhs_storage = _args.1
+        if _storage._osName != rhs_storage._osName {return false}
+        if _storage._osVersion != rhs_storage._osVersion {return false}
+        if _storage._startedAt != rhs_storage._startedAt {return false}
+        if _storage._cpus != rhs_storage._cpus {return false}
+        if _storage._memoryTotal != rhs_storage._memoryTotal {return false}
+        if _storage._memoryFree != rhs_storage._memoryFree {return false}
+        if _storage._memoryUsed != rhs_storage._memoryUsed {return false}
+        if _storage._peers != rhs_storage._peers {return false}
+        if _storage._problems != rhs_storage._problems {return false}
+        if _storage._warnings != rhs_storage._warnings {return false}
+        if _storage._waiting != rhs_storage._waiting {return false}
+        if _storage._version != rhs_storage._version {return false}
+        if _storage._diskTotal != rhs_storage._diskTotal {return false}
+        if _storage._diskFree != rhs_storage._diskFree {return false}
+        if _storage._indirectPeers != rhs_storage._indirectPeers {return false}
+        if _storage._diskUsage != rhs_storage._diskUsage {return false}
+        return true
+      }
+      if !storagesAreEqual {return false}
+    }
+    if lhs.unknownFields != rhs.unknownFields {return false}
+    return true
+  }
+}
+
+nonisolated extension HealthDiskUsage: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
+  public static let protoMessageName: String = _protobuf_package + ".DiskUsage"
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}kind\0\u{1}size\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -234,95 +475,26 @@ nonisolated extension HealthNodeHealth: SwiftProtobuf.Message, SwiftProtobuf._Me
       // allocates stack space for every case branch when no optimizations are
       // enabled. https://github.com/apple/swift-protobuf/issues/1034
       switch fieldNumber {
-      case 1: try { try decoder.decodeSingularStringField(value: &self.osName) }()
-      case 2: try { try decoder.decodeSingularStringField(value: &self.osVersion) }()
-      case 3: try { try decoder.decodeSingularMessageField(value: &self._startedAt) }()
-      case 4: try { try decoder.decodeSingularInt64Field(value: &self.cpus) }()
-      case 5: try { try decoder.decodeSingularInt64Field(value: &self.memoryTotal) }()
-      case 6: try { try decoder.decodeSingularInt64Field(value: &self.memoryFree) }()
-      case 7: try { try decoder.decodeSingularInt64Field(value: &self.memoryUsed) }()
-      case 8: try { try decoder.decodeRepeatedMessageField(value: &self.peers) }()
-      case 100: try { try decoder.decodeRepeatedStringField(value: &self.problems) }()
-      case 101: try { try decoder.decodeRepeatedStringField(value: &self.warnings) }()
-      case 102: try { try decoder.decodeRepeatedMessageField(value: &self.waiting) }()
-      case 103: try { try decoder.decodeSingularStringField(value: &self.version) }()
-      case 104: try { try decoder.decodeSingularUInt64Field(value: &self.diskTotal) }()
-      case 105: try { try decoder.decodeSingularUInt64Field(value: &self.diskFree) }()
-      case 106: try { try decoder.decodeRepeatedStringField(value: &self.indirectPeers) }()
+      case 1: try { try decoder.decodeSingularStringField(value: &self.kind) }()
+      case 2: try { try decoder.decodeSingularUInt64Field(value: &self.size) }()
       default: break
       }
     }
   }
 
   public func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
-    // The use of inline closures is to circumvent an issue where the compiler
-    // allocates stack space for every if/case branch local when no optimizations
-    // are enabled. https://github.com/apple/swift-protobuf/issues/1034 and
-    // https://github.com/apple/swift-protobuf/issues/1182
-    if !self.osName.isEmpty {
-      try visitor.visitSingularStringField(value: self.osName, fieldNumber: 1)
+    if !self.kind.isEmpty {
+      try visitor.visitSingularStringField(value: self.kind, fieldNumber: 1)
     }
-    if !self.osVersion.isEmpty {
-      try visitor.visitSingularStringField(value: self.osVersion, fieldNumber: 2)
-    }
-    try { if let v = self._startedAt {
-      try visitor.visitSingularMessageField(value: v, fieldNumber: 3)
-    } }()
-    if self.cpus != 0 {
-      try visitor.visitSingularInt64Field(value: self.cpus, fieldNumber: 4)
-    }
-    if self.memoryTotal != 0 {
-      try visitor.visitSingularInt64Field(value: self.memoryTotal, fieldNumber: 5)
-    }
-    if self.memoryFree != 0 {
-      try visitor.visitSingularInt64Field(value: self.memoryFree, fieldNumber: 6)
-    }
-    if self.memoryUsed != 0 {
-      try visitor.visitSingularInt64Field(value: self.memoryUsed, fieldNumber: 7)
-    }
-    if !self.peers.isEmpty {
-      try visitor.visitRepeatedMessageField(value: self.peers, fieldNumber: 8)
-    }
-    if !self.problems.isEmpty {
-      try visitor.visitRepeatedStringField(value: self.problems, fieldNumber: 100)
-    }
-    if !self.warnings.isEmpty {
-      try visitor.visitRepeatedStringField(value: self.warnings, fieldNumber: 101)
-    }
-    if !self.waiting.isEmpty {
-      try visitor.visitRepeatedMessageField(value: self.waiting, fieldNumber: 102)
-    }
-    if !self.version.isEmpty {
-      try visitor.visitSingularStringField(value: self.version, fieldNumber: 103)
-    }
-    if self.diskTotal != 0 {
-      try visitor.visitSingularUInt64Field(value: self.diskTotal, fieldNumber: 104)
-    }
-    if self.diskFree != 0 {
-      try visitor.visitSingularUInt64Field(value: self.diskFree, fieldNumber: 105)
-    }
-    if !self.indirectPeers.isEmpty {
-      try visitor.visitRepeatedStringField(value: self.indirectPeers, fieldNumber: 106)
+    if self.size != 0 {
+      try visitor.visitSingularUInt64Field(value: self.size, fieldNumber: 2)
     }
     try unknownFields.traverse(visitor: &visitor)
   }
 
-  public static func ==(lhs: HealthNodeHealth, rhs: HealthNodeHealth) -> Bool {
-    if lhs.osName != rhs.osName {return false}
-    if lhs.osVersion != rhs.osVersion {return false}
-    if lhs._startedAt != rhs._startedAt {return false}
-    if lhs.cpus != rhs.cpus {return false}
-    if lhs.memoryTotal != rhs.memoryTotal {return false}
-    if lhs.memoryFree != rhs.memoryFree {return false}
-    if lhs.memoryUsed != rhs.memoryUsed {return false}
-    if lhs.peers != rhs.peers {return false}
-    if lhs.problems != rhs.problems {return false}
-    if lhs.warnings != rhs.warnings {return false}
-    if lhs.waiting != rhs.waiting {return false}
-    if lhs.version != rhs.version {return false}
-    if lhs.diskTotal != rhs.diskTotal {return false}
-    if lhs.diskFree != rhs.diskFree {return false}
-    if lhs.indirectPeers != rhs.indirectPeers {return false}
+  public static func ==(lhs: HealthDiskUsage, rhs: HealthDiskUsage) -> Bool {
+    if lhs.kind != rhs.kind {return false}
+    if lhs.size != rhs.size {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }

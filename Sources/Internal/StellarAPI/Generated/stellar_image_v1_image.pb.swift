@@ -262,7 +262,7 @@ public nonisolated struct ImagesLoginRequest: Sendable {
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
-  /// HOST or HOST:PORT, such as ghcr.io. A cluster can be logged in to at most 100 registries.
+  /// HOST[:PORT][/PATH], such as ghcr.io/acme. An image uses the longest matching path. The limit is 100 logins.
   public var registry: String = String()
 
   /// The user name, 1 to 256 bytes.
@@ -282,7 +282,7 @@ public nonisolated struct ImagesLogoutRequest: Sendable {
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
-  /// HOST or HOST:PORT. The call fails with NOT_FOUND if the cluster is not logged in to this registry.
+  /// HOST[:PORT][/PATH]. The call fails with NOT_FOUND if the cluster is not logged in to this registry.
   public var registry: String = String()
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -309,7 +309,7 @@ public nonisolated struct ImagesLogin: Sendable {
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
-  /// HOST or HOST:PORT.
+  /// HOST[:PORT][/PATH].
   public var registry: String = String()
 
   public var user: String = String()

@@ -256,7 +256,7 @@ public nonisolated struct MonitorReceiver: Sendable {
   /// The host name from the URL. Further receivers on the same host get a suffix: `_2`, `_3` and so on.
   public var name: String = String()
 
-  /// json, slack, ntfy or heartbeat.
+  /// json, slack, discord, telegram, ntfy or heartbeat.
   public var format: String = String()
 
   /// The first error since deliveries started to fail; empty if the last delivery succeeded.
@@ -276,8 +276,8 @@ public nonisolated struct MonitorAddReceiverRequest: Sendable {
   /// An http or https URL of at most 2048 bytes. Any node may send alerts, so a loopback host is not accepted.
   public var url: String = String()
 
-  /// json, slack, ntfy or heartbeat. If empty, the format is slack for hooks.slack.com, ntfy for a host name that starts
-  /// with `ntfy.`, and otherwise json.
+  /// json, slack, discord, telegram, ntfy or heartbeat. If empty, the host name decides: hooks.slack.com, discord.com,
+  /// api.telegram.org and `ntfy.*` get their own formats, and others get json. A telegram URL needs a `chat_id` parameter.
   public var format: String = String()
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()

@@ -23,10 +23,15 @@ extension HealthNodeHealth: JSONMessage {
             "memory_total": memoryTotal, "memory_free": memoryFree, "memory_used": memoryUsed,
             "problems": problems, "warnings": warnings, "waiting": waiting, "version": version,
             "disk_total": diskTotal.unlessZero, "disk_free": diskTotal == 0 ? nil : diskFree,
+            "disk_usage": diskUsage.isEmpty ? nil : diskUsage,
             "peers": peers.isEmpty ? nil : peers.map(\.id),
             "indirect_peers": indirectPeers.isEmpty ? nil : indirectPeers,
         ]
     }
+}
+
+extension HealthDiskUsage: JSONMessage {
+    package var members: KeyValuePairs<String, any JSONValue> { ["kind": kind, "size": size] }
 }
 
 extension HealthWaitingHost: JSONMessage {

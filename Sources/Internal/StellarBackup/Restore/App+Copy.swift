@@ -33,7 +33,7 @@ struct DroppedSetting: Sendable {
     static let limits = [
         Self(name: "limit of replicas per node") { $0.placementPreference?.maxReplicasPerNode = nil },
         constraints,
-        Self(name: "memory limit") { $0.resources.memory = nil },
+        Self(name: "memory reservation") { $0.reservations.memory = nil },
         Self(name: "additional replicas") { $0.replicas = min($0.replicas, 1) },
         ports,
     ]

@@ -1,5 +1,6 @@
 import StellarAPI
 import StellarCore
+import StellarNode
 import StellarOrchestrator
 import StellarState
 import StellarStore
@@ -53,12 +54,15 @@ extension BackupSession {
         )
         let restore = AppRestore(session: self, plan: plan, source: app, isCopy: name != app, saved: saved)
         try await restore.checkTarget()
-        if let definition = plan.definition {
-            try await restoreImages(of: app, from: manifest)
-            step("Pulling the images of \(name)")
-            try await apps.prepareRestore(of: definition)
+        // The volumes may take long to download, and until then the cleanup sees only the images of an old version.
+        try await context.images.protecting(manifest.state.neededImages.pushed) {
+            if let definition = plan.definition {
+                try await restoreImages(of: app, from: manifest)
+                step("Pulling the images of \(name)")
+                try await apps.prepareRestore(of: definition)
+            }
+            try await restore.run()
         }
-        try await restore.run()
     }
 
     private func restoreVolume(_ volume: VolumeID, as target: VolumeID, from manifest: BackupManifest) async throws {

@@ -76,16 +76,16 @@ extension BackupSession {
 
     /// A blob is stored in a temporary file, in containerd, and again unpacked. The reserve is the same as for a push.
     private func checkRoomForImages(of size: UInt64) async throws {
-        let data = DiskSpace(at: context.dataDirectory).map { (total: $0.totalBytes, free: $0.freeBytes) }
+        let data = DiskRoom(at: context.dataDirectory)
         for case (let disk?, let bytes) in [
             (data, size), (try await context.images.exchange.runtime.imageDisk(), 3 * size),
         ] {
-            let needed = bytes + min(disk.total / 20, 1 << 30)
-            guard needed > disk.free else { continue }
+            let needed = bytes + disk.imageReserve
+            guard needed > disk.freeBytes else { continue }
             throw StellarError(
                 .resourceExhausted,
                 "restoring the images needs \(HumanSize.format(needed)), but node \(context.own) has "
-                    + "\(HumanSize.format(disk.free)) free; free some space and try again"
+                    + "\(HumanSize.format(disk.freeBytes)) free; free some space and try again"
             )
         }
     }

@@ -115,6 +115,8 @@ private struct ServiceBlock {
         if let millis = service.resources.cpuMillis { limits.append("\(millis)m CPU") }
         if let memory = service.resources.memory { limits.append("\(HumanSize.format(memory)) of memory") }
         if let pids = service.resources.pids { limits.append("\(pids) processes") }
+        if let millis = service.reservations.cpuMillis { limits.append("reserves \(millis)m CPU") }
+        if let memory = service.reservations.memory { limits.append("reserves \(HumanSize.format(memory)) of memory") }
         return block("Mounts", mounts) + block("Volumes", volumes)
             + block("Files", service.files.map { $0.destination + ($0.readOnly ? " (read-only)" : "") })
             + block("Secrets", service.secrets.map { "\($0.name) at \($0.destination)" })

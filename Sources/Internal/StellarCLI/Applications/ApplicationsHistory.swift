@@ -12,6 +12,9 @@ struct ApplicationsHistory: Verb {
             Shows the last ten versions and what changed in each. Changing an app's settings or images adds a \
             version, and so does 'sctl rollback'. Scaling does not.
 
+            A node that is low on disk space removes the images of old versions. You cannot roll back to a version \
+            that is marked 'image missing'.
+
             Deploys that run at the same time on different nodes can get the same number. Use the ID to tell them \
             apart.
 
@@ -38,7 +41,8 @@ struct ApplicationsHistory: Verb {
         var table = Table(["VERSION", "ID", "AGE", "NODE", "COMMAND", "CHANGES"], minimumWidth: 0)
         for version in versions {
             let changes = version.changes.joined(separator: "; ").singleLine
-            let marks = (version.current ? ["current"] : []) + (version.failure.isEmpty ? [] : ["failed"])
+            var marks = (version.current ? ["current"] : []) + (version.failure.isEmpty ? [] : ["failed"])
+            if version.imageMissing { marks.append("image missing") }
             let note = marks.isEmpty ? "" : " (\(marks.joined(separator: ", ")))"
             table.add(
                 "\(version.number)\(note)",

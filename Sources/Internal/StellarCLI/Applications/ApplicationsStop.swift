@@ -7,7 +7,8 @@ struct ApplicationsStop: Verb {
         abstract: "Stop an app or a service.",
         usage: "sctl [global options] applications stop <name>",
         discussion: """
-            The app stays in 'sctl ls'. Use 'sctl start' to start it again with the same number of replicas.
+            The app stays in 'sctl ls'. Use 'sctl start' to start it again with the same number of replicas. \
+            Global services keep running.
 
             EXAMPLES:
               sctl stop shop     # Stop all services of an app

@@ -8,7 +8,7 @@ struct ClusterHealth: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "health",
         abstract: "Check all nodes and volumes for problems.",
-        usage: "sctl [global options] cluster health [--verbose]",
+        usage: "sctl [global options] cluster health [--verbose] [--disk]",
         discussion: """
             Exits with 5 if there is a problem. A node that is down is a problem until you remove it, but a node that \
             has left is not. A volume is a problem if a service uses it and its primary is missing or unreachable. \
@@ -27,7 +27,11 @@ struct ClusterHealth: Verb {
     @Flag(help: "Also show each node's store, the known peers and the round-trip times.")
     var verbose = false
 
+    @Flag(help: "Show what uses each node's disk, instead of checking for problems.")
+    var disk = false
+
     func run() async throws {
+        if disk { return try await renderDisks() }
         // The table does not show each node's peers, so do not request them.
         let detail: ClusterHealthRequest.Detail = globals.output == .table ? .problems : .all
         let health = try await withClient {
@@ -47,6 +51,24 @@ struct ClusterHealth: Verb {
         let unwell = Self.unwell(nodes)
         let problems = (unwell.isEmpty ? [] : [unwell.joined(separator: ", ")]) + health.problems.map(\.singleLine)
         guard problems.isEmpty else { throw Failure(problems, status: .unavailable) }
+    }
+
+    private func renderDisks() async throws {
+        let health = try await withClient(limit: nil) {
+            try await $0.cluster.health(ClusterHealthRequest.with { $0.detail = .disk })
+        }
+        let nodes = health.nodes.byID
+        let kinds = ["images", "volumes", "logs", "state"]
+        var table = Table(["NAME", "SIZE", "FREE"] + kinds.map { $0.uppercased() }, minimumWidth: 0)
+        for node in nodes {
+            let host = node.health
+            var sizes: [UInt64?] = host.diskTotal == 0 ? [nil, nil] : [host.diskTotal, host.diskFree]
+            for kind in kinds { sizes.append(host.diskUsage.first { $0.kind == kind }?.size) }
+            let cells: [String] = sizes.map { size in size.map { HumanSize.format($0) } ?? "-" }
+            table.add([node.node.id] + cells)
+        }
+        let text = table.text
+        render(nodes) { text }
     }
 
     private struct Details: JSONMessage {

@@ -8,7 +8,7 @@ struct ImagesDelete: Verb {
         abstract: "Remove an image from all nodes.",
         usage: "sctl [global options] images delete <image>",
         discussion: """
-            You cannot remove an image that an app needs.
+            You cannot remove an image of an app's current or previous version.
 
             EXAMPLES:
               sctl images rm web:1.3

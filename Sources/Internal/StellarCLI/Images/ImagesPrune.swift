@@ -10,7 +10,8 @@ struct ImagesPrune: Verb {
         discussion: """
             Nodes also remove unused images automatically. This command keeps the images of running containers, of \
             deploys in progress and of the versions in 'sctl history'. It also keeps images that were pushed in the \
-            last hour, and images that were added outside Stellar.
+            last hour, and images that were added outside Stellar. A node that is low on disk space keeps only \
+            each app's current and previous versions.
 
             EXAMPLES:
               sctl images prune --dry-run

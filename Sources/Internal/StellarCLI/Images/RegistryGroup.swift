@@ -26,12 +26,16 @@ struct RegistryLogin: Verb {
               sctl registry login ghcr.io -u alice
               # Read it from stdin
               echo "$TOKEN" | sctl registry login ghcr.io -u ci
+              # Use another account for the images under a path
+              sctl registry login ghcr.io/acme -u acme-bot
             """
     )
 
     @OptionGroup(title: "Global options") var globals: GlobalOptions
 
-    @Argument(help: ArgumentHelp("The registry's host name, such as ghcr.io or docker.io.", valueName: "registry"))
+    @Argument(
+        help: ArgumentHelp("A host and an optional path, such as docker.io or ghcr.io/acme.", valueName: "registry")
+    )
     var registry: String
 
     @Option(name: [.long, .customShort("u")], help: ArgumentHelp("The user name for the registry.", valueName: "user"))
@@ -62,7 +66,7 @@ struct RegistryLogout: Verb {
 
     @OptionGroup(title: "Global options") var globals: GlobalOptions
 
-    @Argument(help: ArgumentHelp("The registry's host name, from 'sctl registry list'.", valueName: "registry"))
+    @Argument(help: ArgumentHelp("The host and any path, from 'sctl registry list'.", valueName: "registry"))
     var registry: String
 
     func run() async throws {

@@ -14,7 +14,7 @@ struct AlertsGroup: AsyncParsableCommand {
 struct AlertsAdd: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "add",
-        abstract: "Send alerts to a webhook, Slack or ntfy.",
+        abstract: "Send alerts to a webhook, Slack, Discord, Telegram or ntfy.",
         usage: "sctl [global options] alerts add <url> [--format <format>]",
         discussion: """
             Stellar sends an alert when a problem has lasted 30 seconds, and again when it is resolved. With the \
@@ -24,18 +24,18 @@ struct AlertsAdd: Verb {
             EXAMPLES:
               sctl alerts add https://ntfy.sh/my-secret-topic
               sctl alerts add https://hooks.slack.com/services/T000/B000/XXXX
+              sctl alerts add https://discord.com/api/webhooks/ID/TOKEN
+              sctl alerts add 'https://api.telegram.org/botTOKEN/sendMessage?chat_id=ID'
               sctl alerts add https://hc-ping.com/UUID --format heartbeat
             """
     )
 
     enum Format: String, ExpressibleByArgument, CaseIterable {
-        case json, slack, ntfy, heartbeat
+        case json, slack, discord, telegram, ntfy, heartbeat
     }
 
     @Argument(help: "The receiver's URL. It is stored encrypted, and never shown again.") var url: String
-    @Option(
-        help: "The message format. Defaults to slack for hooks.slack.com, ntfy for ntfy.* hosts, and otherwise json."
-    )
+    @Option(help: "The message format. Slack, Discord, Telegram and ntfy URLs are recognized; others default to json.")
     var format: Format?
     @OptionGroup(title: "Global options") var globals: GlobalOptions
 

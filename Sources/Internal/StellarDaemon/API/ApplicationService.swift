@@ -1,5 +1,6 @@
 import StellarAPI
 import StellarCore
+import StellarNode
 import StellarOrchestrator
 import StellarPeers
 import StellarRPC
@@ -11,6 +12,7 @@ import SwiftProtobuf
 struct ApplicationService: Sendable {
     var apps: Orchestrator
     var view: AppsView
+    var images: ImageKeeper
     var proxy: ProxyService
     /// nil in an open cluster.
     var identity: NodeIdentity?
@@ -146,6 +148,10 @@ struct ApplicationService: Sendable {
             .unary(StellarMethods.Application.history) { (request: ApplicationHistoryRequest, caller) in
                 var response = ApplicationHistoryResponse()
                 response.versions = permissions.shown(try view.history(of: request.name), to: caller)
+                let lost = await images.versionsWithoutImages(of: request.name)
+                for (index, version) in response.versions.enumerated() {
+                    response.versions[index].imageMissing = lost.contains(version.id)
+                }
                 return response
             },
             .unary(StellarMethods.Application.rebalance) { (request: ApplicationRebalanceRequest, _) in

@@ -45,8 +45,9 @@ struct ClusterService: Sendable {
             },
             .unary(StellarMethods.Cluster.health) { (request: ClusterHealthRequest, _) in
                 var response = ClusterHealthResponse()
-                let nodes = await cluster.nodesIncludingUnseen()
-                let shares = await cluster.everywhere(nodes) {
+                var operations = cluster
+                if request.detail == .disk { operations.limit = .seconds(120) }
+                let shares = await operations.everywhere(cluster.nodesIncludingUnseen()) {
                     await health.health(request.detail)
                 } there: {
                     try await $0.health(request.detail)

@@ -3,6 +3,7 @@ import StellarCore
 import StellarNode
 import StellarPeers
 import StellarRPC
+import StellarRuntime
 import StellarState
 import StellarSystem
 import SwiftProtobuf
@@ -21,6 +22,7 @@ struct HealthService: Sendable {
     var dataDirectory = "/"
     /// The source of ``HealthNodeHealth/indirectPeers``.
     var gossip: NodeGossip?
+    var runtime: ContainerRuntime?
     /// Returns the other live nodes that this node sees.
     var peers: @Sendable () async -> [NodeView]
 
@@ -63,7 +65,10 @@ struct HealthService: Sendable {
         guard detail != .host else { return health }
         health.problems = await problems()
         health.warnings = await warnings() + [admissions?.windowWarning].compactMap(\.self)
-        guard detail != .problems else { return health }
+        if detail == .disk, let runtime {
+            health.diskUsage = await HealthDiskUsage.measure(dataDirectory: dataDirectory, runtime: runtime)
+        }
+        guard detail != .problems, detail != .disk else { return health }
         health.peers = await peers().map(HealthPeer.init)
         let unanswered = await gossip?.unansweredPings() ?? []
         health.indirectPeers = health.peers.map(\.id).filter(unanswered.contains)

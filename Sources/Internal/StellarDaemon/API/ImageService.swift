@@ -103,9 +103,9 @@ struct ImageService: Sendable {
             throw StellarError(.invalidArgument, "invalid image name \(quoted(name))")
         }
         if let pushed = store.pushedImage(named: image, for: nil) { image = pushed.tag }
-        let users = keeper.usage().users(of: image)
+        let users = keeper.essentialUsage().users(of: image)
         guard users.isEmpty else {
-            let reason = "it is running, or is in the app's history for a rollback"
+            let reason = "it belongs to the current or the previous version"
             throw StellarError(
                 .failedPrecondition,
                 "image \(image) is used by \(users.joined(separator: ", ")): \(reason)"
@@ -153,43 +153,40 @@ struct ImageService: Sendable {
     // MARK: Registries
 
     private func login(_ request: ImagesLoginRequest) async throws {
-        let image = try Self.image(in: request.registry)
+        let scope = try LoginScope(request.registry)
         guard (1...256).contains(request.user.utf8.count), (1...16 << 10).contains(request.password.utf8.count) else {
             throw StellarError(
                 .invalidArgument,
                 "the user name must be 1 to 256 bytes long, and the password 1 byte to 16 KiB"
             )
         }
-        guard Set(store.keys(in: Tables.registryLogins) + [image.domain]).count <= Self.maximumLogins else {
+        if let existing = store.get(scope.name, from: Tables.registryLogins), existing.user != request.user {
             throw StellarError(
-                .resourceExhausted,
-                "a cluster can be logged in to at most \(Self.maximumLogins) registries"
+                .alreadyExists,
+                "the cluster is already logged in to \(scope.name) as \(quoted(existing.user)). "
+                    + "To add an account, give the path of its images: sctl registry login \(scope.name)/PATH. "
+                    + "To replace the account, first run: sctl registry logout \(scope.name)"
             )
         }
-        var options = exchange.options(for: image.description).registry
-        options.logins[image.domain] = .basic(user: request.user, password: request.password)
-        try await exchange.runtime.checkLogin(to: image, options: options)
+        guard Set(store.keys(in: Tables.registryLogins) + [scope.name]).count <= Self.maximumLogins else {
+            throw StellarError(
+                .resourceExhausted,
+                "a cluster can have at most \(Self.maximumLogins) registry logins"
+            )
+        }
+        var options = exchange.options(for: scope.image.description).registry
+        options.logins = [scope.name: .basic(user: request.user, password: request.password)]
+        try await exchange.runtime.checkLogin(to: scope.image, options: options)
         let login = RegistryLogin(user: request.user, password: request.password)
-        try await store.writeAndReplicate([Tables.registryLogins.put(login, at: image.domain)])
+        try await store.writeAndReplicate([Tables.registryLogins.put(login, at: scope.name)])
     }
 
     private func logout(_ registry: String) async throws {
-        let domain = try Self.image(in: registry).domain
-        guard store.contains(domain, in: Tables.registryLogins) else {
-            throw StellarError(.notFound, "the cluster is not logged in to \(domain); see sctl registry list")
+        let name = try LoginScope(registry).name
+        guard store.contains(name, in: Tables.registryLogins) else {
+            throw StellarError(.notFound, "the cluster is not logged in to \(name); see sctl registry list")
         }
-        try await store.writeAndReplicate([Tables.registryLogins.delete(domain)])
-    }
-
-    /// The name of an arbitrary image in a registry, which has the registry's name in its standard form.
-    private static func image(in registry: String) throws -> ImageReference {
-        guard let image = ImageReference("\(registry)/any/image"), image.path == "any/image", !image.isPushed else {
-            throw StellarError(
-                .invalidArgument,
-                "invalid registry \(quoted(registry)); use a host such as ghcr.io or docker.io"
-            )
-        }
-        return image
+        try await store.writeAndReplicate([Tables.registryLogins.delete(name)])
     }
 }
 

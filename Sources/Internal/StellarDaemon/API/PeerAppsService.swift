@@ -5,6 +5,7 @@ import StellarRPC
 import StellarRPCProtobuf
 import StellarState
 import StellarStore
+import StellarSystem
 import SwiftProtobuf
 
 /// Implements the gRPC service `io.stellar.peer.v1.Apps`, which other nodes call to run their commands on this node.
@@ -14,6 +15,7 @@ struct PeerAppsService: Sendable {
 
     var node: LocalNode
     var routes: RouteConfirmation
+    var reserve: DiskReserve?
 
     var service: RPCService {
         let node = node
@@ -35,13 +37,19 @@ struct PeerAppsService: Sendable {
                     let images = try request.images.map { try Self.slot($0) }
                     try await respond(writer) { try await node.prepare(images, $0).message }
                 },
-                .serverStreaming(StellarMethods.PeerApps.apply) { (request: PeerAppApplyRequest, writer, _) in
+                .serverStreaming(StellarMethods.PeerApps.apply) {
+                    (request: PeerAppApplyRequest, writer: RPCResponseWriter<PeerAppEvent>, _) in
                     guard let records = AppRecords(request.records) else {
                         throw RPCError(.invalidArgument, "invalid request: the first record must be an app version")
                     }
-                    try await respond(writer) {
-                        try await node.apply(records, request.requested ? .requested : .noticed, $0).message
+                    func apply() async throws {
+                        try await respond(writer) {
+                            try await node.apply(records, request.requested ? .requested : .noticed, $0).message
+                        }
                     }
+                    // Deleting an app frees space.
+                    guard records.revision.value == nil, let reserve else { return try await apply() }
+                    try await reserve.spending { try await apply() }
                 },
                 .serverStreaming(StellarMethods.PeerApps.restart) { (request: PeerAppRestartRequest, writer, _) in
                     let ids = try request.slots.map { try Self.id($0) }

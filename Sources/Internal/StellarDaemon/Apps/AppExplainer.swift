@@ -16,6 +16,8 @@ struct AppExplainer {
 
     /// For this many seconds after a restart, a running replica is reported because it may be in a crash loop.
     private static let recentRestart: Int64 = 60
+    /// For this many seconds, an out-of-memory kill is reported, so that last night's alert can still be explained.
+    private static let recentKill: Int64 = 24 * 3600
 
     init(_ selection: Selection, _ picture: AppsSnapshot, isVerbose: Bool) {
         self.isVerbose = isVerbose
@@ -84,7 +86,7 @@ struct AppExplainer {
                 return Array(state.prefix(1)) + remedy(for: id, on: node) + state.dropFirst()
             }
             let total = containers.isEmpty ? [] : [summary(containers)]
-            let problems = stopped + refusedHosts() + rollout(desired) + undecodable
+            let problems = stopped + refusedHosts() + rollout(desired) + undecodable + outOfMemoryKills(now: now)
             let parts =
                 isVerbose
                 ? [total, problems, record(desired, now), networks(), replicas, going.map(removal)]
@@ -95,6 +97,23 @@ struct AppExplainer {
         var lines = ["\(by(version)) deleted \(selection.app) at \(time(version.time, now))."]
         if isVerbose { lines += arrival(version, now) }
         return lines + going.map(removal)
+    }
+
+    private func outOfMemoryKills(now: Int64) -> [String] {
+        var lines: [String] = []
+        for row in picture.store.rows(in: Tables.outOfMemoryKills) {
+            for (name, kills) in row.value where kills.time > now - Self.recentKill {
+                guard let id = ContainerID("\(name).\(selection.replica ?? 0)"), selection.contains(id) else {
+                    continue
+                }
+                lines.append(
+                    "\(name) ran out of memory on \(row.key) at \(time(kills.time, now)). The kernel has killed "
+                        + "\(kills.total) of its processes so far. Raise its memory limit, or free memory on the node. "
+                        + "To see the usage: sctl top"
+                )
+            }
+        }
+        return lines.sorted()
     }
 
     private var undecodable: [String] {

@@ -68,8 +68,11 @@ package struct Daemon: Sendable {
         let signals = await UnixSignalsSequence(trapping: .sigterm, .sigint, .sigusr1)
         let restarts: Bool
         do {
-            let parts = try await DaemonParts.make(context)
-            let services = try await start(parts, context)
+            // The commands that free space need a running daemon.
+            let (parts, services) = try await context.reserve.spending { [context] in
+                let parts = try await DaemonParts.make(context)
+                return (parts, try await start(parts, context))
+            }
             restarts = try await serve(
                 services,
                 agent: parts.runtime.reconciler,
@@ -91,7 +94,7 @@ package struct Daemon: Sendable {
     ///
     /// - Returns: The services, in the order in which they start.
     private func start(_ parts: DaemonParts, _ context: DaemonContext) async throws -> [any ServiceLifecycle.Service] {
-        let services = parts.services
+        let services = parts.services.map { $0.freeingSpace(with: context.reserve) }
         let api = try await APIArea.bind(services, rule: parts.control.authorizer, context)
         await parts.runtime.guards.sockets.serve(
             with: APIArea.forApps(services, events: parts.runtime.reconciler.events, context)

@@ -13,6 +13,7 @@ struct DaemonContext: Sendable {
     var warnings = Problems()
     var resources = OpenResources()
     let clock = HostClock.system
+    let reserve: DiskReserve
     /// This node's identity; nil unless the cluster is secured.
     var identity: NodeIdentity?
     private let logger: Logger
@@ -20,6 +21,7 @@ struct DaemonContext: Sendable {
     init(_ configuration: DaemonConfiguration, logger: Logger) {
         self.configuration = configuration
         self.logger = logger
+        reserve = DiskReserve(in: configuration.dataDirectory)
     }
 
     /// This node.

@@ -3,6 +3,7 @@ import ServiceLifecycle
 import StellarAgent
 import StellarBackup
 import StellarCore
+import StellarMonitoring
 import StellarNet
 import StellarNode
 import StellarPeers
@@ -57,7 +58,11 @@ extension DaemonParts {
         if let tunnels { base.append(loop { await tunnels.run() }) }
         return base + [
             AccessKeeper(context: context, parts: control.access, server: api.servers[0], tunnels: tunnels),
-            ReconcileService(controlPlane: runtime.controlPlane, runtime: runtime.runtime),
+            ReconcileService(
+                controlPlane: runtime.controlPlane,
+                runtime: runtime.runtime,
+                outOfMemory: monitor.meter.outOfMemory
+            ),
             StatusService(
                 reconciler: runtime.reconciler,
                 names: names,
@@ -76,7 +81,7 @@ extension DaemonParts {
             loop { [runtime] in await runtime.images.run() },
             loop { [backups] in await backups?.run() },
             loop { await ProcessMemory.returnFreed(every: .seconds(10)) },
-            MonitorKeeper(monitor: monitor, context: context),
+            MonitorKeeper(monitor: monitor, images: runtime.images, context: context),
             ReloadService(server: api.servers[0], logger: context.logger("rpc")), GossipService(gossip: gossip),
             StoreSynchronizationService(store: store, gossip: gossip, peers: storeClients, trust: trust), api,
         ]

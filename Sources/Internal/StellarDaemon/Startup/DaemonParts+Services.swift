@@ -19,6 +19,7 @@ extension DaemonParts {
             admissions: control.access?.admissions,
             dataDirectory: context.configuration.dataDirectory,
             gossip: cluster.gossip,
+            runtime: runtime.runtime,
             peers: { [operations] in await operations.nodes().filter { !$0.isSelf && $0.status == .alive } }
         )
         let backups = backups.map { BackupService(backups: $0, cluster: operations, permissions: control.permissions) }
@@ -105,6 +106,7 @@ extension DaemonParts {
         ApplicationService(
             apps: apps,
             view: runtime.controlPlane.view,
+            images: runtime.images,
             proxy: proxyService,
             identity: context.identity,
             problems: { [problems = context.problems] in await problems.current(.containers) },
@@ -116,7 +118,11 @@ extension DaemonParts {
     private func nodeServices(_ health: HealthService) -> [RPCService] {
         let reconciler = runtime.reconciler
         return [
-            PeerAppsService(node: LocalNode(reconciler: reconciler), routes: traffic.routeConfirmation).service,
+            PeerAppsService(
+                node: LocalNode(reconciler: reconciler),
+                routes: traffic.routeConfirmation,
+                reserve: context.reserve
+            ).service,
             PeerVolumesService(
                 node: LocalNode(reconciler: reconciler),
                 host: runtime.volumes,

@@ -94,6 +94,7 @@ struct DaemonParts: Sendable {
             cache: traffic.cache,
             proxy: traffic.proxy,
             meter: NodeMeter(agent: agent, proxy: traffic.proxy, namespace: namespace, clock: context.clock),
+            events: agent.events,
             transport: transport
         )
     }

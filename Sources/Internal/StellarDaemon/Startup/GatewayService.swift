@@ -7,6 +7,7 @@ import StellarCore
 import StellarGateway
 import StellarMonitoring
 import StellarNet
+import StellarNode
 import StellarPeers
 import StellarProxy
 import StellarRPC
@@ -158,11 +159,14 @@ private struct Backend: GatewayBackend {
 /// Samples metrics, reports low disk space and sends alerts.
 struct MonitorKeeper: ServiceLifecycle.Service {
     var monitor: ClusterMonitor
+    var images: ImageKeeper
     var context: DaemonContext
 
     func run() async throws {
         // containerd's default directory, for images and container layers. It is skipped if it does not exist.
         let directories = [context.configuration.dataDirectory, "/var/lib/containerd"]
-        await cancelWhenGracefulShutdown { await monitor.run(watching: directories, logger: context.logger("monitor")) }
+        await cancelWhenGracefulShutdown {
+            await monitor.run(watching: directories, images: images, logger: context.logger("monitor"))
+        }
     }
 }

@@ -1,6 +1,7 @@
 import Logging
 import ServiceLifecycle
 import StellarAgent
+import StellarMonitoring
 import StellarOrchestrator
 import StellarPeers
 import StellarRPC
@@ -15,6 +16,7 @@ import UnixSignals
 struct ReconcileService: Service {
     var controlPlane: ControlPlane
     var runtime: ContainerRuntime
+    var outOfMemory: OutOfMemoryWatch
 
     func run() async throws {
         let (signals, continuation) = AsyncStream.makeStream(of: RuntimeSignal.self)
@@ -27,6 +29,7 @@ struct ReconcileService: Service {
                     for await event in events {
                         switch event.kind {
                         case .exited(let status):
+                            await outOfMemory.check(event.id)
                             continuation.yield(.exited(id: event.id, status: status.code))
                         case .resynchronize: continuation.yield(.resynchronize)
                         default: break

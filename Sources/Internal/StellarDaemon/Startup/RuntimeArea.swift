@@ -33,7 +33,7 @@ struct RuntimeArea: Sendable {
         let runtime = runtime(context)
         let volumes = volumes(context, runtime: runtime, clients: traffic.cluster.clients)
         let images = images(context, runtime: runtime, traffic: traffic)
-        let port = port(context, exchange: images.exchange, volumes: volumes, store: disk.store)
+        let port = port(context, images: images, volumes: volumes, store: disk.store)
         let guards = ContainerGuards(context, disk, network.network, traffic: traffic)
         let runner = runner(configuration, port, network, guards, services: traffic.services, freezer: volumes.freezer)
         let plane = controlPlane(
@@ -90,7 +90,7 @@ struct RuntimeArea: Sendable {
             cache: traffic.cache,
             registry: registry
         )
-        let keeper = ImageKeeper(exchange: exchange, logger: context.logger("images"))
+        let keeper = ImageKeeper(exchange: exchange, reserve: context.reserve, logger: context.logger("images"))
         context.problems.register(.node) { keeper.problems }
         return keeper
     }
@@ -140,14 +140,14 @@ struct RuntimeArea: Sendable {
 
     private static func port(
         _ context: DaemonContext,
-        exchange: ImageExchange,
+        images: ImageKeeper,
         volumes: HostVolumes,
         store: ReplicatedStore
     ) -> ContainerdPort {
         let configuration = context.configuration
         return ContainerdPort(
-            runtime: exchange.runtime,
-            pulls: exchange,
+            runtime: images.exchange.runtime,
+            pulls: images,
             allowedRuntimes: configuration.allowedRuntimes,
             policy: context.privilegePolicy,
             stateDirectory: configuration.stateDirectory,

@@ -36,6 +36,7 @@ struct StoreArea: Sendable {
         try Disk.requireSecret(StorageKeys.path(forDatabase: path))
         let database = try await Database.open(path: path)
         context.resources.add { await database.close() }
+        await database.use(context.reserve)
         try await claim(database, configuration)
         let store = try await ReplicatedStore.open(
             database,

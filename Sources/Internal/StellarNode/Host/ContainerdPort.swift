@@ -189,6 +189,7 @@ package struct ContainerdPort: RuntimePort {
     }
 
     package func startTask(_ id: ContainerID) async throws {
+        await runtime.reserveForHost()
         try await runtime.startTask(id.description)
     }
 

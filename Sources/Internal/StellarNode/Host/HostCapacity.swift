@@ -8,7 +8,7 @@ extension NodeCapacity {
         return NodeCapacity(
             platform: "\(Platform.current)",
             cpuMillis: UInt64(max(0, host.cpus)) * 1000,
-            memory: UInt64(max(0, host.memoryTotal))
+            memory: SharedLimits().memory
         )
     }
 }

@@ -103,13 +103,8 @@ package struct HostFiles: FilesPort {
         return try await NIOThreadPool.singleton.runIfActive { try Disk.names(in: containers) }
     }
 
-    /// The disk counts as full below this many free bytes, or below 5% of its size if that is less. Neither the
-    /// database nor a container works reliably then.
-    private static let minimumFree: UInt64 = 64 << 20
-
     func shortage() async -> String? {
-        guard let space = DiskSpace(at: dataDirectory), space.freeBytes < min(Self.minimumFree, space.totalBytes / 20)
-        else { return nil }
+        guard let space = DiskRoom(at: dataDirectory), space.isFull else { return nil }
         return "the disk of \(dataDirectory) is full (\(HumanSize.format(space.freeBytes)) left)"
     }
 

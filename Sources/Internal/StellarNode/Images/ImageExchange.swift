@@ -37,7 +37,7 @@ struct LayerClaims {
 }
 
 /// Shares images between nodes: lets this node's pulls fetch blobs from other nodes, and serves blobs to them.
-package final class ImageExchange: PullSettings {
+package final class ImageExchange: Sendable {
     /// The interval between progress reports to a node that is waiting for one of this node's downloads.
     private static let reportInterval = Duration.milliseconds(100)
 

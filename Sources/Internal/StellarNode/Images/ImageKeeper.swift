@@ -7,34 +7,40 @@ import StellarPeers
 package import StellarRuntime
 package import StellarState
 import StellarStore
-import StellarSystem
+package import StellarSystem
 import Synchronization
 
 /// Stores this node's copies of pushed images, and removes unused images.
-package final class ImageKeeper: Sendable {
+package final class ImageKeeper: PullSettings {
     /// How many nodes keep each pushed image.
     package static let copies = 2
     /// The debounce delay. A rollout changes the store many times, and one pass covers all of them.
     private static let delay = Duration.seconds(2)
+    /// How many seconds `sctl run` may take to start the image that it has just pulled.
+    private static let startDelay: Int64 = 120
 
     private struct State {
         /// The time at which this process first found each image unused.
         var unusedSince: [ImageReference: ContinuousClock.Instant] = [:]
         /// The images of each history entry, so that it is decoded only once.
-        var revisions: [StoreKey: (stamp: StoreStamp, app: String, images: [String])] = [:]
+        var revisions: [StoreKey: (stamp: StoreStamp, app: String, images: [String], time: Int64)] = [:]
         /// The images that are being pushed, backed up or restored.
         var protected: [ImageReference] = []
+        var shortDisk: DiskRoom?
     }
 
     package let exchange: ImageExchange
     private let state = Mutex(State())
+    private let reserve: DiskReserve
+    private let eviction = KeyedLock<Bool>()
     private let copying: Controller
     private let cleanup: Controller
     private let logger: Logger
 
-    package init(exchange: ImageExchange, logger: Logger) {
+    package init(exchange: ImageExchange, reserve: DiskReserve, logger: Logger) {
         let clock = exchange.cluster.clock
         self.exchange = exchange
+        self.reserve = reserve
         self.logger = logger
         copying = Controller(
             failure: "cannot replicate a pushed image",
@@ -56,12 +62,22 @@ package final class ImageKeeper: Sendable {
 
     package var problems: [String] { copying.problems }
 
+    /// The disk with the images, if the last cleanup left too little room for a new build of the largest image in use.
+    package var shortDisk: DiskRoom? { state.withLock { $0.shortDisk } }
+
+    package func options(for image: String) -> PullOptions {
+        var options = exchange.options(for: image)
+        options.makeRoom = { [self] in try await makeRoom(forLayers: $0) }
+        return options
+    }
+
     /// Runs until cancelled.
     package func run() async {
         async let copied: Void = copying.run(on: [store.changes(in: Tables.pushedImages), cluster.gossip.changes()]) {
             try await cluster.clock.sleep(for: Self.delay)
             try await keepCopies()
         }
+        await fillReserve()
         await cleanup.run(on: [store.changes(in: Tables.history)], waitsFirst: true) {
             try await cluster.clock.sleep(for: Self.delay)
             try await cleanUp()
@@ -69,8 +85,8 @@ package final class ImageKeeper: Sendable {
         await copied
     }
 
-    /// The images of all apps: their current revisions, their history, and the deploys that are still pulling.
-    package func usage() -> ImageUsage {
+    /// The images of the apps' current revisions, and of the deploys in progress.
+    private func activeUsage() -> ImageUsage {
         var usage = ImageUsage()
         let cache = exchange.cache.current
         var specs = store.pendingCommands(on: store.machines, cache).compactMap {
@@ -82,20 +98,67 @@ package final class ImageKeeper: Sendable {
         for app in specs {
             for service in app.services { usage.add(service.image, app: app.name) }
         }
+        return usage
+    }
+
+    /// The images that are never removed: the active ones, and those of each app's previous version.
+    package func essentialUsage() -> ImageUsage {
+        var usage = activeUsage()
+        for (name, desired) in exchange.cache.current.apps {
+            guard let previous = AppHistory(of: name, in: store).rollbackTarget(for: desired) else { continue }
+            for service in previous.app.pinned(to: previous.images).services { usage.add(service.image, app: name) }
+        }
+        return usage
+    }
+
+    /// The images of all apps: the active ones, and those of the whole history.
+    package func usage() -> ImageUsage {
+        var usage = activeUsage()
+        for entry in history() { usage.add(entry.image, app: entry.app) }
+        return usage
+    }
+
+    private func history() -> [(image: String, app: String, time: Int64)] {
         var revisions = state.withLock { $0.revisions }
         let entries = store.entries(in: Tables.history)
         for entry in entries where revisions[entry.key]?.stamp != entry.stamp {
             guard let revision = Tables.history.row(entry)?.value else { continue }
             let images = revision.app.pinned(to: revision.images).services.map(\.image)
-            revisions[entry.key] = (entry.stamp, revision.app.name, images)
+            revisions[entry.key] = (entry.stamp, revision.app.name, images, revision.time)
         }
         let keys = Set(entries.map(\.key))
         revisions = revisions.filter { keys.contains($0.key) }
         state.withLock { $0.revisions = revisions }
-        for revision in revisions.values {
-            for image in revision.images { usage.add(image, app: revision.app) }
+        return revisions.values.flatMap { revision in
+            revision.images.map { (image: $0, app: revision.app, time: revision.time) }
         }
-        return usage
+    }
+
+    private func undeployedImages() -> [ImageReference] {
+        let deployed = Dictionary(history().map { ($0.image, $0.time) }) { max($0, $1) }
+        return ImageRetention.undeployed(store.pushedImages, deployed: deployed, now: cluster.clock.unixSeconds)
+    }
+
+    /// The IDs of an app's versions that use a pushed image that no reachable node has.
+    package func versionsWithoutImages(of app: String) async -> Set<String> {
+        let ids = RevisionIDs(store)
+        var missing: [String: Set<String>] = [:]
+        for revision in AppHistory(of: app, in: store).revisions {
+            for service in revision.app.pinned(to: revision.images).services {
+                guard let image = ImageReference(service.image), image.isPushed, image.digest != nil else { continue }
+                missing[image.description, default: []].insert(ids.id(for: revision.hash))
+            }
+        }
+        guard !missing.isEmpty, let local = try? await runtime.images(withSizes: false) else { return [] }
+        for image in local { missing[image.name] = nil }
+        guard !missing.isEmpty else { return [] }
+        let results = await cluster.everywhere(here: { [RuntimeImage]() }, there: { try await $0.images() })
+        for result in results {
+            for image in result.value ?? [] {
+                if let name = ImageReference(image.id) { missing[name.pinned(to: image.digest).description] = nil }
+            }
+        }
+        return Set(missing.values.joined())
     }
 
     // MARK: Copies
@@ -116,14 +179,16 @@ package final class ImageKeeper: Sendable {
 
     /// Pulls a pushed image from the other nodes, even if it is for another platform than this node's.
     package func keep(_ image: ImageReference) async throws {
-        var options = exchange.options(for: image.description)
+        var options = self.options(for: image.description)
         options.platforms = exchange.platforms
         try await runtime.pull(image.description, options: options)
     }
 
     private func keepCopies() async throws {
         let nodes = await cluster.nodes()
-        let pushed = Set(store.pushedImages.map { $0.pinned(to: $1.digest) } + usage().pushed)
+        guard !store.pushedImages.isEmpty || !usage().pushed.isEmpty else { return }
+        // Older versions are not copied again, because this node may have removed them for lack of space.
+        let pushed = Set(undeployedImages() + essentialUsage().pushed)
         // All versions of an image are on the same nodes, where they share layers.
         let wanted = Dictionary(grouping: pushed, by: \.repository)
             .filter { nodes.ranked(for: $0.key).prefix(Self.copies).contains(where: \.isSelf) }.flatMap(\.value)
@@ -144,8 +209,19 @@ package final class ImageKeeper: Sendable {
 
     // MARK: Cleanup
 
+    private func fillReserve() async {
+        if let directory = try? await runtime.contentDirectory() { reserve.extend(to: directory) }
+        reserve.fill()
+    }
+
     private func cleanUp() async throws {
+        await fillReserve()
         guard store.hasSynced else { return }
+        // Remove images first, because the write below fails on a full disk.
+        let disk = try await runtime.imageDisk()
+        let isFull = disk.map { 1 - Double($0.freeBytes) / Double($0.totalBytes) > ImageRetention.fullDisk } ?? false
+        try await remove(try await expiredImages(isFull ? .diskPressure : .routine, deletedTags: []))
+        try await keepRoomForNextDeploy()
         if await cluster.nodes().ranked(for: "images").first?.isSelf == true {
             let tags = ImageRetention.routine.expired(
                 store.pushedImages,
@@ -154,9 +230,6 @@ package final class ImageKeeper: Sendable {
             )
             if !tags.isEmpty { try await store.write(tags.map { Tables.pushedImages.delete($0.description) }) }
         }
-        let disk = try await runtime.imageDisk()
-        let isFull = disk.map { 1 - Double($0.free) / Double($0.total) > ImageRetention.fullDisk } ?? false
-        try await remove(try await expiredImages(isFull ? .diskPressure : .routine, deletedTags: []))
     }
 
     /// Removes this node's unused images, or those with one name, and returns them.
@@ -167,6 +240,10 @@ package final class ImageKeeper: Sendable {
                 throw StellarError(.unavailable, "the node has not received the cluster state yet; try again")
             }
             images = try await expiredImages(.prune, deletedTags: Set(request.deletedTags), withSizes: true)
+            if try await runtime.imageDisk()?.isTight(forLayers: 0) == true {
+                let names = Set(images.map(\.name))
+                images += try await expendableImages(withSizes: true).filter { !names.contains($0.name) }
+            }
         } else {
             images = try await runtime.images().filter {
                 $0.name == request.name || $0.name.hasPrefix(request.name + "@")
@@ -181,7 +258,8 @@ package final class ImageKeeper: Sendable {
     }
 
     private func remove(_ images: [ImageInfo]) async throws {
-        try await runtime.deleteImages(named: images.map(\.name))
+        guard !images.isEmpty else { return }
+        try await reserve.spending { try await runtime.deleteImages(named: images.map(\.name)) }
         for image in images { logger.info("removed an image", metadata: ["image": "\(image.name)"]) }
     }
 
@@ -212,5 +290,73 @@ package final class ImageKeeper: Sendable {
         state.withLock { $0.unusedSince = unusedSince }
         let expired = Set(retention.expired(unused).map(\.description))
         return images.filter { expired.contains($0.name) }
+    }
+
+    // MARK: Disk pressure
+
+    /// Removes old images to make room for new layers, and refuses layers that would still fill the disk.
+    func makeRoom(forLayers bytes: UInt64) async throws {
+        guard let before = try? await runtime.imageDisk(), before.isTight(forLayers: bytes) else { return }
+        let required = before.required(forLayers: bytes)
+        // An image that can never fit must not cost the history. If the eviction fails, the image may still fit.
+        if required < before.totalBytes { try? await evict { $0.isTight(forLayers: bytes) } }
+        guard let disk = try await runtime.imageDisk(), disk.freeBytes < required else { return }
+        throw ImageError(
+            .tooLarge,
+            "node \(cluster.own.id) has \(HumanSize.format(disk.freeBytes)) of free disk space, but the image needs "
+                + "\(HumanSize.format(required)). Find what uses the disk with sctl cluster health --disk, and free some "
+                + "space, for example with sctl images prune"
+        )
+    }
+
+    private func keepRoomForNextDeploy() async throws {
+        var short: DiskRoom?
+        // An image in use takes about as much space as its next build, so a half-empty disk has room.
+        if let disk = try await runtime.imageDisk(), disk.freePercent < 50 {
+            let usage = activeUsage()
+            var largest: UInt64 = 0
+            for image in try await runtime.images() {
+                guard let name = ImageReference(image.name), !usage.users(of: name).isEmpty else { continue }
+                largest = max(largest, UInt64(clamping: image.size))
+            }
+            let required = disk.required(forLayers: min(largest, disk.totalBytes))
+            try await evict { $0.isTight(forLayers: 0) || $0.freeBytes < required }
+            if let after = try await runtime.imageDisk(), after.freeBytes < required { short = after }
+        }
+        state.withLock { [short] in $0.shortDisk = short }
+    }
+
+    /// Removes images one at a time, because shared layers hide how much space each one frees.
+    private func evict(while isShort: (DiskRoom) -> Bool) async throws {
+        guard store.hasSynced else { return }
+        try await eviction.withLock(true) {
+            while let disk = try await runtime.imageDisk(), isShort(disk),
+                let oldest = try await expendableImages().first
+            {
+                try await remove([oldest])
+            }
+        }
+    }
+
+    /// The unused images and those of old versions, in the order of their arrival.
+    private func expendableImages(withSizes: Bool = false) async throws -> [ImageInfo] {
+        let images = try await runtime.images(withSizes: withSizes).filter { $0.labels[ContentLabels.managed] != nil }
+        var kept = Set(try await runtime.containers(filters: []).compactMap { ImageReference($0.image) })
+        kept.formUnion(state.withLock { $0.protected })
+        kept.formUnion(undeployedImages())
+        let essential = essentialUsage()
+        let all = usage()
+        let recently = Double(cluster.clock.unixSeconds - Self.startDelay)
+        let oldestFirst = images.sorted { ($0.updated ?? .distantPast) < ($1.updated ?? .distantPast) }
+        var newest: [ImageReference: ImageReference] = [:]
+        for name in oldestFirst.compactMap({ ImageReference($0.name) }) { newest[name.unpinned] = name }
+        return oldestFirst.filter { image in
+            guard let name = ImageReference(image.name) else { return false }
+            let isNew = (image.updated?.timeIntervalSince1970 ?? 0) > recently && all.users(of: name).isEmpty
+            guard !isNew, !kept.contains(name) else { return false }
+            // A deploy in progress refers to a tag such as `latest`, whose older images must still make way for it.
+            let isSuperseded = !name.isPushed && name.digest != nil && newest[name.unpinned] != name
+            return isSuperseded ? !essential.pins(name) : essential.users(of: name).isEmpty
+        }
     }
 }

@@ -46,6 +46,7 @@ package final class ImagePush: ContentSource {
         let isAdmin = Requester.current.isAdmin
         var options = PullOptions(platforms: exchange.platforms)
         options.peers = PeerContent(exchange: exchange, image: tag, domain: isAdmin ? "" : tag.domain)
+        options.makeRoom = { [keeper] in try await keeper.makeRoom(forLayers: $0) }
         let target = Descriptor(mediaType: start.mediaType, digest: digest, size: start.size)
         var result = ImagesPushResult()
         try await keeper.protecting([image]) {
@@ -120,7 +121,6 @@ package final class ImagePush: ContentSource {
     ) async throws {
         idle()
         try await turn.withLock(true) {
-            try await checkRoom(for: descriptor)
             var request = ImagesBlobRequest()
             request.id = lastID.add(1, ordering: .relaxed).newValue
             request.digest = descriptor.digest.description
@@ -149,18 +149,5 @@ package final class ImagePush: ContentSource {
             throw ImageError(.interrupted, "the upload was interrupted; push the image again to resume")
         }
         return result
-    }
-
-    /// Refuses a blob that would fill the disk, which databases may share.
-    private func checkRoom(for blob: Descriptor) async throws {
-        guard let disk = try? await exchange.runtime.imageDisk() else { return }
-        // A layer is stored as it arrives, and again unpacked.
-        let needed = 2 * Double(blob.size) + Double(min(disk.total / 20, 1 << 30))
-        guard needed > Double(disk.free) else { return }
-        throw ImageError(
-            .tooLarge,
-            "node \(cluster.own.id) has \(HumanSize.format(disk.free)) free, which is not enough for a layer of "
-                + "\(HumanSize.format(UInt64(blob.size))); free some space, for example with sctl images prune"
-        )
     }
 }

@@ -20,7 +20,7 @@ struct VolumeDisk: Sendable {
     private var directory: String { folders.directory }
     private var trash: String { "\(directory)/.trash" }
     /// Deleting this file makes room for a small change on a full disk.
-    private var reserve: String { "\(directory)/.reserve" }
+    private var reserve: DiskReserve { DiskReserve(in: directory, size: Self.reserveSize) }
 
     private func marker(of claim: String) -> String { "\(directory)/.history/\(fingerprint(of: claim))" }
 
@@ -130,7 +130,7 @@ struct VolumeDisk: Sendable {
         unlink("\(folders.home(id))/trash.json")
         if let token { rmdir("\(folders.staging)/\(token)") }
         try? remember(status)
-        fillReserve()
+        reserve.fill()
         return garbage
     }
 
@@ -241,24 +241,15 @@ struct VolumeDisk: Sendable {
     }
 
     private func usingReserve<Result>(_ change: () throws -> Result) throws -> Result {
-        defer { fillReserve() }
+        defer { reserve.fill() }
         do {
             return try change()
         } catch {
-            guard unlink(reserve) == 0 else { throw error }
+            guard unlink(reserve.path) == 0 else { throw error }
             // Some file systems reuse freed blocks only after a commit.
             try? VolumeFolders.flush(directory)
             return try change()
         }
-    }
-
-    /// Takes as much of the reserve as the disk has room for.
-    private func fillReserve() {
-        let file = open(reserve, O_WRONLY | O_CREAT | O_CLOEXEC, 0o600)
-        guard file >= 0 else { return }
-        defer { close(file) }
-        var size = Self.reserveSize
-        while size >= 4096, posix_fallocate(file, 0, size) != 0 { size = size * 3 / 4 }
     }
 
     private func read<Value: StoredValue>(_ path: String) -> Value? {

@@ -249,9 +249,17 @@ package enum AppCommand: Sendable, Hashable, Codable {
         try current.checkNoRollout()
         if let service, current.app.service(named: service) == nil { throw AppError.notFound(name) }
         var counts: [String: Int] = [:]
-        for candidate in current.app.services where service ?? candidate.name == candidate.name && !candidate.isGlobal {
+        let selected = current.app.services.filter { service == nil || service == $0.name }
+        for candidate in selected where !candidate.isGlobal {
             if isStop, candidate.replicas > 0 { counts[candidate.name] = 0 }
             if !isStop, candidate.replicas == 0 { counts[candidate.name] = current.stopped[candidate.name] }
+        }
+        if isStop, counts.isEmpty, let global = selected.first(where: \.isGlobal) {
+            throw AppError(
+                .failedPrecondition,
+                "cannot stop \(app).\(global.name), which is a global service (one replica per node); "
+                    + "deploy the app without it, or remove the whole app: sctl rm \(app)"
+            )
         }
         guard !counts.isEmpty else {
             let state = isStop ? "running" : "stopped"

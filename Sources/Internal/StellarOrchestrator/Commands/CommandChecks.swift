@@ -74,6 +74,12 @@ struct CommandChecks {
     /// Throws if the cluster cannot run the app, whoever asks for it.
     func checkCanRun(_ app: App) async throws {
         for service in app.services { try check(service, of: app.name) }
+        if let name = ProxyRoutes.unusableGate(of: app) {
+            throw AppError(
+                .invalidArgument,
+                "forward_auth cannot use \(name); name a service of \(app.name) that has its own address and is not a job"
+            )
+        }
         try await checkConflicts(of: app)
     }
 

@@ -257,7 +257,10 @@ package struct CommandRunner: Sendable {
     ) async throws -> (write: AppVersion.Write?, started: Started?) {
         try await pending.publishing(record) {
             let (previous, desired, records) = try await scheduleAndCommit(record, progress)
-            for warning in record.command.warnings(given: desired) {
+            let overcommit = desired.rolledOut.overcommitWarnings(among: Array(cache.apps.values)) {
+                context.store.capacity(of: $0)
+            }
+            for warning in record.command.warnings(given: desired) + overcommit {
                 progress(SlotProgress(.warning(warning), app: records.app))
             }
             // Send the new revision to the nodes, unless the command started or changed a rollout. In that case the rollout

@@ -154,6 +154,7 @@ extension Service {
     fileprivate var routes: [EndpointCheck.Route] {
         guard healthCheck?.probe != HealthCheck.Probe.none else { return [] }
         let http = endpoints.filter { $0.protocol == .http && $0.host != nil && $0.http?.upstream != .h2c }
+            .filter { $0.http?.redirect == nil }
         return http.prefix(16).map(EndpointCheck.Route.http)
             + ports.filter { $0.transport == .tcp }.prefix(16).map(EndpointCheck.Route.port)
     }

@@ -22,7 +22,7 @@ actor StandbyController {
     private nonisolated let controller: Controller
     /// When each copy is next due. This uses the monotonic clock, so a wrong wall clock cannot stop the updates.
     private var due: [Copy: ContinuousClock.Instant] = [:]
-    private var failures: [Copy: String] = [:]
+    private var failures: [Copy: StellarError] = [:]
     /// The last wait of each copy that is over its budget, and the `max_freeze` that it had then.
     private var backoffs: [Copy: (delay: Duration, maxFreeze: Duration?)] = [:]
 
@@ -63,7 +63,7 @@ actor StandbyController {
                     wanted.insert(copy)
                     await update(copy, of: group.map(\.volume), every: policy.every)
                     // The next node takes the place of one that has no room.
-                    if !VolumeTransfer.isLackOfRoom(failures[copy] ?? "", on: node) { missing -= 1 }
+                    if !VolumeTransfer.isLackOfRoom(failures[copy], on: node) { missing -= 1 }
                 }
             }
         }
@@ -99,17 +99,18 @@ actor StandbyController {
         }
         guard due[copy] ?? start <= start else { return }
         do {
-            try await VolumeCommands(context: context).perform(.copy(to: copy.node), volumes, on: context.node.id) {
-                _ in
-            }
+            // `VolumeCommands` would convert the error, and lose the node that caused it.
+            let known = context.cache.volumeCatalog(of: copy.volume.app)
+            _ = try await context.agent.perform(VolumeRequest(.copy(to: copy.node), volumes, known: known)) { _ in }
+            context.cache.refresh(copy.volume.app)
             due[copy] = start + interval
             failures[copy] = nil
             backoffs[copy] = nil
         } catch {
             guard !Task.isCancelled else { return }
-            let reason = StellarError(of: error).message
+            let reason = StellarError(of: error)
             var delay = min(interval, Self.retryDelay)
-            if StellarError(of: error).code == .resourceExhausted {
+            if reason.code == .resourceExhausted {
                 delay = max(interval, min(backoffs[copy].map { $0.delay * 2 } ?? interval, Self.maximumBackoff))
                 backoffs[copy] = (delay, maxFreeze)
             }

@@ -5,6 +5,10 @@ import StellarSystem
 
 /// The state of an HTTPS host name's certificate, read from Caddy's files.
 package struct HostCertificate: Sendable, Hashable {
+    /// How many seconds a failed challenge explains later errors. Let's Encrypt limits failed validations per hour.
+    private static let challengeLifetime: Int64 = 3600
+    private static let advice = "Check that the A and AAAA records point to this cluster, and ports 80 and 443 are open"
+
     /// The name that a client requested. A wildcard host can have several.
     package var host: String
     /// nil if it has no certificate yet.
@@ -77,9 +81,18 @@ package struct HostCertificate: Sendable, Hashable {
     /// Returns the time (seconds since 1970) and reason of the latest failed order for each name.
     private static func failures(in logs: String) -> [String: (time: Int64, reason: String)] {
         var failures: [String: (time: Int64, reason: String)] = [:]
-        for entry in CaddyLog(directory: logs).entries()
-        where entry.message == "could not get certificate from issuer" && !entry.host.isEmpty {
-            failures[entry.host] = (entry.time, entry.error)
+        // An order tries each type of challenge, and its own error may only say that no type is left.
+        var challenges: [String: CaddyLog.Entry] = [:]
+        for entry in CaddyLog(directory: logs).entries() where !entry.host.isEmpty {
+            if entry.message == "challenge failed", !entry.error.isEmpty { challenges[entry.host] = entry }
+            guard entry.message == "could not get certificate from issuer" else { continue }
+            var reason = entry.error
+            if let challenge = challenges[entry.host], entry.time - challenge.time < challengeLifetime {
+                let cause = "validation failed: \(challenge.error). \(advice)"
+                // Repeated failures lead to a rate limit, which must not hide their cause.
+                reason = entry.error.contains("solving challenge") ? cause : "\(cause). Latest error: \(entry.error)"
+            }
+            failures[entry.host] = (entry.time, reason)
         }
         return failures
     }

@@ -19,6 +19,9 @@ struct ProxyCertificates: Sendable {
         return (used + others).sorted { $0.host < $1.host }
     }
 
+    /// The directory with the certificates from the ACME CA.
+    var issuedDirectory: String { "\(parts.dataDirectory)/storage/certificates/\(settings.authority.folder)" }
+
     /// Decides which node orders each missing certificate.
     func plan(for routes: ProxyRoutes) async {
         await shared.plan(routes.publicHosts, authority: settings.authority.folder)

@@ -63,7 +63,8 @@ extension CaddyLog.Entry {
             isError: ["error", "fatal"].contains(text("level")),
             part: text("logger") ?? "",
             message: message,
-            error: text("error") ?? "",
+            // Depending on Caddy's version, a failed ACME challenge has a problem object instead of an error.
+            error: text("error") ?? root["problem"]?["detail"]?.scalar ?? "",
             host: text("identifier") ?? ""
         )
     }

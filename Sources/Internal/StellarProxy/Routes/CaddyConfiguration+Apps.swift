@@ -19,9 +19,10 @@ extension CaddyConfiguration {
         /// In matching order.
         package var routes: [Route] = []
 
-        /// Whether the path of a request can decide if it needs a password.
+        /// Whether the path of a request can decide if it needs a password. A login gate may have its own rules for paths.
         var restrictsAccessByPath: Bool {
             routes.contains { !$0.place.path.isEmpty } && routes.contains(where: \.restrictsAccess)
+                || routes.contains { $0.options?.forwardAuth != nil }
         }
     }
 

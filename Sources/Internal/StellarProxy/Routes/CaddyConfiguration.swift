@@ -172,7 +172,9 @@ package struct CaddyConfiguration: Sendable, Hashable {
     }
 
     private func publicServer(isTLS: Bool) -> JSONNode {
-        var routes = [Self.normalizeHost, CaddyPages.healthByAddress, CaddyReverseProxy.bufferSmallBody]
+        var routes = [Self.normalizeHost, CaddyPages.rejectOpaqueTarget, CaddyPages.healthByAddress]
+        routes.append(CaddyReverseProxy.bufferSmallBody)
+        routes += CaddyClientHeaders.routes(trusting: trustedProxies)
         if !isTLS, !trustedProxies.isEmpty {
             // A trusted proxy that has terminated TLS must not be redirected to HTTPS, or its client would loop.
             let wasHTTPS: JSONNode = .dictionary([
@@ -185,7 +187,7 @@ package struct CaddyConfiguration: Sendable, Hashable {
             ("listen", .texts([":\(isTLS ? httpsPort : httpPort)"])), Self.noAutomaticHTTPS,
             ("read_header_timeout", .text(Self.headerTimeout)), ("logs", .dictionary([])),
             ("routes", .list(routes + appRoutes(isTLS: isTLS))),
-            ("errors", .dictionary([("routes", .list(CaddyPages.errors))])),
+            ("errors", .dictionary([("routes", .list(maintenancePages + CaddyPages.errors))])),
         ]
         if isTLS { members.append(("tls_connection_policies", .list([.dictionary([])]))) }
         return .dictionary(members + trustedProxySettings(isTLS: isTLS))
@@ -216,11 +218,7 @@ package struct CaddyConfiguration: Sendable, Hashable {
     /// address), the request is answered here, because Caddy could not look it up.
     private static let normalizeHost: JSONNode = {
         let isNotName = JSONNode.not(.header("Host", matching: #"^[\w-]+(\.[\w-]+)*(:\d*)?$"#))
-        let dot: JSONNode = .dictionary([("search_regexp", .text(#"\.(:\d*)?$"#)), ("replace", .text("$1"))])
-        let removeDot = JSONNode.handler(
-            "headers",
-            [("request", .dictionary([("replace", .dictionary([("Host", .list([dot]))]))]))]
-        )
+        let removeDot = JSONNode.requestHeaders([JSONNode.replacement(of: #"\.(:\d*)?$"#, with: "$1", in: "Host")])
         let routes: [JSONNode] = [.route([removeDot]), .route([.subroute(CaddyPages.unknownHost)], match: isNotName)]
         return .route([.subroute(routes)], match: isNotName)
     }()
@@ -231,8 +229,7 @@ package struct CaddyConfiguration: Sendable, Hashable {
     private func appRoutes(isTLS: Bool) -> [JSONNode] {
         let challenge = isTLS ? [] : [acmeChallenge]
         let listed = apps.hosts.map { host in
-            let pathCheck =
-                host.restrictsAccessByPath ? [CaddyPages.rejectOpaqueTarget, CaddyPages.rejectAmbiguousPath] : []
+            let pathCheck = host.restrictsAccessByPath ? [CaddyPages.rejectAmbiguousPath] : []
             let routes =
                 host.isSecure && !isTLS
                 ? challenge + [CaddyPages.redirect(httpsPort: httpsPort)]
@@ -247,17 +244,33 @@ package struct CaddyConfiguration: Sendable, Hashable {
     }
 
     /// Caddy answers an ACME challenge (RFC 8555, section 8.3) before any route if it knows the order. This route makes the request
-    /// wait until another node's order has arrived.
+    /// wait until another node's order has arrived. If none does, the token may be the app's own, and the request is redirected
+    /// to HTTPS like any other. CAs follow that redirect.
     private var acmeChallenge: JSONNode {
         let name = ProxyNames.name(ofChallenge: "{http.request.uri.path.file}", "{http.request.host}")
-        // The token becomes part of a DNS name, so with a dot it could select another host.
+        // The token becomes part of a DNS name, so with a dot it could select another host. A longer one does not fit in a label.
         let isExact = JSONNode.expression(
-            "{http.request.uri.path}.matches('^/[.]well-known/acme-challenge/[A-Za-z0-9_-]+$')"
+            "{http.request.uri.path}.matches('^/[.]well-known/acme-challenge/[A-Za-z0-9_-]{1,61}$')"
         )
+        let proxy = JSONNode.route(CaddyReverseProxy(configuration: self, name: name).handlers)
+        // The nameserver answers with this address while it does not know the token.
+        let retry = ProxyNames.target(for: ProxyNames.retryAddress)
+        let isUnknown = JSONNode.variable("{http.reverse_proxy.upstream.host}", is: "\(retry).")
+        let redirect = JSONNode.route([.subroute([CaddyPages.redirect(httpsPort: httpsPort)])], match: isUnknown)
+        let errors = JSONNode.dictionary([("routes", .list([redirect, CaddyPages.unavailable]))])
+        let wait = JSONNode.handler("subroute", [("routes", .list([proxy])), ("errors", errors)])
         return .route(
-            [.subroute([.route(CaddyReverseProxy(configuration: self, name: name).handlers, match: isExact)])],
+            [.subroute([.route([wait], match: isExact)])],
             match: .paths(["/.well-known/acme-challenge/*"])
         )
+    }
+
+    /// The error routes for the apps' own maintenance pages. Each applies only to requests that entered its route.
+    private var maintenancePages: [JSONNode] {
+        apps.hosts.flatMap(\.routes).compactMap { route -> JSONNode? in
+            guard let html = route.options?.maintenancePage else { return nil }
+            return .route([.subroute([CaddyPages.maintenance(html)])], match: .variable("route", is: route.place.key))
+        }
     }
 
     private func route(_ route: Route, host: String) -> JSONNode {
@@ -270,9 +283,15 @@ package struct CaddyConfiguration: Sendable, Hashable {
             isTLS: options.upstream == .https,
             tryDuration: options.proxyTryDuration
         )
-        let proxy = CaddyReverseProxy(configuration: self, name: name, options: options, host: host)
+        let gate = options.forwardAuth.map { CaddyLoginGate(configuration: self, place: route.place, gate: $0).handler }
+        let settings = CaddyHandlers(options: options, gate: gate)
+        var proxy = CaddyReverseProxy(configuration: self, name: name, options: options, host: host)
+        proxy.responseHandlers = settings.responseHandlers
+        // The cookie applies to the whole host, whose other paths may have other replicas.
+        proxy.cookie = "stellar_\(route.place.key.prefix(8))"
         let directives = route.directives.map { [JSONNode.handler("subroute", [("routes", $0)])] } ?? []
         let filter = CaddyClientFilter(configuration: self).route(allowing: options.allowedNetworks)
-        return .route([.subroute([filter])] + CaddyHandlers(options).all + directives + proxy.handlers, match: match)
+        let entry: [JSONNode] = [.handler("vars", [("route", .text(route.place.key))]), .subroute([filter])]
+        return .route(entry + settings.all + directives + proxy.handlers, match: match)
     }
 }

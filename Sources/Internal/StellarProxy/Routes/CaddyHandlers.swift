@@ -4,11 +4,28 @@ import StellarState
 /// The Caddy handlers that apply an endpoint's settings to a request before it is proxied.
 struct CaddyHandlers {
     var options: Endpoint.HTTP
-
-    init(_ options: Endpoint.HTTP) { self.options = options }
+    /// The handler of the endpoint's ``CaddyLoginGate``.
+    var gate: JSONNode?
 
     var all: [JSONNode] {
-        [authentication, headers, compression, declaredSizeLimit, bodyLimit, strippedPath].compactMap { $0 }
+        [authentication, headers, gate, redirect, compression, declaredSizeLimit, bodyLimit, strippedPath]
+            .compactMap { $0 }
+    }
+
+    /// The handlers for a replica's response. Caddy uses the first one that matches.
+    var responseHandlers: [JSONNode] {
+        let maintenance = options.maintenancePage == nil ? [] : [CaddyPages.raiseUnavailable]
+        guard options.compresses, options.directives.isEmpty else { return maintenance }
+        // The encoder holds back the headers until the body starts, even for content types that it does not compress.
+        let copy = JSONNode.handler("copy_response")
+        return maintenance + [
+            .onResponse(status: [2], headers: ["Content-Type": "text/event-stream*"], [.route([copy])]),
+            .onResponse(status: [2, 4, 5], [.route([Self.encode, copy])]),
+        ]
+    }
+
+    private var redirect: JSONNode? {
+        options.redirect.map { CaddyPages.response(308, headers: ["Location": $0 + "{http.request.uri}"]) }
     }
 
     private var authentication: JSONNode? {
@@ -34,12 +51,21 @@ struct CaddyHandlers {
 
     private var compression: JSONNode? {
         guard options.compresses else { return nil }
-        return .dictionary([
-            ("handler", .text("encode")),
-            ("encodings", .dictionary([("gzip", .dictionary([])), ("zstd", .dictionary([]))])),
-            ("prefer", .list([.text("zstd"), .text("gzip")])),
-        ])
+        guard options.directives.isEmpty else {
+            // Directives can write or change the response, so the encoder must come before them.
+            return .subroute([.route([Self.encode], match: .not(.header("Accept", matching: "text/event-stream")))])
+        }
+        // Newer encoders add a suffix to the ETag, which the replica would not recognize.
+        return .requestHeaders([JSONNode.replacement(of: "-(gzip|zstd)\"", with: "\"", in: "If-None-Match")])
     }
+
+    private static let encode = JSONNode.handler(
+        "encode",
+        [
+            ("encodings", .dictionary([("gzip", .dictionary([])), ("zstd", .dictionary([]))])),
+            ("prefer", .texts(["zstd", "gzip"])),
+        ]
+    )
 
     /// Rejects a request whose `Content-Length` is too large before the app sees any of it.
     private var declaredSizeLimit: JSONNode? {
@@ -75,6 +101,22 @@ extension JSONNode {
     }
     static func subroute(_ routes: [JSONNode]) -> JSONNode { .handler("subroute", [("routes", .list(routes))]) }
     static func bodyLimit(_ bytes: Int) -> JSONNode { .handler("request_body", [("max_size", .number(bytes))]) }
+    static func requestHeaders(_ operations: [(String, JSONNode)]) -> JSONNode {
+        .handler("headers", [("request", .dictionary(operations))])
+    }
+
+    /// The header operation that replaces the matches of a regular expression.
+    static func replacement(of pattern: String, with text: String, in header: String) -> (String, JSONNode) {
+        let rule = JSONNode.dictionary([("search_regexp", .text(pattern)), ("replace", .text(text))])
+        return ("replace", .dictionary([(header, .list([rule]))]))
+    }
+
+    /// An entry of a reverse proxy's `handle_response`. A status of one digit matches its whole class.
+    static func onResponse(status: [Int], headers: [String: String] = [:], _ routes: [JSONNode]) -> JSONNode {
+        let codes = JSONNode.list(status.map { .number($0) })
+        let match = JSONNode.dictionary([("status_code", codes), ("headers", .headers(headers))])
+        return .dictionary([("match", match), ("routes", .list(routes))])
+    }
 
     /// A route that passes the requests that satisfy `match`, or all requests, through `handlers`.
     static func route(_ handlers: [JSONNode], match: JSONNode? = nil) -> JSONNode {
@@ -82,6 +124,9 @@ extension JSONNode {
     }
 
     static func expression(_ text: String) -> JSONNode { .dictionary([("expression", .text(text))]) }
+    static func variable(_ name: String, is values: String...) -> JSONNode {
+        .dictionary([("vars", .dictionary([(name, .texts(values))]))])
+    }
     static func not(_ matcher: JSONNode) -> JSONNode { .dictionary([("not", .list([matcher]))]) }
     package static func paths(_ patterns: [String]) -> JSONNode { .dictionary([("path", .texts(patterns))]) }
     package static func header(_ name: String, matching pattern: String) -> JSONNode {

@@ -24,7 +24,7 @@ enum CaddyPages {
     )
 
     /// Rejects a request target such as `x:http://host/admin`. Go parses it as an opaque URL with an empty path, and forwards
-    /// `http://host/admin` despite any rewrite. That would skip the password of `/admin`.
+    /// `http://host/admin` despite any rewrite. That would skip the password of `/admin`, and replace a login gate's path.
     static let rejectOpaqueTarget = JSONNode.route(
         [.subroute([page(400, "The path must start with a slash.", error: "http_request_denied")])],
         match: .expression("!{http.request.uri}.startsWith('/')")
@@ -34,14 +34,31 @@ enum CaddyPages {
     static let unknownPath = page(404, "No app serves this path.", error: "destination_not_found")
     static let unavailable = page(
         503,
-        "This app has no ready replica at the moment.",
-        error: "destination_unavailable"
+        "This site is down for maintenance or is restarting. Please try again shortly.",
+        error: unavailableError
     )
     static let misconfigured = page(
         503,
         "The proxy could not load this app's settings.",
         error: "proxy_configuration_error"
     )
+
+    private static let unavailableError = "destination_unavailable"
+
+    /// Turns the ``unavailable`` page into an error, so that a maintenance page can replace it. An app's own 503 is kept.
+    static let raiseUnavailable = JSONNode.onResponse(
+        status: [503],
+        headers: ["Proxy-Status": statusPrefix + unavailableError],
+        [.route([.handler("error", [("status_code", .number(503))])])]
+    )
+
+    /// The error route that shows an app's own page in place of ``unavailable``.
+    static func maintenance(_ html: String) -> JSONNode {
+        // Caddy would expand `{file.PATH}`. This compares bytes, because a combining mark hides a brace in a `Character`.
+        let escaped = Array(html.utf8).replacing("{".utf8, with: "\\{".utf8)
+        let route = page(503, html: String(decoding: escaped, as: UTF8.self), error: unavailableError)
+        return .route([.subroute([route])], match: .expression("{http.error.status_code} == 503"))
+    }
 
     /// Explains the errors of the proxy. Other errors, such as a 401 from `basic_auth`, keep their empty body.
     static let errors: [JSONNode] = {
@@ -85,6 +102,10 @@ enum CaddyPages {
     /// - Parameter error: a proxy error type from RFC 9209, section 2.3.
     private static func page(_ status: Int, _ text: String, error: String) -> JSONNode {
         let body = "<!doctype html><meta charset=utf-8><title>\(status)</title><h1>\(status)</h1><p>\(text)</p>\n"
+        return page(status, html: body, error: error)
+    }
+
+    private static func page(_ status: Int, html body: String, error: String) -> JSONNode {
         var headers = ["Content-Type": "text/html; charset=utf-8", "Proxy-Status": statusPrefix + error]
         if status == 503 { headers["Retry-After"] = "5" }
         return .route([response(status, headers: headers, body: body)])

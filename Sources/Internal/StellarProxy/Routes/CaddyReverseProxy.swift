@@ -21,13 +21,23 @@ struct CaddyReverseProxy {
     var options = Endpoint.HTTP()
     /// The host name to verify if the replicas use HTTPS.
     var host = ""
+    /// The name of the cookie for sticky sessions.
+    var cookie = ""
+    var responseHandlers: [JSONNode] = []
+    var reusesConnections = true
+    var removedHeaders: [String] = []
+    /// If set, replicas get a GET request for this URI, without the body.
+    var fixedURI: String?
+
+    private var tryDuration: Duration { options.proxyTryDuration ?? Self.defaultTryDuration }
+
+    /// The handler for requests without a body. Others need ``handlers``.
+    var handler: JSONNode { reverseProxy(to: name, retryingFor: tryDuration) }
 
     var handlers: [JSONNode] {
-        let tryDuration = options.proxyTryDuration ?? Self.defaultTryDuration
-        let proxy = reverseProxy(to: name, retryingFor: tryDuration)
         // Go's HTTP/2 client leaves the body open after a failed dial.
-        if configuration.version.retriesRequestBodies || options.upstream == .h2c { return [proxy] }
-        return [.subroute([.route([connectFirst(retryingFor: tryDuration)], match: Self.hasStreamedBody)]), proxy]
+        if configuration.version.retriesRequestBodies || options.upstream == .h2c { return [handler] }
+        return [.subroute([.route([connectFirst(retryingFor: tryDuration)], match: Self.hasStreamedBody)]), handler]
     }
 
     // MARK: Retrying request bodies before Caddy 2.11.2
@@ -92,9 +102,14 @@ struct CaddyReverseProxy {
         if options.upstream == .https, !headers.keys.contains(where: { $0.lowercased() == "host" }) {
             headers["Host"] = "{http.request.hostport}"
         }
-        if !headers.isEmpty {
-            members.append(("headers", .dictionary([("request", .dictionary([("set", .headers(headers))]))])))
+        if !headers.isEmpty || !removedHeaders.isEmpty {
+            let request = JSONNode.dictionary([("set", .headers(headers)), ("delete", .texts(removedHeaders))])
+            members.append(("headers", .dictionary([("request", request)])))
         }
+        if let fixedURI {
+            members.append(("rewrite", .dictionary([("method", .text("GET")), ("uri", .text(fixedURI))])))
+        }
+        if !responseHandlers.isEmpty { members.append(("handle_response", .list(responseHandlers))) }
         if !configuration.trustedProxies.isEmpty {
             members.append(("trusted_proxies", .texts(configuration.trustedProxies)))
         }
@@ -120,11 +135,11 @@ struct CaddyReverseProxy {
         let policy = usesClientAddress ? "client_ip_hash" : options.policy.rawValue
         // Caddy always retries a failed dial. By default it also repeats any failed GET; this limits it to requests for which no
         // replica was found.
-        let foundNoReplica: JSONNode = .dictionary([
-            ("vars", .dictionary([("{http.reverse_proxy.upstream.address}", .texts([""]))]))
-        ])
+        let foundNoReplica = JSONNode.variable("{http.reverse_proxy.upstream.address}", is: "")
+        var selection: [(String, JSONNode)] = [("policy", .text(policy))]
+        if options.policy == .cookie { selection.append(("name", .text(cookie))) }
         return .dictionary([
-            ("selection_policy", .dictionary([("policy", .text(policy))])),
+            ("selection_policy", .dictionary(selection)),
             ("try_duration", .text(GoDuration.format(duration))), ("try_interval", .text("100ms")),
             ("retry_match", .list([foundNoReplica])),
         ])
@@ -137,7 +152,7 @@ struct CaddyReverseProxy {
     private var transport: JSONNode {
         let keepAlive: JSONNode = .dictionary([
             ("idle_timeout", .text(Self.idleTimeout)), ("max_idle_conns_per_host", .number(32)),
-            ("probe_interval", .text("30s")),
+            ("probe_interval", .text("30s")), ("enabled", .flag(reusesConnections)),
         ])
         // With compression, Caddy would request gzip for a client that did not, and then decompress the response.
         var members = baseTransport + [("keep_alive", keepAlive), ("compression", .flag(false))]

@@ -14,7 +14,7 @@ extension ProxyRoutes {
     ) -> [String: [ProxyTarget]] {
         var files: [String: [ProxyTarget]] = [:]
         for place in updateBackends(of: services, replicas: replicas) {
-            files[ProxyTable.file(ofRoute: place.key)] = routes[place]?.backends
+            addFiles(of: place, to: &files)
             if place.path.isEmpty, routes[place]?.options.restrictsAccess == false {
                 files[place.host] = routes[place]?.backends
             }
@@ -23,7 +23,7 @@ extension ProxyRoutes {
     }
 
     /// The replica lists, keyed by file name. There is one for each host name without custom settings, and one for each
-    /// configured route.
+    /// configured route and login gate.
     ///
     /// A host name with a password or directives has no file of the first kind, so that requests cannot bypass those
     /// settings.
@@ -32,13 +32,28 @@ extension ProxyRoutes {
         for (place, route) in routes where place.path.isEmpty && !route.options.restrictsAccess {
             files[place.host] = route.backends
         }
-        for (place, _) in listed { files[ProxyTable.file(ofRoute: place.key)] = routes[place]?.backends }
+        for (place, _) in listed { addFiles(of: place, to: &files) }
         return files
+    }
+
+    private func addFiles(of place: Place, to files: inout [String: [ProxyTarget]]) {
+        guard let route = routes[place] else { return }
+        files[ProxyTable.file(ofRoute: place.key)] = route.backends
+        guard let gate = route.options.forwardAuth else { return }
+        files[ProxyTable.file(ofRoute: place.key(of: gate))] = route.gateBackends
     }
 }
 
 extension ProxyRoutes.Place {
     /// The route's id in the proxy's configuration. It is a cryptographic hash, because an app that could make its id
     /// collide with another app's would receive that app's requests.
-    package var key: String { String("\(ContentDigest.sha256(Array(description.utf8)))".suffix(32)) }
+    package var key: String { Self.key(hashing: description) }
+
+    /// The id of the route's login gate. It changes with the service, so that a configuration that is still loaded never
+    /// requests the previous gate's path from the new service, which might answer 200.
+    func key(of gate: Endpoint.HTTP.ForwardAuth) -> String { Self.key(hashing: "\(self) \(gate.service):\(gate.port)") }
+
+    private static func key(hashing text: String) -> String {
+        String("\(ContentDigest.sha256(Array(text.utf8)))".suffix(32))
+    }
 }

@@ -1,6 +1,6 @@
 package import StellarCore
 
-/// The images that apps need, which no cleanup may remove.
+/// The images that apps refer to.
 package struct ImageUsage: Sendable {
     /// The apps that need each image. A reference without a digest stands for all images with its tag.
     private var apps: [ImageReference: Set<String>] = [:]
@@ -14,6 +14,9 @@ package struct ImageUsage: Sendable {
 
     /// The needed images that were pushed to the cluster, each with its digest.
     package var pushed: [ImageReference] { apps.keys.filter { $0.isPushed && $0.digest != nil } }
+
+    /// Whether an app refers to an image by its digest, rather than only by its tag.
+    package func pins(_ image: ImageReference) -> Bool { image.digest != nil && apps[image] != nil }
 
     /// The apps that need an image. If `image` has no digest, the apps that need any image with its tag.
     package func users(of image: ImageReference) -> [String] {
@@ -49,6 +52,8 @@ package enum ImageRetention: Sendable {
     package static let fullDisk = 0.85
 
     private static let day: Int64 = 24 * 3600
+    /// How many seconds may pass between a push and its deploy.
+    private static let deployDelay: Int64 = 3600
     private static let imagesPerRepository = 3
     private static let tagsPerRepository = 10
 
@@ -68,6 +73,23 @@ package enum ImageRetention: Sendable {
         }
     }
 
+    /// The pushed images that are kept for their tags alone, even on a full disk: those that are waiting for a deploy.
+    ///
+    /// - Parameters:
+    ///   - deployed: when each image in the apps' histories was last deployed, in seconds since 1970.
+    ///   - now: seconds since 1970.
+    package static func undeployed(
+        _ tags: [ImageReference: PushedImage],
+        deployed: [String: Int64],
+        now: Int64
+    ) -> [ImageReference] {
+        tags.compactMap { tag, pushed -> ImageReference? in
+            let image = tag.pinned(to: pushed.digest)
+            guard let time = deployed[image.description] else { return image }
+            return pushed.time > max(time, now - deployDelay) ? image : nil
+        }
+    }
+
     /// The tags of pushed images that the cluster should forget, after which nodes treat those images as unused.
     ///
     /// Disk pressure does not shorten their life, because the cluster may have the only copy.
@@ -75,7 +97,7 @@ package enum ImageRetention: Sendable {
     /// - Parameter now: seconds since 1970.
     package func expired(_ tags: [ImageReference: PushedImage], usage: ImageUsage, now: Int64) -> [ImageReference] {
         // A prune must not remove an image between its push and its deploy.
-        let maximumAge = self == .prune ? 3600 : 30 * Self.day
+        let maximumAge = self == .prune ? Self.deployDelay : 30 * Self.day
         return Dictionary(grouping: tags, by: \.key.repository).values.flatMap { versions in
             versions.sorted { ($0.value.time, $0.key.description) > ($1.value.time, $1.key.description) }.enumerated()
                 .filter { $0.offset >= Self.tagsPerRepository || $0.element.value.time < now - maximumAge }

@@ -39,7 +39,7 @@ package struct Alert: StoredValue {
 /// A URL that alerts are sent to.
 package struct AlertReceiver: StoredValue {
     package enum Format: String, Sendable, Hashable, Codable, CaseIterable {
-        case json, slack, ntfy
+        case json, slack, discord, telegram, ntfy
         /// Gets a request every minute instead of alerts.
         case heartbeat
     }

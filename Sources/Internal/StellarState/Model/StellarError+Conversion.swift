@@ -14,6 +14,7 @@ extension StellarError {
     /// Converts any error to a status code and a message.
     package init(of error: any Error) {
         switch error {
+        case let error as StellarError: self = error
         case let error as any DaemonError: self.init(error.code, error.message)
         case let error as any StellarErrorConvertible: self = error.stellarError
         case let error as AppFileErrors: self.init(.invalidArgument, error.description)

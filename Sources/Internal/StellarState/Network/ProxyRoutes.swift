@@ -29,6 +29,11 @@ package struct ProxyRoutes: Sendable, Hashable {
         package var options: Endpoint.HTTP
         /// The addresses and ports of the replicas that receive the route's requests; empty while no replica is serving.
         package var backends: [ProxyTarget] = []
+        /// The replicas of the route's login gate.
+        package var gateBackends: [ProxyTarget] = []
+
+        /// The login gate's service, as `app.service`. It always belongs to the route's own app.
+        var gateService: String? { options.forwardAuth.map { "\(app).\($0.service)" } }
     }
 
     /// A service endpoint whose replicas are backends of a route.
@@ -86,13 +91,16 @@ package struct ProxyRoutes: Sendable, Hashable {
                 }
             }
         }
+        for (place, route) in routes {
+            if let gate = route.gateService { places[gate, default: []].insert(place) }
+        }
         for place in sources.keys { setBackends(of: place, replicas) }
     }
 
     private mutating func setBackends(of place: Place, _ replicas: [String: [Replica]]) {
-        // A hash must lead to the same replica on every node.
+        // A hash or cookie must lead to the same replica on every node.
         let policy = routes[place]?.options.policy
-        let usesAll = policy == .clientHash || policy == .pathHash
+        let usesAll = policy == .clientHash || policy == .pathHash || policy == .cookie
         let backends = sources[place, default: []].flatMap { source -> [ProxyTarget] in
             let all = replicas[source.service, default: []]
             return (usesAll ? all : all.nearest).map {
@@ -100,6 +108,9 @@ package struct ProxyRoutes: Sendable, Hashable {
             }
         }
         routes[place]?.backends = backends.sorted()
+        guard let gate = routes[place]?.gateService, let port = routes[place]?.options.forwardAuth?.port else { return }
+        let gates = replicas[gate, default: []].nearest.map { ProxyTarget(address: $0.address, port: port) }
+        routes[place]?.gateBackends = gates.sorted()
     }
 
     /// Updates the backends of the routes that lead to `services`, and returns those routes.
@@ -108,7 +119,11 @@ package struct ProxyRoutes: Sendable, Hashable {
         replicas: ([String]) -> [String: [Replica]]
     ) -> Set<Place> {
         let changed = Set(services.flatMap { places[$0] ?? [] })
-        for place in changed { setBackends(of: place, replicas(routes[place]?.services ?? [])) }
+        for place in changed {
+            var needed = routes[place]?.services ?? []
+            if let gate = routes[place]?.gateService { needed.append(gate) }
+            setBackends(of: place, replicas(needed))
+        }
         return changed
     }
 
@@ -165,6 +180,15 @@ package struct ProxyRoutes: Sendable, Hashable {
             if let other = known.updateValue(options, forKey: place), other != options { return place }
         }
         return nil
+    }
+
+    /// Finds the name of a login gate's service that the app lacks, or that the proxy could never connect to.
+    package static func unusableGate(of app: App) -> String? {
+        app.services.flatMap(\.endpoints).compactMap { $0.http?.forwardAuth?.service }.first { name in
+            guard let service = app.service(named: name) else { return true }
+            if case .service = service.networkMode { return true }
+            return service.job != nil || service.networkMode == .disabled
+        }
     }
 
     /// Finds a host name of `app` that another app already owns.
@@ -237,7 +261,9 @@ extension Endpoint.HTTP {
 
     /// Whether the endpoint's settings can deny a request. Custom Caddy directives count, because they may add
     /// authentication.
-    package var restrictsAccess: Bool { !users.isEmpty || !allowedNetworks.isEmpty || !directives.isEmpty }
+    package var restrictsAccess: Bool {
+        !users.isEmpty || !allowedNetworks.isEmpty || !directives.isEmpty || forwardAuth != nil
+    }
 
     /// The request body limit in bytes, parsed from ``limits`` (such as `10MB`).
     package var maximumBodyBytes: UInt64? { limits.isEmpty ? nil : try? HumanSize.parse(limits) }

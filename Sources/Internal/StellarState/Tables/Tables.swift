@@ -18,10 +18,10 @@ package enum Tables {
         secrets.layout, secretValues.layout, secretSalts.layout, pushedImages.layout, registryLogins.layout,
         nodeInfo.layout, nodeNetwork.layout, nodeProxy.layout, nodeSchedule.layout, nodeTrouble.layout,
         nodeAddresses.layout, nodeTunnels.layout,
-        replicas.layout, networkMembers.layout, jobRuns.layout, nodeLabels.layout,
+        replicas.layout, networkMembers.layout, jobRuns.layout, nodeLabels.layout, outOfMemoryKills.layout,
         volumeClaims.layout, volumes.layout, volumeTrash.layout, volumeDisks.layout, hostPaths.layout,
         subnets.layout, routes.layout, dnsRecords.layout,
-        proxyFiles.layout, proxyGeneration.layout,
+        proxyFiles.layout, proxyGeneration.layout, certificateErrors.layout,
         admissionWindow.layout, joinTokens.layout, credentials.layout, revokedCertificates.layout,
         removedNodes.layout, gossipKeyTime.layout, retiredGossipKeys.layout, revisionKey.layout,
         bearerTokens.layout, dashboardHost.layout, clusterRestore.layout, sshAddresses.layout,
@@ -114,7 +114,7 @@ package enum Tables {
         prefix: "pushed/",
         codec: .json
     )
-    /// By the registry's host and port.
+    /// By `HOST[:PORT][/PATH]`.
     package static let registryLogins = Table<String, RegistryLogin>(
         "registry credentials",
         bucket: StoreBucket.images,
@@ -250,12 +250,16 @@ package enum Tables {
     )
     /// The alerts that a receiver has been sent and that have not been resolved yet, by receiver and ``Alert/id``.
     package static let sentAlerts: Table<NestedKey<String>, Alert> = alertTable("sent/")
+    /// Why host names have no certificate, by node and then by host name. Nodes without a failed order have no record.
+    package static let certificateErrors: Table<String, [String: String]> = nodeTable("certificate-errors/")
     /// Why the last delivery failed, by receiver.
     package static let deliveryErrors: Table<String, String> = alertTable("errors/")
     /// The percentage of free disk space of each node that is running out. Other nodes have no record.
     package static let lowDiskSpace: Table<String, Int> = nodeTable("low-disk/")
     /// The replicas that keep crashing, by node. Nodes without any have no record.
     package static let crashLoops: Table<String, [String]> = nodeTable("crash-loops/")
+    /// By node, and then by `app.service`. Nodes without any kills have no record.
+    package static let outOfMemoryKills: Table<String, [String: OutOfMemoryKills]> = nodeTable("oom-kills/")
 
     private static func alertTable<Key, Value: Codable>(
         _ prefix: String,

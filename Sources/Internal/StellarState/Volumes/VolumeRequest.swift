@@ -100,12 +100,14 @@ package struct VolumeTransfer: Sendable, Hashable, Codable {
     /// Adds the receiving node's name to an error from that node.
     package static func failure(of volume: String, to node: String, _ error: any Error) -> StellarError {
         let cause = StellarError(of: error)
-        return StellarError(cause.code, "cannot copy volume \(volume) to \(node): \(cause.message)")
+        var failure = StellarError(cause.code, "cannot copy volume \(volume) to \(node): \(cause.message)")
+        failure.remoteNode = node
+        return failure
     }
 
-    /// Whether an error message says that the receiving node, rather than the sending one, has too little disk space.
-    package static func isLackOfRoom(_ message: String, on node: String) -> Bool {
-        message.contains(" to \(node): not enough disk space")
+    /// Whether the receiving node, rather than the sending one, has no room for a transfer.
+    package static func isLackOfRoom(_ error: StellarError?, on node: String) -> Bool {
+        error?.code == .resourceExhausted && error?.remoteNode == node
     }
 
     /// Whether a text is 16 hexadecimal digits, and therefore safe to use in a path.

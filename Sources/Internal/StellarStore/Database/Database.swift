@@ -1,3 +1,5 @@
+package import StellarSystem
+
 /// A SQLite database that runs on a dedicated thread.
 ///
 /// All statements run on this actor's own executor, so disk waits never block the cooperative thread pool, and
@@ -16,6 +18,7 @@ package actor Database {
     private let executor: any SerialExecutor
     private var connection: Connection?
     private var fullSync = true
+    private var reserve: DiskReserve?
 
     /// The serial executor whose only thread touches SQLite.
     package nonisolated var unownedExecutor: UnownedSerialExecutor { executor.asUnownedSerialExecutor() }
@@ -67,8 +70,17 @@ package actor Database {
             try connection.execute(wantsFull ? "PRAGMA synchronous=FULL" : "PRAGMA synchronous=NORMAL")
             fullSync = wantsFull
         }
-        return try connection.transaction("BEGIN IMMEDIATE", body)
+        while true {
+            do {
+                return try connection.transaction("BEGIN IMMEDIATE", body)
+            } catch let error as StorageError where error.code == .full {
+                guard reserve?.releasePortion() == true else { throw error }
+            }
+        }
     }
+
+    /// Retries transactions that fail on a full disk, for as long as `reserve` releases space.
+    package func use(_ reserve: DiskReserve) { self.reserve = reserve }
 
     /// The keys that encrypt this database.
     package var keys: StorageKeys {

@@ -1,0 +1,19 @@
+#!/bin/sh
+# preview.sh up|down NUMBER: deploys the preview of a pull request, or removes it with its data. Both are safe to repeat.
+set -eu
+usage() { echo "usage: preview.sh up|down NUMBER" >&2; exit 2; }
+case ${2-} in '' | *[!0-9]*) usage ;; esac
+app=shop-pr-$2
+
+case $1 in
+    up) sctl deploy --project-name "$app" --yes ;;
+    down)
+        # Exit code 4 means that the app does not exist.
+        sctl rm "$app" || [ $? = 4 ]
+        for kind in volumes secrets; do
+            names=$(sctl "$kind" list --output name)
+            for name in $(echo "$names" | grep "^$app\." | sort -u); do sctl "$kind" rm "$name"; done
+        done
+        ;;
+    *) usage ;;
+esac

@@ -1,0 +1,34 @@
+import StellarCore
+
+/// The Caddy routes that keep a visitor from forging the headers in which proxies report a client's address.
+enum CaddyClientHeaders {
+    private static let realIP = "X-Real-Ip"
+    /// The other headers that common frameworks read. Caddy sets `X-Forwarded-For`, `-Host` and `-Proto` again afterwards.
+    private static let others = [
+        "Forwarded", "Forwarded-For", "X-Forwarded", "X-Forwarded-*", "X-Original-Forwarded-For", "Client-Ip",
+        "X-Client-Ip", "X-Cluster-Client-Ip", "True-Client-Ip", "Cf-Connecting-Ip", "Cf-Connecting-Ipv6",
+        "Cf-Pseudo-Ipv4", "Fastly-Client-Ip", "Fly-Client-Ip", "Cloudfront-Viewer-Address", "X-Azure-Clientip",
+        "X-Appengine-User-Ip", "X-Envoy-External-Address", "Proxy-Client-Ip", "Wl-Proxy-Client-Ip", "Remote-Addr",
+    ]
+
+    /// CGI, WSGI and Rack read `_` in a header's name like `-`, and PHP also reads `.` that way. CDNs pass such headers on,
+    /// so they are removed whoever sends them. ``CaddyLoginGate`` relies on this too. Caddy 2.11.4 drops underscores itself.
+    private static let lookalikes = ["*_*", "*.*"]
+
+    static func routes(trusting proxies: [String]) -> [JSONNode] {
+        let isTrusted = JSONNode.dictionary([("remote_ip", .dictionary([("ranges", .texts(proxies))]))])
+        let replace = JSONNode.requestHeaders([
+            ("set", .headers([realIP: "{http.request.remote.host}"])), ("delete", .texts(others)), keeping([realIP]),
+        ])
+        return [
+            .route([.requestHeaders([("delete", .texts(lookalikes))])]),
+            .route([replace], match: proxies.isEmpty ? nil : JSONNode.not(isTrusted)),
+        ]
+    }
+
+    /// The header operation that keeps a client from having `names` removed by listing them in `Connection` (RFC 9110,
+    /// section 7.6.1).
+    static func keeping(_ names: [String]) -> (String, JSONNode) {
+        JSONNode.replacement(of: "(?i)\\b(\(names.joined(separator: "|")))\\b", with: "ignored", in: "Connection")
+    }
+}

@@ -1,0 +1,97 @@
+import Glibc
+import Synchronization
+
+/// A file that holds back disk space. Deleting an app or an image starts with a write, which a full disk would refuse.
+package final class DiskReserve: Sendable {
+    /// Enough for about a hundred transactions in Stellar's and containerd's databases.
+    package static let defaultSize = 8 << 20
+    /// Enough for a typical transaction.
+    private static let portion = 128 << 10
+
+    package let path: String
+    private let maximumSize: Int
+    /// The number of operations that may use the reserve now.
+    private let spenders = Mutex(0)
+    /// The reserve on a second disk, which is filled and spent together with this one.
+    private let second = Mutex<DiskReserve?>(nil)
+
+    /// Does not touch the disk. The file takes `size` bytes, or a sixteenth of the disk if that is less.
+    package init(in directory: String, size: Int = DiskReserve.defaultSize) {
+        path = "\(directory)/.reserve"
+        maximumSize = size
+    }
+
+    private var room: DiskRoom? { DiskRoom(at: Disk.parent(of: path)) }
+
+    /// Also keeps a reserve in `directory`, if that is on another file system.
+    package func extend(to directory: String) {
+        var own = stat()
+        var other = stat()
+        guard stat(Disk.parent(of: path), &own) == 0, stat(directory, &other) == 0, own.st_dev != other.st_dev else {
+            return
+        }
+        let reserve = DiskReserve(in: directory, size: maximumSize)
+        second.withLock { $0 = reserve }
+    }
+
+    private var secondReserve: DiskReserve? { second.withLock { $0 } }
+
+    /// Takes as much of the reserve as the disk has room for, unless an operation is using it.
+    package func fill() {
+        spenders.withLock { count in
+            guard count == 0, let disk = room else { return }
+            secondReserve?.fill()
+            let file = open(path, O_WRONLY | O_CREAT | O_CLOEXEC, 0o600)
+            guard file >= 0 else { return }
+            defer { close(file) }
+            let present = lseek(file, 0, SEEK_END)
+            var size = min(maximumSize, Int(clamping: disk.totalBytes / 16))
+            while size > present, posix_fallocate(file, 0, size) != 0 { size = size * 3 / 4 }
+        }
+    }
+
+    /// Runs an operation that must work on a full disk, and then refills the reserve.
+    ///
+    /// If the disk is full, half of the reserve is released first. The process that filled the disk may take that space too,
+    /// so the other half is kept for ``releasePortion()``.
+    package func spending<Result>(
+        isolation: isolated (any Actor)? = #isolation,
+        _ body: () async throws -> Result
+    ) async rethrows -> Result {
+        spenders.withLock { count in
+            if count == 0 {
+                releaseHalfIfFull()
+                secondReserve?.releaseHalfIfFull()
+            }
+            count += 1
+        }
+        defer {
+            spenders.withLock { $0 -= 1 }
+            fill()
+        }
+        return try await body()
+    }
+
+    /// Makes room to retry a failed write. Returns false if the reserve is empty, or if no operation may use it now.
+    package func releasePortion() -> Bool {
+        spenders.withLock { count in
+            guard count > 0 else { return false }
+            return shrink { max(0, $0 - Self.portion) }
+        }
+    }
+
+    private func releaseHalfIfFull() {
+        if room?.isFull == true { _ = shrink { $0 / 2 } }
+    }
+
+    private func shrink(to newSize: (Int) -> Int) -> Bool {
+        let file = open(path, O_WRONLY | O_CLOEXEC)
+        guard file >= 0 else { return false }
+        defer { close(file) }
+        let size = lseek(file, 0, SEEK_END)
+        guard size > 0, ftruncate(file, newSize(size)) == 0 else { return false }
+        // Some file systems reuse freed blocks only after a commit.
+        fsync(file)
+        return true
+    }
+}

@@ -1,0 +1,62 @@
+import StellarCore
+
+/// Divides the free space of a disk between running apps and incoming data.
+package struct DiskRoom: Sendable {
+    package var totalBytes: UInt64
+    package var freeBytes: UInt64
+    var totalInodes: UInt64 = 0
+    var freeInodes: UInt64 = 0
+
+    /// The bytes that incoming volume data must leave free.
+    var reserve: UInt64 { min(totalBytes / 8, 5 << 30) }
+    private var inodeReserve: UInt64 { min(totalInodes / 16, 500_000) }
+
+    /// The bytes that incoming volume data may use.
+    package var available: UInt64 { freeInodes < inodeReserve ? 0 : freeBytes - min(reserve, freeBytes) }
+
+    /// Whether the trash should be emptied early. The limit is inside the reserve, so data that fits never reaches it.
+    package var isLow: Bool { freeBytes < reserve / 5 * 4 || freeInodes < inodeReserve / 5 * 4 }
+
+    /// Explains why `bytes` more do not fit; nil if they do.
+    package func shortage(for bytes: UInt64) -> String? {
+        guard bytes >= available else { return nil }
+        guard freeInodes >= inodeReserve else { return "the disk has only \(freeInodes) free inodes" }
+        return (bytes > 0 ? "it needs \(HumanSize.format(bytes)), but " : "")
+            + "\(HumanSize.format(freeBytes)) is free, and \(HumanSize.format(reserve)) must stay free for running apps"
+    }
+
+    package var freePercent: Int { Int(100 * Double(freeBytes) / Double(max(totalBytes, 1))) }
+
+    /// Whether so little is free that neither the database nor a container works reliably.
+    package var isFull: Bool { freeBytes < minimumFree }
+    private var minimumFree: UInt64 { min(totalBytes / 20, 64 << 20) }
+
+    /// The bytes that large images must leave free. This is less than for volume data, so that a fix can be deployed.
+    package var imageReserve: UInt64 { min(totalBytes / 20, 1 << 30) }
+
+    /// The free bytes without which layers of this size are refused. A layer is stored as it arrives, and again unpacked.
+    ///
+    /// Small layers need less than ``imageReserve``, because they cannot grow by much when they are unpacked.
+    package func required(forLayers bytes: UInt64) -> UInt64 {
+        let stored = 2 * bytes
+        return stored + min(imageReserve, minimumFree + stored)
+    }
+
+    /// Whether old images should make way for layers of this size, which typically unpack to at most three times as much.
+    package func isTight(forLayers bytes: UInt64) -> Bool {
+        freeBytes < max(imageReserve + 4 * bytes, min(totalBytes / 100 * 15, 10 << 30))
+    }
+}
+
+extension DiskRoom {
+    /// Measures the file system that contains `path`; nil if it does not report its size.
+    package init?(at path: String) {
+        guard let space = DiskSpace(at: path), space.totalBytes > 0 else { return nil }
+        self.init(
+            totalBytes: space.totalBytes,
+            freeBytes: space.freeBytes,
+            totalInodes: space.totalInodes,
+            freeInodes: space.freeInodes
+        )
+    }
+}

@@ -1,0 +1,120 @@
+#!/usr/bin/env bash
+# test-small-server.sh [BINARIES]: deploys the tutorial's app many times to a server of servers.sh with 1 GiB of memory and a small
+# disk, beside an app that leaks memory and one that floods its log (`make soak`). No deploy or request may fail, and disk use and
+# the daemon's memory must level off.
+#
+# BINARIES (default: bin) has release builds of stellar and sctl. The environment can set:
+#   DEPLOYS=200   the number of deploys. A run of fewer than 30 does not check that usage levels off.
+#   DISK=3072     the size of the server's disk in MiB, including the operating system
+#   LAYER=64      the size of each deploy's new layer in MiB. Ten versions should not fit on the disk.
+#   KEEP=1        leaves the machines running
+set -euo pipefail
+source "$(dirname "$0")/../lib.sh"
+help_if_requested "$@"
+cd "$(dirname "$0")/../.."
+deploys=${DEPLOYS:-200}
+disk=${DISK:-3072}
+layer=${LAYER:-64}
+for number in "$deploys" "$disk" "$layer"; do
+    [[ $number =~ ^[1-9][0-9]*$ ]] || { echo "test-small-server: DEPLOYS, DISK and LAYER must be positive numbers, not '$number'" >&2; exit 2; }
+done
+bin=$(realpath "${1:-bin}")
+checkout=$PWD
+export SERVERS_DIR=/var/tmp/stellar-small-$$
+machines=$PWD/scripts/lab/servers.sh
+host=server
+logged_servers=1
+work=$SERVERS_DIR/work
+source scripts/test/journey-lib.sh
+trap 'if [ -z "${KEEP:-}" ]; then "$machines" down; else echo "kept: SERVERS_DIR=$SERVERS_DIR"; fi' EXIT
+# `steps` hides the output of a step that passes, so measurements go to this descriptor.
+exec 3>&1
+
+url=https://guestbook.example.com
+# One line for each deploy: the disk use in MiB, and the daemon's anonymous memory in KiB.
+samples=$SERVERS_DIR/samples
+
+sctl() { laptop sctl "$@"; }
+system_processes() { on 1 'systemctl show -P MainPID stellar containerd ssh && pidof caddy'; }
+
+runs_the_tutorials_app() {
+    push debian:12-slim postgres:17
+    install_sctl buildah
+    sctl cluster init root@server1
+    write_tutorial
+    # The tutorial says to leave this line out on a single server.
+    sed -i /standby:/d "$work/compose.yaml"
+    sctl deploy
+    eventually laptop curl -fsS -m 30 $url
+    has Ada laptop curl -fsS -m 30 $url -d name=Ada
+    system_processes > "$SERVERS_DIR/processes"
+}
+
+# deploy_script APP SCRIPT: runs a shell script without resource limits.
+deploy_script() {
+    jq -n --arg name "$1" --arg script "$2" \
+        '{name: $name, services: {main: {image: "redis", restart: "always", entrypoint: ["sh", "-c", $script]}}}' > "$work/$1.yaml"
+    sctl deploy --file "$1.yaml"
+}
+
+starts_a_leak_and_a_log_flood() {
+    # About 20 MB/s. `sort` keeps its input in memory until the kernel kills it, and then starts again.
+    deploy_script leak 'while :; do while printf "%1000000s\n" x; do sleep 0.05; done | sort; echo leak ended; done'
+    # Up to 10 MB/s, which would fill the disk in minutes.
+    deploy_script flood 'while :; do yes "`printf "flood %200s" x`" | head -n 5000; sleep 0.1; done'
+    eventually has 'leak ended' sctl logs leak.main
+}
+
+# Each visit needs the proxy, DNS and the database.
+starts_a_visitor() {
+    laptop systemd-run --unit visitor sh -c \
+        "while :; do curl -fsS -m 10 $url || date '+failed at %T'; sleep 0.2; done > /var/log/visits 2>&1"
+}
+
+accepts_every_deploy() {
+    local number used memory
+    echo 'COPY assets .' >> "$work/Dockerfile"
+    for number in $(seq "$deploys"); do
+        head -c "${layer}M" /dev/urandom > "$work/assets"
+        sed -i "s/return \"OK.*/return \"OK $number.\"/" "$work/app.py"
+        quietly sctl deploy || { echo "deploy $number failed"; on 1 'df -m /'; return 1; }
+        has "OK $number." laptop curl -fsS -m 30 $url/health
+        # The laptop would keep a full copy of each image.
+        quietly laptop buildah rmi --all --force
+        used=$(on 1 'df -m --output=used /' | tr -dc 0-9)
+        memory=$(on 1 'grep RssAnon /proc/$(systemctl show -P MainPID stellar)/status' | tr -dc 0-9)
+        echo "$used $memory" >> "$samples"
+        ((number > 1 && number % 10)) || echo "      deploy $number: disk $used MiB, daemon $memory KiB" >&3
+    done
+}
+
+answered_every_request() {
+    laptop systemctl stop visitor
+    laptop grep -q Ada /var/log/visits
+    ! laptop grep -vx 'Guests: Ada' /var/log/visits
+}
+
+kept_its_processes() {
+    system_processes | diff "$SERVERS_DIR/processes" -
+    has flood sctl logs flood.main --tail 5
+}
+
+# levels_off COLUMN SLACK: checks that the mean of the last third of the samples exceeds that of the middle third by at most SLACK.
+levels_off() {
+    awk -v column="$1" -v slack="$2" -v total="$deploys" '
+        { third = int((NR - 1) * 3 / total); sum[third] += $column; count[third]++ }
+        END {
+            before = sum[1] / count[1]; after = sum[2] / count[2]
+            print "the mean went from " before " to " after
+            exit (after > before + slack)
+        }' "$samples"
+}
+
+# One version takes twice its layer: packed and unpacked.
+disk_use_levels_off() { levels_off 1 $((2 * layer)); }
+memory_use_levels_off() { levels_off 2 4096; }
+
+"$machines" up 1 3>&-
+"$machines" shrink 1 1024 "$disk" 3>&-
+steps runs_the_tutorials_app starts_a_visitor starts_a_leak_and_a_log_flood accepts_every_deploy answered_every_request kept_its_processes
+[ "$deploys" -lt 30 ] || steps disk_use_levels_off memory_use_levels_off
