@@ -15,7 +15,9 @@ struct NetworkIsolationTests {
     /// The name of the app that answers a container's request; empty if none does.
     private func answer(of address: String, to app: String, on node: Node) async throws -> String {
         let arguments = [
-            "--net=\(node.stateDirectory)/ns/\(app).main.0/net", "curl", "-s", "--connect-timeout", "0.5", address,
+            "--net=\(node.stateDirectory)/ns/\(app).main.0/net", "curl", "-s", "--connect-timeout", "0.5",
+            // A connection that opens while the rules are flushed stalls when they return.
+            "--max-time", "20", address,
         ]
         return try await ChildProcess.run("nsenter", arguments).output.filter(\.isLetter)
     }
