@@ -45,6 +45,7 @@ services:
     ulimits: {nofile: {soft: 2000, hard: 3000}, core: 0}
     shm_size: 16m
     mem_limit: 64m
+    mem_reservation: 16m
     cpus: 1.5
     pids_limit: 200
     oom_score_adj: 900
