@@ -19,6 +19,7 @@ extension DockerParityTests {
         "Raw sockets": #"(plain|pair|sidecar|isolated) net_raw\.\w+"#,
         "Default limits": #"(plain|sidecar|isolated|host) cgroup\.pids|(?!tuned)\w+ ulimit\.open_files"#,
         "Memory limits": #"(tuned|pair) cgroup\.swap"#,
+        "Size of tmpfs": #"tuned size\./(scratch|root)"#,
         "New volumes": #"tuned mode\./(fresh|anonymous)"#,
         "Uploaded files":
             #"\w+ (mode|mount)\./(probe\.sh|mounted\.env|inline|run/secrets/token)|isolated mount\./owned"#,

@@ -164,6 +164,17 @@ struct AppRecordsTests {
         #expect(warnings([own, other]).isEmpty)
     }
 
+    @Test func reservationsCannotGrowBeyondTheNode() throws {
+        let capacity = NodeCapacity(platform: "", cpuMillis: 1000, memory: 1 << 30)
+        let input = PlacementInput(nodes: [.init(id: "n1", capacity: capacity)])
+        let small = desired("1") { $0.reservations = Reservations(memory: 1 << 30) }
+        let large = desired("1") { $0.reservations = Reservations(memory: 2 << 30) }
+        try small.checkReservations(since: nil, input)
+        try large.checkReservations(since: large, input)
+        #expect(throws: AppError.self) { try large.checkReservations(since: nil, input) }
+        #expect(throws: AppError.self) { try large.checkReservations(since: small, input) }
+    }
+
     @Test func nodeLoadExcludesTheAppBeingPlaced() {
         let apps = [desired("1") { $0.resources.memory = 100 << 20 }]
         #expect(apps.load(without: nil)["n1"] != nil && apps.load(without: "demo").isEmpty)

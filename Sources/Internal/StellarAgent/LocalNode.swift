@@ -126,7 +126,10 @@ package struct LocalNode: LocalAppNode {
 
     package func waitForInitialSync() async { await reconciler.receiveRecords() }
 
-    package func recover() async throws { try await reconciler.recover() }
+    package func recover() async throws {
+        try await reconciler.recover()
+        await reconciler.withdrawSolvedTrouble()
+    }
 
     package func checkAddresses(for slots: [Slot]) async throws {
         try await reconciler.addresses.checkRoom(for: slots.filter(\.service.network).map(\.id.description))

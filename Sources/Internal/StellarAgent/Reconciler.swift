@@ -201,6 +201,15 @@ package actor Reconciler {
         await reportTrouble()
     }
 
+    /// Makes this node eligible again if its reported problem is gone, without waiting for the next resync.
+    func withdrawSolvedTrouble() async {
+        guard store.trouble(of: node.id) != nil else { return }
+        let remaining = await [runner.files.shortage(), leases.problem()].compactMap(\.self)
+        guard remaining.isEmpty, (try? await runner.runtime.containers()) != nil else { return }
+        problem = nil
+        await reportTrouble()
+    }
+
     /// Compares observed and desired state, and reconciles the slots that differ.
     package func reconcile(_ observed: [ObservedContainer]) {
         let containers = Dictionary(observed.map { ($0.id, $0) }, uniquingKeysWith: { first, _ in first })

@@ -33,6 +33,25 @@ package actor OutOfMemoryWatch {
         guard count > 0 else { return }
         let victims = count == 1 ? "a process" : "\(count) processes"
         agent.events.add(id.isTemporary ? service : container, "ran out of memory: the kernel killed \(victims)")
+        if !ContainerCgroup(namespace: namespace, id: container).hasReachedMemoryLimit { killOverlookedContainer() }
+    }
+
+    /// Kills the container that holds most of the shared memory limit in a form that the kernel overlooks, if there is one.
+    /// Otherwise the kernel would keep killing the other containers.
+    private func killOverlookedContainer() {
+        let limits = SharedLimits()
+        for name in limits.containers(in: namespace) {
+            guard let id = ContainerID(name) else { continue }
+            let held = ContainerCgroup(namespace: namespace, id: name).overlookedMemory()
+            let service = agent.cache.current.apps[id.app]?.app.service(named: id.service)
+            guard limits.isExcessive(held, reserved: service?.reservations.memory) else { continue }
+            agent.runner.processes.kill(id)
+            agent.events.add(
+                id.isTemporary ? "\(id.app).\(id.service)" : name,
+                "was killed: the node ran out of memory, and it held \(HumanSize.format(held)) in tmpfs files or many "
+                    + "processes; limit or reserve its memory"
+            )
+        }
     }
 
     /// Checks the replicas, and publishes the kills of all services that still exist.

@@ -22,6 +22,8 @@ package struct HostFacts: Sendable, Hashable {
     package var setsMountsRecursively: Bool
     /// Whether ``AppArmorProfile`` is loaded.
     package var hasAppArmor: Bool
+    /// The bytes that all containers may use together; 0 if unknown.
+    package var containerMemory: UInt64
 
     /// Whether a container's limits can exceed this process's (getrlimit(2), proc(5)).
     var mayRaiseLimits: Bool { capabilities.contains("CAP_SYS_RESOURCE") }
@@ -34,8 +36,10 @@ package struct HostFacts: Sendable, Hashable {
         openFiles: UInt64 = 1 << 20,
         outOfMemoryScore: Int = 0,
         setsMountsRecursively: Bool = true,
-        hasAppArmor: Bool = false
+        hasAppArmor: Bool = false,
+        containerMemory: UInt64 = 0
     ) {
+        self.containerMemory = containerMemory
         self.hasAppArmor = hasAppArmor
         self.setsMountsRecursively = setsMountsRecursively
         self.openFiles = openFiles
@@ -70,7 +74,8 @@ package struct HostFacts: Sendable, Hashable {
                 Int($0)
             } ?? 0,
             setsMountsRecursively: isKernel(atLeast: (5, 12), ProcFile.read("/proc/sys/kernel/osrelease") ?? ""),
-            hasAppArmor: AppArmorProfile.isLoaded
+            hasAppArmor: AppArmorProfile.isLoaded,
+            containerMemory: SharedLimits(root: cgroups).memory
         )
     }
 

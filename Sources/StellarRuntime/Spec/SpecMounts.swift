@@ -91,6 +91,11 @@ enum SpecMounts {
         if mount.type == "bind", !options.contains("bind"), !options.contains("rbind") {
             options.insert("rbind", at: 0)
         }
+        // The kernel does not count these files against any process, so it would kill other containers to make room.
+        let hasSize = options.contains { $0.hasPrefix("size=") || $0.hasPrefix("nr_blocks=") }
+        if mount.type == "tmpfs", !hasSize, host.containerMemory > 0 {
+            options.insert("size=\(host.containerMemory / 4)", at: 0)
+        }
         // `ro` alone leaves the mounts below the source writable.
         if mount.type == "bind", options.contains("ro"), host.setsMountsRecursively { options.append("rro") }
         return .init(

@@ -104,6 +104,34 @@ package struct ContainerCgroup: Sendable {
         )
     }
 
+    /// The bytes that the kernel overlooks when it chooses a process to kill: files in a tmpfs, and the private memory of
+    /// all processes but the largest. Page cache and mapped shared memory, such as a database's buffers, do not count.
+    package func overlookedMemory(proc: String = "/proc") -> UInt64 {
+        let text = ProcFile.read("\(unified)/memory.stat") ?? ProcFile.read("\(memory)/memory.stat") ?? ""
+        func bytes(_ first: String, _ second: String) -> UInt64 {
+            Self.field(first, in: text) ?? Self.field(second, in: text) ?? 0
+        }
+        let sizes = processes().compactMap { process -> UInt64? in
+            // The second and third numbers are the resident and the shared pages.
+            let words = (ProcFile.read("\(proc)/\(process)/statm") ?? "").split(separator: " ")
+            guard words.count > 2, let resident = UInt64(words[1]), let shared = UInt64(words[2]) else { return nil }
+            return (resident - min(shared, resident)) * UInt64(getpagesize())
+        }
+        guard let largest = sizes.max() else { return 0 }
+        let anonymous = bytes("total_rss", "anon")
+        let files = bytes("total_shmem", "shmem")
+        let unmapped: UInt64 = files - min(bytes("total_mapped_file", "file_mapped"), files)
+        return anonymous - min(largest, anonymous) + unmapped
+    }
+
+    /// Whether the container's own memory limit can explain a kill.
+    package var hasReachedMemoryLimit: Bool {
+        if let events = ProcFile.read("\(unified)/memory.events") { return (Self.field("oom", in: events) ?? 0) > 0 }
+        guard let limit = Self.number(in: "\(memory)/memory.limit_in_bytes") else { return false }
+        let peak = Self.number(in: "\(memory)/memory.max_usage_in_bytes") ?? 0
+        return peak >= limit - limit / 16
+    }
+
     /// Reads a number from a file. Returns nil for `max` or a missing file.
     static func number(in path: String) -> UInt64? {
         ProcFile.read(path).flatMap { UInt64($0.prefix { $0 != "\n" }) }

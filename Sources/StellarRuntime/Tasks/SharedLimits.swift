@@ -41,6 +41,19 @@ package struct SharedLimits: Sendable {
         self.root = root
     }
 
+    /// Whether a container that holds `bytes` has most of the memory, and more than it has reserved.
+    package func isExcessive(_ bytes: UInt64, reserved: UInt64?) -> Bool {
+        memory > 0 && bytes > max(memory / 2, reserved ?? 0)
+    }
+
+    /// The IDs of the containers that have a cgroup.
+    package func containers(in namespace: String) -> [String] {
+        ["\(root)/\(namespace)", "\(root)/memory/\(namespace)"].flatMap { parent -> [String] in
+            let names: [String] = (try? Disk.names(in: parent)) ?? []
+            return names.filter { access("\(parent)/\($0)/cgroup.procs", F_OK) == 0 }
+        }
+    }
+
     /// The control files of cgroup v1 or v2 that exist, but do not have their limit yet.
     func changes(in namespace: String) -> [String: UInt64] {
         let limits = [

@@ -31,6 +31,24 @@ struct UnifiedCgroupFileTests {
         }
     }
 
+    @Test(arguments: [
+        ("anon 4096\nshmem 700000000\nfile_mapped 0\n", true), ("total_rss 700000000\n", true),
+        ("shmem 700000000\nfile_mapped 700000000\n", false), ("file 700000000\n", false),
+    ])
+    func overlookedMemoryIsFound(counters: String, isExcessive: Bool) async throws {
+        try await TemporaryDirectory.with { root in
+            try write("MemTotal: 1048576 kB\n", "\(root)/meminfo")
+            try write(counters, "\(root)/a/b.c.0/memory.stat")
+            try write("7\n", "\(root)/a/b.c.0/cgroup.procs")
+            try write("9 2 1 0\n", "\(root)/7/statm")
+            let limits = SharedLimits(root: root, proc: root)
+            let held = ContainerCgroup(namespace: "a", id: "b.c.0", root: root).overlookedMemory(proc: root)
+            #expect(limits.containers(in: "a") == ["b.c.0"])
+            #expect(limits.isExcessive(held, reserved: nil) == isExcessive)
+            #expect(!limits.isExcessive(held, reserved: 750_000_000))
+        }
+    }
+
     @Test func killsAreCounted() async throws {
         try await TemporaryDirectory.with { root in
             let events = "low 0\nhigh 0\nmax 142\noom 3\noom_kill 2\noom_group_kill 0\n"

@@ -244,7 +244,7 @@ package struct SlotRunner: Sendable {
     /// Describes a process exit for the user. The text blames memory only if the kernel recorded an OOM kill (`outOfMemory`),
     /// because the exit status alone does not say who sent a SIGKILL.
     static func describe(_ status: UInt32?, outOfMemory: Bool = false) -> String {
-        let cause = "out of memory: the kernel killed one of its processes; consider raising resources.memory"
+        let cause = "out of memory: the kernel killed one of its processes"
         switch status {
         case nil: return "with an unknown status"
         case let status? where outOfMemory && status != 0: return "with status \(status) (\(cause))"

@@ -106,9 +106,14 @@ struct AppExplainer {
                 guard let id = ContainerID("\(name).\(selection.replica ?? 0)"), selection.contains(id) else {
                     continue
                 }
+                let limit = picture.cache.apps[id.app]?.app.service(named: id.service)?.resources.memory
+                let advice =
+                    limit == nil
+                    ? "It has no memory limit, so any container on the node may have used up the memory."
+                    : "Raise its memory limit, or free memory on the node."
                 lines.append(
                     "\(name) ran out of memory on \(row.key) at \(time(kills.time, now)). The kernel has killed "
-                        + "\(kills.total) of its processes so far. Raise its memory limit, or free memory on the node. "
+                        + "\(kills.total) of its processes so far. \(advice) "
                         + "To see the usage: sctl top"
                 )
             }

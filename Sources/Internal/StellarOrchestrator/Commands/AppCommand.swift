@@ -161,9 +161,18 @@ package enum AppCommand: Sendable, Hashable, Codable {
     /// For a command with a spec, this is the state at the end of the rollout; see ``DesiredApp/firstBatch(from:_:)``.
     ///
     /// - Returns: nil if the app is deleted.
-    /// - Throws: ``AppError`` if the command does not fit the current state, or `PlacementErrors`.
+    /// - Throws: ``AppError`` if the command does not fit the current state, or a replica cannot be placed.
     func apply(to current: DesiredApp?, with inputs: Inputs) throws -> DesiredApp? {
-        var next = try change(current, with: inputs)
+        var next: DesiredApp?
+        do {
+            next = try change(current, with: inputs)
+        } catch let failure as PlacementErrors {
+            throw AppError(.failedPrecondition, inputs.placement.explain(failure))
+        }
+        switch self {
+        case .restore, .rollout: break
+        default: try next?.checkReservations(since: current, inputs.placement)
+        }
         next?.addImageVolumes(inputs.placement.imageVolumes)
         next?.startSchedules(after: current, now: inputs.now)
         next?.command = summary(given: current)

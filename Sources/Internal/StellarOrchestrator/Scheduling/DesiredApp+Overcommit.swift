@@ -16,6 +16,25 @@ extension DesiredApp {
         }
     }
 
+    /// Refuses to raise a node's reservations above its memory. Placement misses this for replicas that have no choice of
+    /// node, such as those whose volumes already exist.
+    func checkReservations(since previous: DesiredApp?, _ input: PlacementInput) throws {
+        let before: [String: NodeLoad] = previous.map { [$0].load(without: nil) } ?? [:]
+        let after = [self].load(without: nil)
+        for node in input.nodes + input.unavailable {
+            guard let memory = node.capacity?.memory, let wanted = after[node.id]?.memory else { continue }
+            let others: UInt64 = input.load?[node.id]?.memory ?? 0
+            let held: UInt64 = before[node.id]?.memory ?? 0
+            guard wanted > held, wanted > memory - min(others, memory) else { continue }
+            throw AppError(
+                .failedPrecondition,
+                "\(app.name) would reserve \(HumanSize.format(wanted)) of memory on \(node.id), which has "
+                    + "\(HumanSize.format(memory)) for containers; other apps reserve \(HumanSize.format(others)). "
+                    + "Lower a reservation, or run a service on another node"
+            )
+        }
+    }
+
     /// The limit of each replica that has one. Jobs are left out, because they are usually not running.
     private var memoryLimits: [(node: String, bytes: UInt64)] {
         assignment.entries.compactMap { entry -> (node: String, bytes: UInt64)? in

@@ -227,3 +227,20 @@ extension Sequence<DesiredApp> {
         return load
     }
 }
+
+extension PlacementInput {
+    /// The messages of `failure`, with the details that a user needs to act on them.
+    func explain(_ failure: PlacementErrors) -> String {
+        let lines = failure.errors.map { error -> String in
+            switch error.reason {
+            case .noNodes where !reasons.isEmpty:
+                return "\(error): " + reasons.values.sorted().joined(separator: "; ")
+            case .noRoom:
+                return "\(error). The replica counts are for \(error.app).\(error.service) only"
+            default:
+                return error.description
+            }
+        }
+        return lines.joined(separator: "\n")
+    }
+}

@@ -51,7 +51,7 @@ package protocol NodeDirectory: Sendable {
 package protocol LocalAppNode: AppNode {
     /// Waits briefly for the other nodes' records if the daemon has just started.
     func waitForInitialSync() async
-    /// Finishes the container operations that a daemon crash interrupted.
+    /// Finishes the container operations that a daemon crash interrupted, and withdraws an outdated ``NodeTrouble``.
     ///
     /// - Throws: if containerd is unavailable.
     func recover() async throws
