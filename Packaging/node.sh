@@ -362,7 +362,10 @@ remove_network() {
 uninstall() {
     lock
     stop
+    content=$(ctr -a "$(setting ContainerdAddr /run/containerd/containerd.sock)" plugins ls -d type==io.containerd.content.v1 \
+        2> /dev/null | sed -n 's/^[[:space:]]*root[[:space:]]*//p' | sed 's/[[:space:]]*$//')
     data=$(setting DataDir /var/lib/stellar)
+    rm -f "${content:-/var/lib/containerd/io.containerd.content.v1.content}/.reserve" "$data/.reserve"
     kept=$data/removed-$(date +%Y%m%d-%H%M%S)
     if [ -d "$data" ]; then
         # Use a subdirectory, because the data directory may be a mount point.

@@ -8,8 +8,8 @@ app=shop-pr-$2
 case $1 in
     up) sctl deploy --project-name "$app" --yes ;;
     down)
-        # Exit code 4 means that the app does not exist.
-        sctl rm "$app" || [ $? = 4 ]
+        apps=$(sctl ls --output name)
+        if echo "$apps" | grep -qx "$app"; then sctl rm "$app"; fi
         for kind in volumes secrets; do
             names=$(sctl "$kind" list --output name)
             for name in $(echo "$names" | grep "^$app\." | sort -u); do sctl "$kind" rm "$name"; done

@@ -83,7 +83,7 @@ struct RecipeTests {
 
             for _ in 1...2 {
                 let closed = try await node.inside(runner + ["STELLAR_CONTEXT=ci sh preview.sh down 1"])
-                #expect(closed.status == 0, "\(closed)")
+                #expect(closed.status == 0 && !closed.errors.contains("Error:"), "\(closed)")
             }
             #expect(try await node.sctl("ls", "-o", "name") == "shop-pr-12\n")
             #expect(try await node.sctl("volumes", "list", "-o", "name") == "shop-pr-12.data\n")

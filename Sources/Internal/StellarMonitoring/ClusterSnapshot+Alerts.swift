@@ -64,7 +64,7 @@ extension ClusterSnapshot {
                 kind: Alert.diskFull,
                 subject: node.name,
                 severity: free < 3 ? .critical : .warning,
-                summary: "The disk of \(node.name) has \(free)% free space left.",
+                summary: "The disk of \(node.name) has \(free)% of its space or inodes left.",
                 hint: "sctl cluster health --disk"
             )
         }

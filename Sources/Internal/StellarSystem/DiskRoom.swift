@@ -5,7 +5,7 @@ package struct DiskRoom: Sendable {
     package var totalBytes: UInt64
     package var freeBytes: UInt64
     var totalInodes: UInt64 = 0
-    var freeInodes: UInt64 = 0
+    package var freeInodes: UInt64 = 0
 
     /// The bytes that incoming volume data must leave free.
     var reserve: UInt64 { min(totalBytes / 8, 5 << 30) }
@@ -25,10 +25,16 @@ package struct DiskRoom: Sendable {
             + "\(HumanSize.format(freeBytes)) is free, and \(HumanSize.format(reserve)) must stay free for running apps"
     }
 
-    package var freePercent: Int { Int(100 * Double(freeBytes) / Double(max(totalBytes, 1))) }
+    /// The free share of the bytes or of the inodes, whichever is smaller. Some file systems report no inodes.
+    package var freePercent: Int {
+        let bytes: Double = 100 * Double(freeBytes) / Double(max(totalBytes, 1))
+        let inodes: Double = totalInodes == 0 ? 100 : 100 * Double(freeInodes) / Double(totalInodes)
+        return Int(min(bytes, inodes))
+    }
 
     /// Whether so little is free that neither the database nor a container works reliably.
-    package var isFull: Bool { freeBytes < minimumFree }
+    package var isFull: Bool { freeBytes < minimumFree || isOutOfInodes }
+    package var isOutOfInodes: Bool { freeInodes < min(totalInodes / 20, 1000) }
     private var minimumFree: UInt64 { min(totalBytes / 20, 64 << 20) }
 
     /// The bytes that large images must leave free. This is less than for volume data, so that a fix can be deployed.
@@ -44,7 +50,8 @@ package struct DiskRoom: Sendable {
 
     /// Whether old images should make way for layers of this size, which typically unpack to at most three times as much.
     package func isTight(forLayers bytes: UInt64) -> Bool {
-        freeBytes < max(imageReserve + 4 * bytes, min(totalBytes / 100 * 15, 10 << 30))
+        if freeInodes < inodeReserve { return true }
+        return freeBytes < max(imageReserve + 4 * bytes, min(totalBytes / 100 * 15, 10 << 30))
     }
 }
 

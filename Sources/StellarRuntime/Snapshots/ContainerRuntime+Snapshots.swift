@@ -94,6 +94,20 @@ extension ContainerRuntime {
         return response.mounts
     }
 
+    /// Measures a container's writable layer.
+    package func diskUsage(of snapshot: OwnedSnapshot) async throws -> (bytes: UInt64, inodes: UInt64) {
+        var request = ContainerdSnapshotsUsageRequest()
+        request.snapshotter = snapshot.snapshotter
+        request.key = snapshot.key
+        let response: ContainerdSnapshotsUsageResponse = try await call(
+            SnapshotsMethod.usage,
+            request,
+            timeout: Self.slowTimeout,
+            naming: "snapshot \"\(snapshot.key)\""
+        )
+        return (UInt64(clamping: response.size), UInt64(clamping: response.inodes))
+    }
+
     /// Removes a snapshot. Succeeds if the snapshot or snapshotter does not exist.
     func removeSnapshot(_ key: String, snapshotter: String) async throws {
         var request = ContainerdSnapshotsRemoveSnapshotRequest()

@@ -28,7 +28,7 @@ extension ContainerRuntime {
     ///   - name: The exec ID. A command with this ID left over from a crash is killed first.
     ///   - timeout: The timeout, measured from the command's start.
     /// - Returns: The result. If the command cannot be executed, the status is 127 and the output is the reason.
-    /// - Throws: `StellarError` (`notFound` if the container is not running).
+    /// - Throws: `StellarError` (`notFound` if the container is not running), also if the host cannot start commands.
     package func run(
         _ command: [String],
         in id: String,
@@ -55,8 +55,19 @@ extension ContainerRuntime {
         } catch {
             try? await endCommand(name, in: id, pid: nil)
             guard let error = error as? StellarError, error.message.contains("exec failed") else { throw error }
+            if Self.isHostFailure(error.message) { throw error }
             return CommandResult(status: Self.notRunnable, output: Self.reason(error.message))
         }
+    }
+
+    /// Whether an exec failed because of the host's disk or resources. containerd reports the cause only as text.
+    static func isHostFailure(_ message: String) -> Bool {
+        let text = message.lowercased()
+        let causes: [String] = [
+            "no space left on device", "disk quota exceeded", "read-only file system", "input/output error",
+            "too many open files", "cannot allocate memory",
+        ]
+        return causes.contains { text.firstRange(of: $0) != nil }
     }
 
     /// The shell's exit status for "command not found".

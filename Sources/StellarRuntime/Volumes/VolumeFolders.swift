@@ -139,7 +139,16 @@ package struct VolumeFolders: Sendable {
 
     /// The disk space that a directory uses, in bytes.
     package static func size(ofDirectory path: String, excluding excluded: [String] = []) async throws -> UInt64 {
-        let arguments = excluded.map { "--exclude=\($0)" } + ["-s", "--block-size=1", "--", path]
+        try await measure(path, options: excluded.map { "--exclude=\($0)" } + ["--block-size=1"])
+    }
+
+    /// The number of inodes that a directory uses.
+    package static func inodes(ofDirectory path: String) async throws -> UInt64 {
+        try await measure(path, options: ["--inodes"])
+    }
+
+    private static func measure(_ path: String, options: [String]) async throws -> UInt64 {
+        let arguments = options + ["-s", "--", path]
         let end = try await Sandbox(readable: [path]).run("du", arguments)
         guard let size = end.output.split(separator: "\t").first.flatMap({ UInt64($0) }) else {
             throw SpecError(description: "cannot measure \(path): \(end.reason)")

@@ -41,7 +41,7 @@ struct ImageCleanupFaultTests {
                 #expect(history.contains("1 (image missing)") && !history.contains("7 (image missing)"), "\(history)")
                 #expect(try await node.run("rollback", "shop", "1").errors.contains("push it again"))
                 try await node.sctl("rollback", "shop")
-                #expect(try await node.sctl("cluster", "health", "--disk", "-o", "json").contains(#""images""#))
+                #expect(try await node.sctl("cluster", "health", "--disk", "-o", "json").contains(#""containers""#))
 
                 // A restart leaves no spare room in the write-ahead log.
                 await node.stop()

@@ -15,7 +15,7 @@ extension Verb {
     /// Runs a streaming command and displays its progress. If a replica fails, also prints its last log lines.
     ///
     /// Pass `app` if the command creates an app. If that app does not exist after a failure, the error says that
-    /// nothing was created, and the exit code comes from the RPC error instead of being ``SctlExit/notRunning``.
+    /// it was not created, and the exit code comes from the RPC error instead of being ``SctlExit/notRunning``.
     ///
     /// - Parameters:
     ///   - verb: the start of the lines that report a successful deploy.
@@ -57,7 +57,7 @@ extension Verb {
             var failure = Failure(error, status: .notRunning)
             if let command = reporter.model.logCommand { failure.notes.append("Full log: \(command)") }
             guard let app, await !exists(app) else { throw failure }
-            failure.notes.append("nothing was created")
+            failure.notes.append("The app was not created. Any volumes are kept: sctl volumes list")
             failure.status = SctlExit(error.code)
             throw failure
         } catch let error as RPCError where error.code == .unavailable {

@@ -48,8 +48,7 @@ struct ClusterHealth: Verb {
         }
         if !health.backups.isEmpty { console.note(health.backups.singleLine) }
         for warning in health.warnings { console.note(warning.singleLine) }
-        let unwell = Self.unwell(nodes)
-        let problems = (unwell.isEmpty ? [] : [unwell.joined(separator: ", ")]) + health.problems.map(\.singleLine)
+        let problems = Self.unwell(nodes) + health.problems.map(\.singleLine)
         guard problems.isEmpty else { throw Failure(problems, status: .unavailable) }
     }
 
@@ -58,16 +57,25 @@ struct ClusterHealth: Verb {
             try await $0.cluster.health(ClusterHealthRequest.with { $0.detail = .disk })
         }
         let nodes = health.nodes.byID
-        let kinds = ["images", "volumes", "logs", "state"]
-        var table = Table(["NAME", "SIZE", "FREE"] + kinds.map { $0.uppercased() }, minimumWidth: 0)
+        let kinds = ["images", "containers", "volumes", "logs", "state"]
+        let header: [String] = ["NAME", "SIZE", "FREE"] + kinds.map { $0.uppercased() }
+        var table = Table(header + ["FREE INODES"], minimumWidth: 0)
+        var users = Table(["NODE", "LARGEST USERS", "SIZE", "INODES"], minimumWidth: 0)
         for node in nodes {
             let host = node.health
             var sizes: [UInt64?] = host.diskTotal == 0 ? [nil, nil] : [host.diskTotal, host.diskFree]
             for kind in kinds { sizes.append(host.diskUsage.first { $0.kind == kind }?.size) }
             let cells: [String] = sizes.map { size in size.map { HumanSize.format($0) } ?? "-" }
-            table.add([node.node.id] + cells)
+            func inodes(_ kind: String) -> String {
+                guard let count = host.diskUsage.first(where: { $0.kind == "inodes/\(kind)" }) else { return "-" }
+                return String(count.size)
+            }
+            table.add([node.node.id] + cells + [inodes("free")])
+            for user in host.diskUsage where user.kind.hasPrefix("replica/") || user.kind.hasPrefix("volume/") {
+                users.add(node.node.id, user.kind, HumanSize.format(user.size), inodes(user.kind))
+            }
         }
-        let text = table.text
+        let text = table.text + "\n" + users.text
         render(nodes) { text }
     }
 

@@ -105,7 +105,9 @@ package struct HostFiles: FilesPort {
 
     func shortage() async -> String? {
         guard let space = DiskRoom(at: dataDirectory), space.isFull else { return nil }
-        return "the disk of \(dataDirectory) is full (\(HumanSize.format(space.freeBytes)) left)"
+        let left =
+            space.isOutOfInodes ? "too many files: \(space.freeInodes) inodes" : HumanSize.format(space.freeBytes)
+        return "the disk of \(dataDirectory) is full (\(left) left)"
     }
 
     package func lastLines(_ id: ContainerID, count: Int, since: Int64) async -> [String] {

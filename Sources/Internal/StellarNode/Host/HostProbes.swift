@@ -93,7 +93,7 @@ package struct HostProbes: ProbePort {
         do {
             result = try await runtime.run(command, in: id.description, as: Self.commandName, timeout: timeout)
         } catch {
-            // Either containerd failed, or the container has just exited, which is detected separately.
+            // Either the node failed, or the container has just exited, which is detected separately.
             return .unknown
         }
         let output = result.output.isEmpty ? "" : ": \(result.output)"

@@ -300,7 +300,15 @@ package final class ImageKeeper: PullSettings {
         let required = before.required(forLayers: bytes)
         // An image that can never fit must not cost the history. If the eviction fails, the image may still fit.
         if required < before.totalBytes { try? await evict { $0.isTight(forLayers: bytes) } }
-        guard let disk = try await runtime.imageDisk(), disk.freeBytes < required else { return }
+        guard let disk = try await runtime.imageDisk() else { return }
+        if disk.isOutOfInodes {
+            throw ImageError(
+                .tooLarge,
+                "the disk of node \(cluster.own.id) has too many files (\(disk.freeInodes) inodes left). "
+                    + "Find what uses them with sctl cluster health --disk"
+            )
+        }
+        guard disk.freeBytes < required else { return }
         throw ImageError(
             .tooLarge,
             "node \(cluster.own.id) has \(HumanSize.format(disk.freeBytes)) of free disk space, but the image needs "
