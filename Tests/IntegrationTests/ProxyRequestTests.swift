@@ -266,6 +266,12 @@ struct ProxyRequestTests {
                 for path in ["/admin/../x", "/admin/..%2fx", "/admin/%2e%2e/x", "/x/..;/admin", "/x%5c..%5cadmin"] {
                     #expect(try await lab.curl("http://b.test\(path)", "--path-as-is").hasSuffix(" 400"), "\(path)")
                 }
+                for path in ["/admin;/x", "/;a%2fb/admin", "/admin%5cx"] {
+                    #expect(try await lab.curl("http://b.test\(path)").hasSuffix(" 400"), "\(path)")
+                }
+                #expect(try await lab.curl("http://b.test/login;jsessionid=1").hasSuffix(" 200"))
+                let largeHeader = "-HA:" + String(repeating: "a", count: 40_000)
+                #expect(try await lab.curl("http://b.test/", largeHeader).hasSuffix(" 431"))
                 let opaque = try await lab.curl("http://b.test/", "--request-target", "x:http://b.test/admin")
                 #expect(opaque.hasSuffix(" 400"))
                 #expect(try await lab.curl("http://b.test/a..b/.well-known/x").hasSuffix(" 200"))
@@ -337,6 +343,7 @@ struct ProxyRequestTests {
             _ = try await lab.node.run("stop", "site")
             try await lab.waitFor("http://site.test/", status: 503)
             #expect(try await lab.curl("http://site.test/") == "\(page) 503")
+            #expect(try await !lab.curl("http://site.test/", "-i").contains("Set-Cookie"))
             try await lab.waitFor("http://staff.test/", status: 503)
         }
     }

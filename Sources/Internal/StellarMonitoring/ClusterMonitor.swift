@@ -68,6 +68,21 @@ package actor ClusterMonitor {
         for text in nodeEvents.update(members, isReporter: isReporter) { events.add(CallLog.subject, text) }
     }
 
+    private nonisolated func watchProxy(logger: Logger) async {
+        let controller = Controller(failure: "cannot report a proxy crash", clock: cluster.clock, logger: logger)
+        let node = cluster.own.id
+        await proxy.onCrash { [events] reason in
+            events.add(CallLog.subject, "the proxy on \(node) crashed: \(reason)")
+            controller.wake()
+        }
+        await controller.run { try await self.reportProxyCrash() }
+    }
+
+    private func reportProxyCrash() async throws {
+        guard let time = await proxy.lastCrash else { return }
+        try await cluster.store.update(cluster.own.id, in: Tables.proxyCrashes, to: Int(time))
+    }
+
     private nonisolated func watchCertificates(logger: Logger) async {
         let controller = Controller(
             failure: "cannot report certificate errors",
@@ -116,6 +131,7 @@ package actor ClusterMonitor {
         )
         await withDiscardingTaskGroup { group in
             group.addTask { await self.watchNodes(logger: logger) }
+            group.addTask { await self.watchProxy(logger: logger) }
             group.addTask { await self.watchCertificates(logger: logger) }
             group.addTask { try? await self.meter.run() }
             group.addTask {

@@ -8,14 +8,15 @@ extension ClusterSnapshot {
     private static let failureLifetime = day
     /// How many seconds late a scheduled run may be.
     private static let scheduleTolerance: Int64 = 120
-    /// How long an out-of-memory kill counts as current, in seconds. Repeated kills within this time are one alert.
+    /// How long an out-of-memory kill or a proxy crash counts as current, in seconds. Repeats within this time are one alert.
     private static let killLifetime: Int64 = 3600
     private static let day: Int64 = 24 * 3600
 
     /// The cluster's current problems, the most severe first.
     package var alerts: [Alert] {
+        let ofNodes: [Alert] = nodeAlerts + diskAlerts + proxyAlerts
         let all =
-            nodeAlerts + diskAlerts + memoryAlerts + services.compactMap(alert) + failedDeploys.compactMap(alert)
+            ofNodes + memoryAlerts + services.compactMap(alert) + failedDeploys.compactMap(alert)
             + jobs.compactMap(alert) + volumeAlerts + backupAlerts + certificateAlerts + receiverAlerts
         return Alert.Severity.allCases.reversed().flatMap { severity in all.filter { $0.severity == severity } }
     }
@@ -53,6 +54,19 @@ extension ClusterSnapshot {
                 severity: .critical,
                 summary: "Node \($0.name) \(state).",
                 hint: "sctl cluster nodes"
+            )
+        }
+    }
+
+    private var proxyAlerts: [Alert] {
+        nodes.compactMap { node -> Alert? in
+            guard let time = proxyCrashes[node.name], Int64(time) > now - Self.killLifetime else { return nil }
+            return Alert(
+                kind: Alert.proxyCrashed,
+                subject: node.name,
+                severity: .warning,
+                summary: "The proxy on \(node.name) crashed and dropped its connections.",
+                hint: "sctl events"
             )
         }
     }
@@ -250,6 +264,8 @@ extension Alert {
     static let crashLoop = "crash_loop"
     /// Warning. The kernel killed a process of a service or job for lack of memory. Clears after an hour without a kill.
     static let outOfMemory = "out_of_memory"
+    /// Warning. A node's proxy exited unexpectedly or stopped responding. Clears after an hour without a crash.
+    static let proxyCrashed = "proxy_crashed"
     /// Warning. A failure paused a rolling update, or a deploy was rolled back. After a rollback, clears at the next
     /// deploy or after 24 hours.
     static let deployFailed = "deploy_failed"

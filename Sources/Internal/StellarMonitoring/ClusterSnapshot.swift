@@ -71,6 +71,8 @@ package struct ClusterSnapshot: Sendable {
     package var certificates: [String: ClosedRange<Int64>] = [:]
     /// Why the order of a host name's first certificate failed.
     var certificateErrors: [String: String] = [:]
+    /// When each node's proxy last crashed, in seconds since 1970.
+    var proxyCrashes: [String: Int] = [:]
     /// The receivers that did not accept their last notification.
     var failingReceivers: [String] = []
     /// nil if nightly backups are off.
@@ -107,6 +109,7 @@ extension ClusterSnapshot {
         for (_, desired) in apps.sorted(by: { $0.key < $1.key }) { add(desired, up: up, store: store) }
         volumes = cache.volumeReports(nodes: members).map { ($0, apps[$0.volume.app]?.standby(of: $0.volume)) }
         for name in up.sorted() {
+            proxyCrashes[name] = store.get(name, from: Tables.proxyCrashes)
             certificateErrors.merge(store.get(name, from: Tables.certificateErrors) ?? [:]) { first, _ in first }
         }
         backups = BackupStatus(in: store)

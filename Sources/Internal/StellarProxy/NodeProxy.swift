@@ -81,6 +81,9 @@ package actor NodeProxy {
     private var isStopped = false
     /// The Caddy that was told to exit when the last route was removed.
     private var exiting: DetachedProcess?
+    /// When Caddy last exited unexpectedly, in seconds since 1970.
+    package private(set) var lastCrash: Int64?
+    private var crashHandler: (@Sendable (String) -> Void)?
 
     package var routes: ProxyRoutes { table.routes }
     package var status: Status { state.status }
@@ -384,6 +387,9 @@ package actor NodeProxy {
 
     // MARK: Processes
 
+    /// Calls `handler` with the reason whenever Caddy exits unexpectedly.
+    package func onCrash(_ handler: @escaping @Sendable (String) -> Void) { crashHandler = handler }
+
     /// Terminates Caddy if it hangs or its admin socket is gone. The next pass starts a new process.
     private func endSilent() async {
         guard state.isRunning, let caddy = parts.running(.caddy) else { return }
@@ -419,7 +425,10 @@ package actor NodeProxy {
                 await stop(caddy, reason: "it is restarting with caddy \(version)")
             }
         } else if state.isRunning {
-            fail(runner.exitReason)
+            let reason = runner.exitReason
+            fail(reason)
+            lastCrash = clock.unixSeconds
+            crashHandler?(reason)
         }
         if state.isRunning, parts.running(.names) != nil {
             state.backoff.running(now: clock.now)

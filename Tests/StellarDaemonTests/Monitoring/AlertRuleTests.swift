@@ -121,6 +121,12 @@ extension ClusterSnapshot {
         #expect(cluster.lines.isEmpty)
     }
 
+    @Test func aProxyCrashIsAnAlertForAnHour() {
+        var cluster = ClusterSnapshot.three()
+        cluster.proxyCrashes = ["a": Int(cluster.now) - 3600, "b": Int(cluster.now) - 60]
+        #expect(cluster.lines == ["warning proxy_crashed/b"])
+    }
+
     @Test func aServiceOnOneNodeIsARisk() {
         func effects(_ snapshot: ClusterSnapshot) -> [String] { snapshot.risks.map { "\($0.node) \($0.effect)" } }
         #expect(effects(.three().running(.ready, .ready)).isEmpty)

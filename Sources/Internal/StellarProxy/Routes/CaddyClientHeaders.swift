@@ -17,12 +17,15 @@ enum CaddyClientHeaders {
 
     static func routes(trusting proxies: [String]) -> [JSONNode] {
         let isTrusted = JSONNode.dictionary([("remote_ip", .dictionary([("ranges", .texts(proxies))]))])
+        // Caddy would convert each name to lowercase for every request.
+        let removed: [String] = lookalikes + others.map { $0.lowercased() }
         let replace = JSONNode.requestHeaders([
-            ("set", .headers([realIP: "{http.request.remote.host}"])), ("delete", .texts(others)), keeping([realIP]),
+            ("set", .headers([realIP: "{http.request.remote.host}"])), ("delete", .texts(removed)), keeping([realIP]),
         ])
+        guard !proxies.isEmpty else { return [.route([replace])] }
         return [
-            .route([.requestHeaders([("delete", .texts(lookalikes))])]),
-            .route([replace], match: proxies.isEmpty ? nil : JSONNode.not(isTrusted)),
+            .route([.requestHeaders([("delete", .texts(lookalikes))])], match: isTrusted),
+            .route([replace], match: JSONNode.not(isTrusted)),
         ]
     }
 

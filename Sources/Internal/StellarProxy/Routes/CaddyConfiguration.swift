@@ -28,6 +28,8 @@ package struct CaddyConfiguration: Sendable, Hashable {
 
     /// How long a client has to complete the TLS handshake, and then to send a request's headers.
     private static let headerTimeout = "15s"
+    /// With Go's default of 1 MB, a few hundred unfinished requests exhaust a small node's memory.
+    private static let maximumHeaderBytes = 32 << 10
     /// Private names with up to this many dots are covered by ``internalDomains``.
     static let privateDepth = 4
     /// Names that no public CA issues certificates for. A wildcard matches one label, so each depth is listed.
@@ -183,11 +185,13 @@ package struct CaddyConfiguration: Sendable, Hashable {
             ])
             routes.append(.route([.subroute(appRoutes(isTLS: true))], match: wasHTTPS))
         }
+        let errors: [JSONNode] = [CaddyPages.removeCookies] + maintenancePages + CaddyPages.errors
         var members: [(String, JSONNode)] = [
             ("listen", .texts([":\(isTLS ? httpsPort : httpPort)"])), Self.noAutomaticHTTPS,
+            ("max_header_bytes", .number(Self.maximumHeaderBytes)),
             ("read_header_timeout", .text(Self.headerTimeout)), ("logs", .dictionary([])),
             ("routes", .list(routes + appRoutes(isTLS: isTLS))),
-            ("errors", .dictionary([("routes", .list(maintenancePages + CaddyPages.errors))])),
+            ("errors", .dictionary([("routes", .list(errors))])),
         ]
         if isTLS { members.append(("tls_connection_policies", .list([.dictionary([])]))) }
         return .dictionary(members + trustedProxySettings(isTLS: isTLS))
@@ -233,7 +237,7 @@ package struct CaddyConfiguration: Sendable, Hashable {
             let routes =
                 host.isSecure && !isTLS
                 ? challenge + [CaddyPages.redirect(httpsPort: httpsPort)]
-                : pathCheck + host.routes.map { route($0, host: host.name) } + [CaddyPages.unknownPath]
+                : pathCheck + pathRoutes(of: host) + [CaddyPages.unknownPath]
             return JSONNode.route([.subroute(routes)], match: .dictionary([("host", .texts([host.name]))]))
         }
         let name = ProxyNames.name(of: "{http.request.host}", isTLS ? "https" : "http")
@@ -270,6 +274,14 @@ package struct CaddyConfiguration: Sendable, Hashable {
         apps.hosts.flatMap(\.routes).compactMap { route -> JSONNode? in
             guard let html = route.options?.maintenancePage else { return nil }
             return .route([.subroute([CaddyPages.maintenance(html)])], match: .variable("route", is: route.place.key))
+        }
+    }
+
+    private func pathRoutes(of host: Host) -> [JSONNode] {
+        host.routes.flatMap { entry -> [JSONNode] in
+            let served = route(entry, host: host.name)
+            guard entry.restrictsAccess, !entry.place.path.isEmpty else { return [served] }
+            return [served, CaddyPages.rejectOtherSpellings(of: entry.place.path)]
         }
     }
 

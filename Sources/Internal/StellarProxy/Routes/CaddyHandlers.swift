@@ -14,7 +14,8 @@ struct CaddyHandlers {
 
     /// The handlers for a replica's response. Caddy uses the first one that matches.
     var responseHandlers: [JSONNode] {
-        let maintenance = options.maintenancePage == nil ? [] : [CaddyPages.raiseUnavailable]
+        let needsErrorRoutes = options.maintenancePage != nil || options.policy == .cookie
+        let maintenance: [JSONNode] = needsErrorRoutes ? [CaddyPages.raiseUnavailable] : []
         guard options.compresses, options.directives.isEmpty else { return maintenance }
         // The encoder holds back the headers until the body starts, even for content types that it does not compress.
         let copy = JSONNode.handler("copy_response")

@@ -23,9 +23,25 @@ enum CaddyPages {
         match: .expression(#"{http.request.uri.path}.matches('[/\\x5c][.][.]?([/\\x5c;]|$)')"#)
     )
 
+    /// Follows the route of a protected path, and rejects what Caddy did not match but an app may read as that path. Tomcat
+    /// removes `;parameters` from each segment, and some servers read a backslash as a slash.
+    static func rejectOtherSpellings(of path: String) -> JSONNode {
+        // Caddy matches the decoded path, in which a parameter can contain slashes.
+        let segments: String = path.pathParts.map { #"([/\\]|;.*/)+\Q\#($0)\E"# }.joined()
+        let pattern = JSONNode.text(#"(?is)^\#(segments)([/\\;]|$)"#)
+        let refusal = page(400, "This path must not contain a semicolon or backslash.", error: "http_request_denied")
+        let match = JSONNode.dictionary([("path_regexp", .dictionary([("pattern", pattern)]))])
+        return .route([.subroute([refusal])], match: match)
+    }
+
     /// Rejects a request target such as `x:http://host/admin`. Go parses it as an opaque URL with an empty path, and forwards
     /// `http://host/admin` despite any rewrite. That would skip the password of `/admin`, and replace a login gate's path.
     static let rejectOpaqueTarget = JSONNode.route(
+        [.subroute([requireLeadingSlash])],
+        // Spares ordinary requests the cost of the expression.
+        match: .variable("{http.request.uri.path}", is: "", "*")
+    )
+    private static let requireLeadingSlash = JSONNode.route(
         [.subroute([page(400, "The path must start with a slash.", error: "http_request_denied")])],
         match: .expression("!{http.request.uri}.startsWith('/')")
     )
@@ -59,6 +75,11 @@ enum CaddyPages {
         let route = page(503, html: String(decoding: escaped, as: UTF8.self), error: unavailableError)
         return .route([.subroute([route])], match: .expression("{http.error.status_code} == 503"))
     }
+
+    /// The first error route. With sticky sessions, Caddy adds a cookie for each attempt to reach a replica.
+    static let removeCookies = JSONNode.route([
+        .handler("headers", [("response", .dictionary([("delete", .texts(["Set-Cookie"]))]))])
+    ])
 
     /// Explains the errors of the proxy. Other errors, such as a 401 from `basic_auth`, keep their empty body.
     static let errors: [JSONNode] = {

@@ -21,7 +21,7 @@ package enum Tables {
         replicas.layout, networkMembers.layout, jobRuns.layout, nodeLabels.layout, outOfMemoryKills.layout,
         volumeClaims.layout, volumes.layout, volumeTrash.layout, volumeDisks.layout, hostPaths.layout,
         subnets.layout, routes.layout, dnsRecords.layout,
-        proxyFiles.layout, proxyGeneration.layout, certificateErrors.layout,
+        proxyFiles.layout, proxyGeneration.layout, certificateErrors.layout, proxyCrashes.layout,
         admissionWindow.layout, joinTokens.layout, credentials.layout, revokedCertificates.layout,
         removedNodes.layout, gossipKeyTime.layout, retiredGossipKeys.layout, revisionKey.layout,
         bearerTokens.layout, dashboardHost.layout, clusterRestore.layout, sshAddresses.layout,
@@ -252,6 +252,8 @@ package enum Tables {
     package static let sentAlerts: Table<NestedKey<String>, Alert> = alertTable("sent/")
     /// Why host names have no certificate, by node and then by host name. Nodes without a failed order have no record.
     package static let certificateErrors: Table<String, [String: String]> = nodeTable("certificate-errors/")
+    /// When each node's proxy last crashed, in seconds since 1970.
+    package static let proxyCrashes: Table<String, Int> = nodeTable("proxy-crashes/")
     /// Why the last delivery failed, by receiver.
     package static let deliveryErrors: Table<String, String> = alertTable("errors/")
     /// The percentage of free disk space of each node that is running out. Other nodes have no record.
