@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # test-small-server.sh [BINARIES]: deploys the tutorial's app many times to a server of servers.sh with 1 GiB of memory and a small
 # disk, beside an app that leaks memory and one that floods its log (`make soak`). No deploy or request may fail, and disk use and
-# the daemon's memory must level off.
+# the daemon's memory must level off. Then it exhausts the memory and the inodes, and crashes the proxy.
 #
 # BINARIES (default: bin) has release builds of stellar and sctl. The environment can set:
 #   DEPLOYS=200   the number of deploys. A run of fewer than 30 does not check that usage levels off.
@@ -99,6 +99,44 @@ kept_its_processes() {
     has flood sctl logs flood.main --tail 5
 }
 
+# signs NAME: checks that the site can write to its database.
+signs() { eventually has "$1" laptop curl -fsS -m 30 $url -d "name=$1"; }
+
+kills_the_app_that_fills_memory_with_files() {
+    sctl rm leak
+    sctl rm flood
+    cat > "$work/greedy.yaml" << 'END'
+name: greedy
+services:
+  main: {image: redis, init: true, restart: always, entrypoint: [sleep, 1d], volumes: ["data:/v"], tmpfs: [/t, "/large:size=2g"]}
+volumes: {data: {}}
+END
+    sctl deploy --file greedy.yaml
+    has 'No space left' sctl exec greedy.main -- sh -c 'head -c 900M /dev/zero 2>&1 > /t/file; rm /t/file'
+    sctl exec greedy.main -- dd if=/dev/zero of=/large/file bs=1M count=900 || true
+    eventually has 'was killed' sctl events greedy
+    signs Grace
+}
+
+recovers_from_running_out_of_inodes() {
+    eventually sctl exec greedy.main -- true
+    sctl exec greedy.main -- sh -c 'i=0; while true > /v/$i; do i=$((i + 1)); done'
+    has volume/greedy.data sctl cluster health --disk
+    eventually has 'inodes left' laptop sh -c 'sctl alerts; true'
+    sctl rm greedy
+    sctl volumes delete greedy.data --yes
+    eventually on 1 '[ $(stat -f -c %d /) -gt 10000 ]'
+    sctl deploy --file greedy.yaml
+    signs Edsger
+}
+
+reports_a_proxy_crash() {
+    has 431 laptop curl -s --http1.1 -w '%{http_code}' -H "X: $(printf '%040000d' 0)" $url
+    on 1 'kill -9 $(pidof caddy)'
+    eventually has 'proxy on server1 crashed' laptop sh -c 'sctl alerts; true'
+    signs Barbara
+}
+
 # levels_off COLUMN SLACK: checks that the mean of the last third of the samples exceeds that of the middle third by at most SLACK.
 levels_off() {
     awk -v column="$1" -v slack="$2" -v total="$deploys" '
@@ -118,3 +156,4 @@ memory_use_levels_off() { levels_off 2 4096; }
 "$machines" shrink 1 1024 "$disk" 3>&-
 steps runs_the_tutorials_app starts_a_visitor starts_a_leak_and_a_log_flood accepts_every_deploy answered_every_request kept_its_processes
 [ "$deploys" -lt 30 ] || steps disk_use_levels_off memory_use_levels_off
+steps kills_the_app_that_fills_memory_with_files recovers_from_running_out_of_inodes reports_a_proxy_crash

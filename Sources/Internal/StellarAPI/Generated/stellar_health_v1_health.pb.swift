@@ -166,16 +166,28 @@ public nonisolated struct HealthDiskUsage: Sendable {
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
-  /// `images` (all of containerd's data), `volumes` (with copies and the trash), `logs` (of replicas), or `state` (the
-  /// rest of the data directory).
+  /// A total: `images`, `containers` (writable layers), `volumes` (with copies and the trash), `logs` (of replicas),
+  /// `state` (the rest of the data directory) or `free`. Or one of the largest users: `replica/ID` or `volume/ID`.
   public var kind: String = String()
 
-  /// The allocated space, in bytes.
+  /// The space, in bytes.
   public var size: UInt64 = 0
+
+  /// The number of inodes. Set for `free` if the file system limits them, and for the largest users.
+  public var inodes: UInt64 {
+    get {_inodes ?? 0}
+    set {_inodes = newValue}
+  }
+  /// Returns true if `inodes` has been explicitly set.
+  public var hasInodes: Bool {self._inodes != nil}
+  /// Clears the value of `inodes`. Subsequent reads from it will return its default value.
+  public mutating func clearInodes() {self._inodes = nil}
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
   public init() {}
+
+  fileprivate var _inodes: UInt64? = nil
 }
 
 /// A host that has asked to join the cluster, and is waiting for approval.
@@ -467,7 +479,7 @@ nonisolated extension HealthNodeHealth: SwiftProtobuf.Message, SwiftProtobuf._Me
 
 nonisolated extension HealthDiskUsage: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".DiskUsage"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}kind\0\u{1}size\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}kind\0\u{1}size\0\u{1}inodes\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -477,24 +489,33 @@ nonisolated extension HealthDiskUsage: SwiftProtobuf.Message, SwiftProtobuf._Mes
       switch fieldNumber {
       case 1: try { try decoder.decodeSingularStringField(value: &self.kind) }()
       case 2: try { try decoder.decodeSingularUInt64Field(value: &self.size) }()
+      case 3: try { try decoder.decodeSingularUInt64Field(value: &self._inodes) }()
       default: break
       }
     }
   }
 
   public func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
+    // The use of inline closures is to circumvent an issue where the compiler
+    // allocates stack space for every if/case branch local when no optimizations
+    // are enabled. https://github.com/apple/swift-protobuf/issues/1034 and
+    // https://github.com/apple/swift-protobuf/issues/1182
     if !self.kind.isEmpty {
       try visitor.visitSingularStringField(value: self.kind, fieldNumber: 1)
     }
     if self.size != 0 {
       try visitor.visitSingularUInt64Field(value: self.size, fieldNumber: 2)
     }
+    try { if let v = self._inodes {
+      try visitor.visitSingularUInt64Field(value: v, fieldNumber: 3)
+    } }()
     try unknownFields.traverse(visitor: &visitor)
   }
 
   public static func ==(lhs: HealthDiskUsage, rhs: HealthDiskUsage) -> Bool {
     if lhs.kind != rhs.kind {return false}
     if lhs.size != rhs.size {return false}
+    if lhs._inodes != rhs._inodes {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }

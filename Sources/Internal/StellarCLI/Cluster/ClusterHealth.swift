@@ -66,13 +66,11 @@ struct ClusterHealth: Verb {
             var sizes: [UInt64?] = host.diskTotal == 0 ? [nil, nil] : [host.diskTotal, host.diskFree]
             for kind in kinds { sizes.append(host.diskUsage.first { $0.kind == kind }?.size) }
             let cells: [String] = sizes.map { size in size.map { HumanSize.format($0) } ?? "-" }
-            func inodes(_ kind: String) -> String {
-                guard let count = host.diskUsage.first(where: { $0.kind == "inodes/\(kind)" }) else { return "-" }
-                return String(count.size)
-            }
-            table.add([node.node.id] + cells + [inodes("free")])
+            let free = host.diskUsage.first { $0.kind == "free" && $0.hasInodes }
+            let inodes: String = free.map { String($0.inodes) } ?? "-"
+            table.add([node.node.id] + cells + [inodes])
             for user in host.diskUsage where user.kind.hasPrefix("replica/") || user.kind.hasPrefix("volume/") {
-                users.add(node.node.id, user.kind, HumanSize.format(user.size), inodes(user.kind))
+                users.add(node.node.id, user.kind, HumanSize.format(user.size), String(user.inodes))
             }
         }
         let text = table.text + "\n" + users.text

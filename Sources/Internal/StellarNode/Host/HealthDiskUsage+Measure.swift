@@ -31,64 +31,54 @@ extension HealthDiskUsage {
             }
             var users = await writableLayers(of: runtime)
             if let index = result.firstIndex(where: { $0.kind == "images" }) {
-                let layers: UInt64 = users.reduce(0) { $0 + $1.bytes }
+                let layers: UInt64 = users.reduce(0) { $0 + $1.size }
                 let total = result[index].size
                 result[index].size = total - min(layers, total)
                 result.append(entry("containers", layers))
             }
             users += await eachVolume(in: volumes[0])
-            if let disk = DiskSpace(at: dataDirectory), disk.totalInodes > 0 {
-                result.append(entry("inodes/free", disk.freeInodes))
+            if let disk = DiskSpace(at: dataDirectory) {
+                result.append(entry("free", disk.freeBytes, inodes: disk.totalInodes > 0 ? disk.freeInodes : nil))
             }
             return result + largest(of: users)
         }
     }
 
-    private struct DiskUser: Sendable {
-        var kind: String
-        var bytes: UInt64
-        var inodes: UInt64
-    }
-
-    private static func entry(_ kind: String, _ size: UInt64) -> HealthDiskUsage {
+    private static func entry(_ kind: String, _ size: UInt64, inodes: UInt64? = nil) -> HealthDiskUsage {
         var usage = HealthDiskUsage()
         usage.kind = kind
         usage.size = size
+        if let inodes { usage.inodes = inodes }
         return usage
     }
 
-    private static func writableLayers(of runtime: ContainerRuntime) async -> [DiskUser] {
+    private static func writableLayers(of runtime: ContainerRuntime) async -> [HealthDiskUsage] {
         let snapshots = (try? await runtime.ownedSnapshots()) ?? []
-        var users: [DiskUser] = []
+        var users: [HealthDiskUsage] = []
         for snapshot in snapshots where !Task.isCancelled {
             guard let used = try? await runtime.diskUsage(of: snapshot) else { continue }
-            users.append(DiskUser(kind: "replica/\(snapshot.container)", bytes: used.bytes, inodes: used.inodes))
+            users.append(entry("replica/\(snapshot.container)", used.bytes, inodes: used.inodes))
         }
         return users
     }
 
-    private static func eachVolume(in directory: String) async -> [DiskUser] {
+    private static func eachVolume(in directory: String) async -> [HealthDiskUsage] {
         let names = (try? Disk.names(in: directory)) ?? []
-        var users: [DiskUser] = []
+        var users: [HealthDiskUsage] = []
         for name in names where !name.hasPrefix(".") && name != "lost+found" && !Task.isCancelled {
             let path = "\(directory)/\(name)"
             guard let bytes = try? await VolumeFolders.size(ofDirectory: path),
                 let inodes = try? await VolumeFolders.inodes(ofDirectory: path)
             else { continue }
-            users.append(DiskUser(kind: "volume/\(name)", bytes: bytes, inodes: inodes))
+            users.append(entry("volume/\(name)", bytes, inodes: inodes))
         }
         return users
     }
 
     /// The five users with the most bytes, and the one with the most inodes.
-    private static func largest(of users: [DiskUser]) -> [HealthDiskUsage] {
+    private static func largest(of users: [HealthDiskUsage]) -> [HealthDiskUsage] {
         let mostInodes = users.max { $0.inodes < $1.inodes }
-        let sorted = users.sorted { $0.bytes > $1.bytes }
-        var result: [HealthDiskUsage] = []
-        for (rank, user) in sorted.enumerated() where rank < 5 || user.kind == mostInodes?.kind {
-            result.append(entry(user.kind, user.bytes))
-            result.append(entry("inodes/\(user.kind)", user.inodes))
-        }
-        return result
+        let sorted = users.sorted { $0.size > $1.size }
+        return Array(sorted.prefix(5)) + sorted.dropFirst(5).filter { $0.kind == mostInodes?.kind }
     }
 }
