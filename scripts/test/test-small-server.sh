@@ -122,9 +122,9 @@ recovers_from_running_out_of_inodes() {
     eventually sctl exec greedy.main -- true
     sctl exec greedy.main -- sh -c 'i=0; while true > /v/$i; do i=$((i + 1)); done'
     has volume/greedy.data sctl cluster health --disk
-    eventually has 'inodes left' laptop sh -c 'sctl alerts; true'
+    eventually has 'inodes left' sctl alerts list
     sctl rm greedy
-    sctl volumes delete greedy.data --yes
+    sctl volumes delete greedy.data
     eventually on 1 '[ $(stat -f -c %d /) -gt 10000 ]'
     sctl deploy --file greedy.yaml
     signs Edsger
@@ -133,7 +133,7 @@ recovers_from_running_out_of_inodes() {
 reports_a_proxy_crash() {
     has 431 laptop curl -s --http1.1 -w '%{http_code}' -H "X: $(printf '%040000d' 0)" $url
     on 1 'kill -9 $(pidof caddy)'
-    eventually has 'proxy on server1 crashed' laptop sh -c 'sctl alerts; true'
+    eventually has 'proxy on server1 crashed' sctl alerts list
     signs Barbara
 }
 
