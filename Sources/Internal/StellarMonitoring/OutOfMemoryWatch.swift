@@ -36,20 +36,23 @@ package actor OutOfMemoryWatch {
         if !ContainerCgroup(namespace: namespace, id: container).hasReachedMemoryLimit { killOverlookedContainer() }
     }
 
-    /// Kills the container that holds most of the shared memory limit in a form that the kernel overlooks, if there is one.
+    /// If a service holds most of the shared memory limit in a form that the kernel overlooks, kills its largest container.
     /// Otherwise the kernel would keep killing the other containers.
     private func killOverlookedContainer() {
         let limits = SharedLimits()
-        for name in limits.containers(in: namespace) {
-            guard let id = ContainerID(name) else { continue }
-            let held = ContainerCgroup(namespace: namespace, id: name).overlookedMemory()
+        let containers = limits.containers(in: namespace).compactMap { ContainerID($0) }
+        for (name, ids) in Dictionary(grouping: containers, by: { "\($0.app).\($0.service)" }) {
+            let sizes = ids.map { ContainerCgroup(namespace: namespace, id: $0.description).overlookedMemory() }
+            guard let (id, held) = zip(ids, sizes).max(by: { $0.1 < $1.1 }) else { continue }
             let service = agent.cache.current.apps[id.app]?.app.service(named: id.service)
-            guard limits.isExcessive(held, reserved: service?.reservations.memory) else { continue }
+            let score: Int = service?.resources.outOfMemoryScore ?? 0
+            let reserved: UInt64 = min(service?.reservations.memory ?? 0, limits.memory) * UInt64(ids.count)
+            guard score >= 0, limits.isExcessive(sizes.reduce(0, +), reserved: reserved) else { continue }
             agent.runner.processes.kill(id)
             agent.events.add(
-                id.isTemporary ? "\(id.app).\(id.service)" : name,
+                id.isTemporary ? name : id.description,
                 "was killed: the node ran out of memory, and it held \(HumanSize.format(held)) in tmpfs files or many "
-                    + "processes; limit or reserve its memory"
+                    + "processes; if it needs that much, reserve it"
             )
         }
     }

@@ -22,11 +22,12 @@ package struct HostFiles: FilesPort {
 
     private var containers: String { "\(dataDirectory)/containers" }
 
-    /// Creates the `containers` directory.
+    /// Creates the directories with the logs, so that a log collector can mount them on a new node.
     package func prepareDirectory() async throws {
-        let containers = containers
-        // Container logs can contain sensitive data, so only root may read them.
-        try await NIOThreadPool.singleton.runIfActive { try Disk.makeDirectory(containers, mode: 0o700) }
+        for path in [containers, ended] {
+            // Container logs can contain sensitive data, so only root may read them.
+            try await NIOThreadPool.singleton.runIfActive { try Disk.makeDirectory(path, mode: 0o700) }
+        }
     }
 
     /// Writes the resolv.conf for new containers. Running containers keep their existing copy.
