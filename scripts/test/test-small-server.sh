@@ -71,16 +71,38 @@ starts_a_visitor() {
         "while :; do curl -fsS -m 10 $url || date '+failed at %T'; sleep 0.2; done > /var/log/visits 2>&1"
 }
 
+# add_blob TYPE: stores standard input in the OCI layout $work/image, and prints its descriptor.
+add_blob() {
+    local blobs=$work/image/blobs/sha256 digest
+    digest=$(tee "$blobs/new" | openssl sha256 -r | cut -c1-64)
+    mv "$blobs/new" "$blobs/$digest"
+    echo "{\"mediaType\": \"application/vnd.oci.image.$1\", \"digest\": \"sha256:$digest\", \"size\": $(stat -c %s "$blobs/$digest")}"
+}
+
+# write_image: writes $work/image, which is $work/base plus a layer with app.py and new random data. Buildah would take a minute.
+write_image() {
+    local blobs=$work/base/blobs/sha256 manifest added config
+    rm -rf "$work/image"
+    cp -al "$work/base" "$work/image"
+    rm "$work/image/index.json"
+    head -c "${layer}M" /dev/urandom > "$work/assets"
+    added=$(tar -c -C "$work" --transform 's,^,app/,' app.py assets | add_blob layer.v1.tar)
+    manifest=$blobs/$(jq -r '.manifests[0].digest[7:]' "$work/base/index.json")
+    config=$(jq "del(.history) | .rootfs.diff_ids += [$added.digest]" "$blobs/$(jq -r '.config.digest[7:]' "$manifest")" | add_blob config.v1+json)
+    jq ".config = $config | .layers += [$added]" "$manifest" | add_blob manifest.v1+json |
+        jq '{schemaVersion: 2, manifests: [.]}' > "$work/image/index.json"
+}
+
 accepts_every_deploy() {
     local number used memory
-    echo 'COPY assets .' >> "$work/Dockerfile"
+    laptop buildah build --tag oci:base .
+    sed -i 's/build: \./image: web/; s/x-stellar: {health/x-stellar: {update: {min_healthy_time: 1s}, health/' "$work/compose.yaml"
     for number in $(seq "$deploys"); do
-        head -c "${layer}M" /dev/urandom > "$work/assets"
         sed -i "s/return \"OK.*/return \"OK $number.\"/" "$work/app.py"
+        write_image
+        quietly sctl images push ./image --name web --app guestbook
         quietly sctl deploy || { echo "deploy $number failed"; on 1 'df -m /'; return 1; }
         has "OK $number." laptop curl -fsS -m 30 $url/health
-        # The laptop would keep a full copy of each image.
-        quietly laptop buildah rmi --all --force
         used=$(on 1 'df -m --output=used /' | tr -dc 0-9)
         memory=$(on 1 'grep RssAnon /proc/$(systemctl show -P MainPID stellar)/status' | tr -dc 0-9)
         echo "$used $memory" >> "$samples"
