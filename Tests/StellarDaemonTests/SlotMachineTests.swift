@@ -49,6 +49,21 @@ import Testing
         #expect(machine.isAtRest)
     }
 
+    @Test func retryOfABlockedStartKeepsItsReason() {
+        var machine = SlotMachine(id: SlotTable.id)
+        var failure = SlotFailure(id: SlotTable.id, code: .failedPrecondition, reason: "waiting for secret pw")
+        failure.isWaiting = true
+        let attempt = [SlotTable.observed(nil), SlotTable.image, SlotTable.done]
+        for event in [SlotTable.wanted, SlotTable.requested] + attempt { _ = event(&machine) }
+        _ = machine.stepped(.failed(failure), now: SlotTable.now)
+        for event in [SlotTable.done, SlotTable.done, { $0.request(.noticed) }] + attempt {
+            _ = event(&machine)
+            #expect(machine.status.state == .waiting && machine.status.reason == failure.reason)
+        }
+        for event in [SlotTable.started, SlotTable.done] { _ = event(&machine) }
+        #expect(machine.status.state == .running && machine.status.reason.isEmpty)
+    }
+
     @Test func theTableHasEveryState() {
         let names = Set(SlotTable.expected.split(separator: "\n").map { $0.prefix(while: { $0 != "+" }).dropLast() })
         #expect(names == Set(SlotTable.states.map { Substring($0.name) }))

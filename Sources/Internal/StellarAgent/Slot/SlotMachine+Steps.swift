@@ -228,7 +228,9 @@ extension SlotMachine {
     }
 
     private mutating func begin(_ run: Run, isNew: Bool, _ activity: Activity) -> [SlotEffect] {
-        show(.creating)
+        // Each resync retries a blocked start. The status must still say what the replica is waiting for.
+        let isBlocked = run.occasion == .noticed && status.state == .waiting && !status.reason.isEmpty
+        if !isBlocked { show(.creating) }
         // The journal tells the next daemon to finish an interrupted start. No new entry is needed if it already says `create`, or if
         // a replacement is journaled and this is the new container.
         if journal == .create || (isNew && journal != nil) { return start(run, isNew: isNew, activity) }
