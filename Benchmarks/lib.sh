@@ -5,6 +5,7 @@
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
 source "$root/scripts/lib.sh"
 pids=()
+namespaces=()
 
 fail() { echo "bench: $*" >&2; exit 1; }
 
@@ -51,9 +52,15 @@ prepare() {
 bench_setup() {
     prepare
     netns=stellar-bench-$$
-    ip netns add "$netns"
-    inside ip link set lo up
+    add_netns "$netns"
     trap bench_teardown EXIT
+}
+
+# add_netns NAME: creates a network namespace, which bench_teardown removes.
+add_netns() {
+    ip netns add "$1"
+    namespaces+=("$1")
+    ip -n "$1" link set lo up
 }
 
 # lab_setup NODES: starts a multi-node lab with the release binaries, and removes it at exit. Use it instead of bench_setup.
@@ -165,7 +172,7 @@ report() { # report WHAT OURS FLOOR
 }
 
 bench_teardown() {
-    local pid task name
+    local pid task name device
     set +e
     # The daemon would restart the tasks that are removed below.
     [ -z "${stellar_pid:-}" ] || { kill "$stellar_pid"; wait "$stellar_pid"; } 2> /dev/null
@@ -184,6 +191,10 @@ bench_teardown() {
     awk -v w="$work/" 'index($2, w) == 1 {print $2}' /proc/mounts | sort -r | while read -r m; do umount -l "$m"; done
     # An interrupted baseline run leaves its network namespaces behind.
     for name in $(ip netns list | awk -v p="$floors" 'index($1, p) == 1 {print $1}'); do ip netns delete "$name"; done
-    ip netns delete "$netns"
+    for name in "${namespaces[@]}"; do
+        # Delete the WireGuard devices first, so that the wireguard-go processes exit and release the namespace.
+        for device in $(ip -n "$name" -o link | grep -oE ' wg[^:@]+'); do ip -n "$name" link delete "$device"; done
+        ip netns delete "$name"
+    done
     rm -rf "$work"
 }

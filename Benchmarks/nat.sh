@@ -16,17 +16,6 @@ rounds=${3:-3}
 ((nodes >= 4 && nodes <= 90 && idle >= 1 && rounds >= 1 && rounds <= 50)) || fail "give 4 to 90 nodes, at least 1 second, and 1 to 50 rounds"
 command -v iperf3 > /dev/null || fail "iperf3 is not installed; run: scripts/build/packages.sh bench"
 bench_setup
-names=()
-
-cleanup() {
-    bench_teardown
-    for name in "${names[@]}"; do
-        # Delete the WireGuard devices first, so that the wireguard-go processes exit and release the namespace.
-        for device in $(ip -n "$name" -o link | grep -oE ' wg[^:@]+'); do ip -n "$name" link delete "$device"; done
-        ip netns delete "$name"
-    done
-}
-trap cleanup EXIT
 
 # at NAME COMMAND...: runs a command on a host (h1, h2, ...) or on a hidden host's NAT (nat3, ...).
 at() { nsenter --net="/run/netns/$netns-$1" -- "${@:2}"; }
@@ -36,10 +25,9 @@ sctl() { "$bin/sctl" --addr "unix://$work/$1/state/stellar.sock" "${@:2}"; }
 
 # add_machine NAME ADDRESS UPSTREAM_NAMESPACE. The upstream end of its link is named after the machine.
 add_machine() {
-    ip netns add "$netns-$1"
-    names+=("$netns-$1")
+    add_netns "$netns-$1"
     ip -n "$3" link add "$1" up type veth peer eth0 netns "$netns-$1"
-    printf '%s\n' 'link set lo up' 'link set eth0 up' "address add $2/24 dev eth0" "route add default via ${2%.*}.254" | at "$1" ip -batch -
+    printf '%s\n' 'link set eth0 up' "address add $2/24 dev eth0" "route add default via ${2%.*}.254" | at "$1" ip -batch -
 }
 
 # add_public NAME NUMBER

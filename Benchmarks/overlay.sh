@@ -12,24 +12,6 @@ rounds=${1:-5}
 seconds=${2:-5}
 command -v iperf3 > /dev/null || fail "iperf3 is not installed; run: scripts/build/packages.sh bench"
 bench_setup
-names=()
-
-cleanup() {
-    bench_teardown
-    for name in "${names[@]}"; do
-        # Delete the WireGuard devices first, so that the wireguard-go processes exit and release the namespace.
-        for device in $(ip -n "$name" -o link 2> /dev/null | grep -oE ' wg[^:@]+'); do ip -n "$name" link delete "$device"; done
-        ip netns delete "$name" 2> /dev/null
-    done
-}
-trap cleanup EXIT
-
-# add_netns NAME: makes a network namespace, which is removed at exit.
-add_netns() {
-    ip netns add "$1"
-    names+=("$1")
-    ip -n "$1" link set lo up
-}
 
 # in_ns NAME COMMAND...
 in_ns() { nsenter --net="/run/netns/$1" -- "${@:2}"; }
