@@ -266,7 +266,7 @@ struct ProxyRequestTests {
                 for path in ["/admin/../x", "/admin/..%2fx", "/admin/%2e%2e/x", "/x/..;/admin", "/x%5c..%5cadmin"] {
                     #expect(try await lab.curl("http://b.test\(path)", "--path-as-is").hasSuffix(" 400"), "\(path)")
                 }
-                for path in ["/admin;/x", "/;a%2fb/admin", "/admin%5cx"] {
+                for path in ["/admin;/x", "/;a%2fb/admin", "/admin%5cx", "//x/admin", "/%5cx/admin"] {
                     #expect(try await lab.curl("http://b.test\(path)").hasSuffix(" 400"), "\(path)")
                 }
                 #expect(try await lab.curl("http://b.test/login;jsessionid=1").hasSuffix(" 200"))
@@ -331,6 +331,8 @@ struct ProxyRequestTests {
             }
             let trusted = try await lab.curl("http://site.test/headers", "-HX-Real-IP:cdn", "--interface", "127.0.0.9")
             #expect(trusted.contains("X-Real-Ip:[cdn]"))
+            let posing = "-HX-Forwarded-Host:public.test"
+            #expect(try await lab.curl("http://staff.test/", posing, "--interface", "127.0.0.9") == " 401")
 
             let script = """
                 import http.client

@@ -22,6 +22,8 @@ struct CaddyLoginGate {
         proxy.options.timeouts = Self.timeout
         proxy.options.proxyUpstreamHeaders = [
             "X-Forwarded-Method": "{http.request.method}", "X-Forwarded-Uri": "{http.request.uri}",
+            // Gates choose their rules by this header, and a trusted proxy may pass on the visitor's value.
+            "X-Forwarded-Host": "{http.request.hostport}",
         ]
         // Some gates prefer `X-Original-URL` to the headers above.
         proxy.removedHeaders = ["X-Original-*", "Connection", "Upgrade", "Expect"]

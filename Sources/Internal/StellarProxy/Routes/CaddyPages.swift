@@ -17,10 +17,16 @@ enum CaddyPages {
     private static let healthy = response(200, body: "ok\n")
 
     /// Rejects paths with `.` or `..` segments. Caddy chooses a route by the resolved path but forwards the original, so
-    /// `/admin/../x` would skip the password of `/admin` and still reach an app's `/admin/*` handler.
+    /// `/admin/../x` would skip the password of `/admin` and still reach an app's `/admin/*` handler. Likewise, an app
+    /// that parses `//x/admin` as a URL reads `x` as the host and `/admin` as the path.
     static let rejectAmbiguousPath = JSONNode.route(
-        [.subroute([page(400, "The path must not contain . or .. segments.", error: "http_request_denied")])],
-        match: .expression(#"{http.request.uri.path}.matches('[/\\x5c][.][.]?([/\\x5c;]|$)')"#)
+        [.subroute([ambiguousPath])],
+        match: .expression(#"{http.request.uri.path}.matches('^/[/\\x5c]|[/\\x5c][.][.]?([/\\x5c;]|$)')"#)
+    )
+    private static let ambiguousPath = page(
+        400,
+        "The path must not start with two slashes, or contain . or .. segments.",
+        error: "http_request_denied"
     )
 
     /// Follows the route of a protected path, and rejects what Caddy did not match but an app may read as that path. Tomcat
