@@ -25,9 +25,15 @@ package struct CaddyUser: Sendable {
 
     package var environment: [String: String] { ["PATH": ProxyProcesses.searchPath, "HOME": "\(Self.dataPath)/home"] }
 
+    /// Protects a Caddy of normal size when the host runs out of memory (proc(5), `oom_score_adj`). With the daemon's
+    /// score, a flood of requests that inflates Caddy would get a database killed instead.
+    private static let outOfMemoryScore = -100
+
     /// Returns the arguments for `/bin/sh` that run `command` as this user. See setpriv(1).
     func shellArguments(running command: [String]) -> [String] {
-        let script = #"exec 3<"$1" 4<"$2"; shift 2; exec setpriv "$@""#
+        let script =
+            "echo \(Self.outOfMemoryScore) 2>/dev/null >/proc/self/oom_score_adj; "
+            + #"exec 3<"$1" 4<"$2"; shift 2; exec setpriv "$@""#
         let options = [
             "--reuid=\(Self.id)", "--regid=\(Self.id)", "--clear-groups", "--no-new-privs",
             "--inh-caps=+net_bind_service", "--ambient-caps=+net_bind_service",
