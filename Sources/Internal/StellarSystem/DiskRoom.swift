@@ -48,10 +48,13 @@ package struct DiskRoom: Sendable {
         return stored + min(imageReserve, minimumFree + stored)
     }
 
-    /// Whether old images should make way for layers of this size, which typically unpack to at most three times as much.
+    /// The most space that layers typically take: they are stored, and unpack to at most three times their size.
+    package static func footprint(ofLayers bytes: UInt64) -> UInt64 { 4 * bytes }
+
+    /// Whether old images should make way for layers of this size.
     package func isTight(forLayers bytes: UInt64) -> Bool {
         if freeInodes < inodeReserve { return true }
-        return freeBytes < max(imageReserve + 4 * bytes, min(totalBytes / 100 * 15, 10 << 30))
+        return freeBytes < max(imageReserve + Self.footprint(ofLayers: bytes), min(totalBytes / 100 * 15, 10 << 30))
     }
 }
 

@@ -36,6 +36,12 @@ struct ImageCleanupFaultTests {
                     try await node.sctl("images", "push", image.layout.directory, "--name", "shop:\(version)")
                     let result = try await node.deployIdle("shop", image: "shop:\(version)", on: [node])
                     try #require(result.status == 0, "\(result)")
+                    guard version == 3 else { continue }
+                    // This would not fit even without the first version, which must therefore stay.
+                    let large = try await cluster.randomImage("large", bytes: 110_000_000)
+                    let push = try await node.run("images", "push", large.layout.directory, "--name", "large:1")
+                    #expect(push.errors.contains("of free disk space"), "\(push)")
+                    #expect(try await !node.sctl("history", "shop").contains("image missing"))
                 }
                 let history = try await node.sctl("history", "shop")
                 #expect(history.contains("1 (image missing)") && !history.contains("7 (image missing)"), "\(history)")

@@ -298,8 +298,12 @@ package final class ImageKeeper: PullSettings {
     func makeRoom(forLayers bytes: UInt64) async throws {
         guard let before = try? await runtime.imageDisk(), before.isTight(forLayers: bytes) else { return }
         let required = before.required(forLayers: bytes)
-        // An image that can never fit must not cost the history. If the eviction fails, the image may still fit.
-        if required < before.totalBytes { try? await evict { $0.isTight(forLayers: bytes) } }
+        // An image that cannot fit must not cost the history. If the eviction fails, the image may still fit.
+        let expendable = (try? await expendableImages(withSizes: true)) ?? []
+        let packed: UInt64 = expendable.reduce(0) { $0 + min(UInt64(clamping: $1.size), before.totalBytes) }
+        if required <= min(before.totalBytes, before.freeBytes + DiskRoom.footprint(ofLayers: packed)) {
+            try? await evict { $0.isTight(forLayers: bytes) }
+        }
         guard let disk = try await runtime.imageDisk() else { return }
         if disk.isOutOfInodes {
             throw ImageError(
