@@ -40,11 +40,13 @@ struct HostCertificateTests {
             "shop.org": .init(address: node), "ada.blog.org": .init(address: node),
             "own.org": .init(address: node, app: "a"),
         ]
-        #expect(
-            split.hosts(in: served, issued: ["shop.org", "ada.blog.org", "removed.org"], atRouters: []) == expected
-        )
-        #expect(SplitDNS.namesToResolve(in: served) == ["own.org"])
-        let proven = split.hosts(in: served, issued: [], atRouters: ["own.org", "removed.org"])
+        let issued = ["shop.org", "ada.blog.org", "removed.org"]
+        #expect(split.hosts(in: served, issued: issued, destinations: [:]) == expected)
+        let moved = split.hosts(in: served, issued: issued, destinations: ["shop.org": .elsewhere])
+        #expect(moved.keys.sorted() == ["ada.blog.org", "own.org"])
+        let names = SplitDNS.namesToResolve(in: served, issued: issued)
+        #expect(names == ["shop.org", "api.github.com", "own.org", "ada.blog.org"])
+        let proven = split.hosts(in: served, issued: [], destinations: ["own.org": .router, "removed.org": .router])
         #expect(proven == ["own.org": Zone.ProxiedHost(address: node)])
         #expect(SplitDNS(localAddresses: ["10.0.0.7", "203.0.113.7"], settings: settings) == nil)
         settings.trustedProxies = ["10.0.0.0/8"]
@@ -67,16 +69,22 @@ struct HostCertificateTests {
         let records: [String: Set<String>] = [
             "home.org": ["203.0.113.7"], "direct.org": ["203.0.113.8"], "moved.org": ["198.51.100.1"],
         ]
-        let found = await SplitDNS.namesAtRouters(
-            among: ["home.org", "direct.org", "moved.org", "slow.org", "unknown.org"],
-            nodes: [
-                NodeAddresses(local: ["192.168.0.7"], public: ["203.0.113.7"], apiPort: 9000),
-                NodeAddresses(local: ["203.0.113.8"], public: ["203.0.113.8"], apiPort: 9000),
-            ],
-            previous: ["moved.org", "slow.org"],
-            resolve: { records[$0] ?? [] }
-        )
-        #expect(found == ["home.org", "slow.org"])
+        var nodes = [
+            NodeAddresses(local: ["192.168.0.7"], public: ["203.0.113.7"], apiPort: 9000),
+            NodeAddresses(local: ["203.0.113.8"], public: ["203.0.113.8"], apiPort: 9000),
+        ]
+        func destinations(_ nodes: [NodeAddresses]) async -> [String: SplitDNS.Destination] {
+            await SplitDNS.destinations(
+                of: ["home.org", "direct.org", "moved.org", "slow.org", "unknown.org"],
+                nodes: nodes,
+                previous: ["moved.org": .router, "slow.org": .router],
+                resolve: { records[$0] ?? [] }
+            )
+        }
+        #expect(await destinations(nodes) == ["home.org": .router, "slow.org": .router, "moved.org": .elsewhere])
+        // The other address may belong to this node's router.
+        nodes.append(NodeAddresses(local: ["192.168.1.7"], public: [], apiPort: 9000))
+        #expect(await destinations(nodes) == ["home.org": .router, "slow.org": .router])
     }
 
     private func failure(_ host: String, at time: Double, _ reason: String) -> String {

@@ -72,7 +72,7 @@ package actor NodeProxy {
     private var gateway: ProxyTarget?
     private var log: CaddyLog
     private var namesToResolve: Set<String> = []
-    private var namesAtRouters: Set<String> = []
+    private var destinations: [String: SplitDNS.Destination] = [:]
     /// Held while the routes and their files are updated.
     private let routeLock = AsyncLock()
     /// Held while Caddy loads a configuration.
@@ -225,19 +225,19 @@ package actor NodeProxy {
         let local = cache.store.addresses(of: cache.store.node)?.local ?? []
         let split = state.isRunning ? SplitDNS(localAddresses: local, settings: settings) : nil
         let issued = split == nil ? [] : issuedNames.read(in: certificates.issuedDirectory, now: clock.unixSeconds)
-        let hosts = split?.hosts(in: routes, issued: issued, atRouters: namesAtRouters)
+        let hosts = split?.hosts(in: routes, issued: issued, destinations: destinations)
         directory.zone.apply(.proxiedHosts(hosts ?? [:]))
-        let names: Set<String> = split == nil ? [] : SplitDNS.namesToResolve(in: routes)
+        let names: Set<String> = split == nil ? [] : SplitDNS.namesToResolve(in: routes, issued: issued)
         if names != namesToResolve { lookups.wake() }
         namesToResolve = names
     }
 
     private func resolveNames() async {
         let clock = self.clock
-        namesAtRouters = await SplitDNS.namesAtRouters(
-            among: namesToResolve,
+        destinations = await SplitDNS.destinations(
+            of: namesToResolve,
             nodes: cache.store.rows(in: Tables.nodeAddresses).map { $0.value },
-            previous: namesAtRouters,
+            previous: destinations,
             resolve: { await HostResolver.addresses(of: $0, includesIPv6: false, clock: clock) }
         )
         publishHosts()

@@ -7,8 +7,16 @@ import StellarState
 ///
 /// An endpoint alone is not enough: an app could name `api.github.com`, and receive the other apps' requests. An ACME
 /// certificate or a public DNS record proves that the name leads to this cluster. A user's certificate does not, so it counts
-/// only for its own app.
+/// only for its own app. A certificate outlives a move of its domain, so public DNS can overrule it.
 struct SplitDNS {
+    /// Where a name's public DNS records point.
+    enum Destination {
+        /// A router in front of a node.
+        case router
+        /// Certainly not this cluster.
+        case elsewhere
+    }
+
     private let address: IPv4Address
 
     /// Returns nil if containers should use public DNS: the node is not behind NAT, or visitors reach its proxy through
@@ -22,46 +30,58 @@ struct SplitDNS {
         address = first
     }
 
-    /// The public host names that get no ACME certificate, so that only DNS can prove them.
-    static func namesToResolve(in routes: ProxyRoutes) -> Set<String> {
-        Set(routes.holders.keys).subtracting(routes.publicHosts).filter {
-            !$0.hasPrefix("*.") && !PrivateDomain.contains($0)
-        }
+    /// The names to look up in public DNS: those with an endpoint, and those with a certificate under a wildcard.
+    static func namesToResolve(in routes: ProxyRoutes, issued: [String]) -> Set<String> {
+        let named = routes.holders.keys.filter { !$0.hasPrefix("*.") && !PrivateDomain.contains($0) }
+        return Set(named + served(issued, in: routes))
     }
 
-    /// Returns the names that point to a router in front of a node. A name that does not resolve keeps its `previous` result.
-    static func namesAtRouters(
-        among names: Set<String>,
+    /// Looks up where names point. A name that does not resolve keeps its `previous` result.
+    static func destinations(
+        of names: Set<String>,
         nodes: [NodeAddresses],
-        previous: Set<String>,
+        previous: [String: Destination],
         resolve: @Sendable (String) async -> Set<String>
-    ) async -> Set<String> {
-        let routers = Set(nodes.flatMap { $0.public }).subtracting(nodes.flatMap { $0.local })
-        guard !routers.isEmpty else { return [] }
-        var found: Set<String> = []
+    ) async -> [String: Destination] {
+        let known = Set(nodes.flatMap { $0.public })
+        let routers = known.subtracting(nodes.flatMap { $0.local })
+        guard !routers.isEmpty else { return [:] }
+        // Any other address could be the router of a node that does not know its public address.
+        let knowsAll = nodes.allSatisfy { node in node.public.contains { IPv4Address($0) != nil } }
+        var found: [String: Destination] = [:]
         for name in names where !Task.isCancelled {
             let addresses = await resolve(name)
-            let isAtRouter = addresses.isEmpty ? previous.contains(name) : !addresses.isDisjoint(with: routers)
-            if isAtRouter { found.insert(name) }
+            if addresses.isEmpty {
+                found[name] = previous[name]
+            } else if !addresses.isDisjoint(with: routers) {
+                found[name] = .router
+            } else if knowsAll, addresses.isDisjoint(with: known) {
+                found[name] = .elsewhere
+            }
         }
         return found
     }
 
-    /// - Parameters:
-    ///   - issued: The names that have a valid certificate from the ACME CA.
-    ///   - atRouters: The names whose public DNS records point to a router in front of a node.
-    func hosts(in routes: ProxyRoutes, issued: [String], atRouters: Set<String>) -> [String: Zone.ProxiedHost] {
+    /// - Parameter issued: The names that have a valid certificate from the ACME CA.
+    func hosts(
+        in routes: ProxyRoutes,
+        issued: [String],
+        destinations: [String: Destination]
+    ) -> [String: Zone.ProxiedHost] {
         var hosts: [String: Zone.ProxiedHost] = [:]
         for (name, source) in routes.certificates where !name.hasPrefix("*.") {
             guard case .files = source, let app = routes.holders[name] else { continue }
             hosts[name] = Zone.ProxiedHost(address: address, app: app)
         }
-        let secure = routes.secure
-        for name in issued {
-            let wildcard = "*" + String(name.drop { $0 != "." })
-            if secure.contains(name) || secure.contains(wildcard) { hosts[name] = Zone.ProxiedHost(address: address) }
-        }
-        for name in atRouters where routes.holders[name] != nil { hosts[name] = Zone.ProxiedHost(address: address) }
+        let certified = Self.served(issued, in: routes).filter { destinations[$0] != .elsewhere }
+        let routed = routes.holders.keys.filter { destinations[$0] == .router }
+        for name in certified + routed { hosts[name] = Zone.ProxiedHost(address: address) }
         return hosts
+    }
+
+    /// The `names` that an app serves over HTTPS.
+    private static func served(_ names: [String], in routes: ProxyRoutes) -> [String] {
+        let secure = routes.secure
+        return names.filter { secure.contains($0) || secure.contains("*" + String($0.drop { $0 != "." })) }
     }
 }
