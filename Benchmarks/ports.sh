@@ -8,8 +8,7 @@ rounds=${1:-3} seconds=${2:-5}
 command -v iperf3 > /dev/null || fail "iperf3 is not installed; run: scripts/build/packages.sh bench"
 bench_setup
 client=$netns-client
-trap 'ip netns delete "$client" 2> /dev/null; bench_teardown' EXIT
-ip netns add "$client"
+add_netns "$client"
 ip -n "$netns" link add wire type veth peer eth0 netns "$client"
 ip -n "$netns" address add 10.97.0.1/24 dev wire
 ip -n "$netns" link set wire up
