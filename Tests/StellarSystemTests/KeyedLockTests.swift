@@ -25,6 +25,21 @@ struct KeyedLockTests {
         #expect(inside.value == 0)
     }
 
+    @Test func capacityLimitsTheHoldersOfAKey() async throws {
+        let lock = KeyedLock<Int>(capacity: 2)
+        let (waits, signal) = AsyncStream.makeStream(of: Void.self)
+        try await lock.withLock(0) {
+            let third = try await lock.withLock(0, waiting: { Issue.record("the second holder had to wait") }) {
+                let third = Task { try await lock.withLock(0, waiting: { _ = signal.yield() }) {} }
+                for await _ in waits { break }
+                return third
+            }
+            try await third.value
+            #expect(lock.isHeld(0))
+        }
+        #expect(!lock.isHeld(0))
+    }
+
     @Test func cancelledTaskStopsWaiting() async throws {
         let lock = KeyedLock<String>()
         try await lock.withLock("key") {

@@ -1,6 +1,7 @@
 import Synchronization
 
-/// An async lock per key. Waiting tasks acquire a key in FIFO order.
+/// An async lock per key. Waiting tasks acquire a key in FIFO order. With a capacity above one, it is a counting
+/// semaphore.
 ///
 /// With ``withLock(_:waiting:isolation:_:)``, a cancelled task stops waiting. Use
 /// ``withUncancelledLock(_:isolation:_:)`` for work that must always run, such as cleanup.
@@ -10,26 +11,33 @@ package final class KeyedLock<Key: Hashable & Sendable>: Sendable {
         let continuation: CheckedContinuation<Void, any Error>
     }
 
+    private struct Line {
+        var holders = 0
+        var waiters: [Waiter] = []
+    }
+
     private struct State {
-        /// The waiting tasks of each held key.
-        var lines: [Key: [Waiter]] = [:]
+        let capacity: Int
+        /// The keys that are held.
+        var lines: [Key: Line] = [:]
         var nextID: UInt64 = 0
 
-        /// Takes the key if it is free; false if it is held.
+        /// Takes the key, unless it has as many holders as it can have.
         mutating func take(_ key: Key) -> Bool {
-            guard lines[key] == nil else { return false }
-            lines[key] = []
+            guard lines[key]?.holders ?? 0 < capacity else { return false }
+            lines[key, default: Line()].holders += 1
             return true
         }
 
         mutating func join(_ key: Key, _ continuation: CheckedContinuation<Void, any Error>, id: UInt64) {
-            lines[key]?.append(Waiter(id: id, continuation: continuation))
+            lines[key]?.waiters.append(Waiter(id: id, continuation: continuation))
         }
     }
 
-    private let state = Mutex(State())
+    private let state: Mutex<State>
 
-    package init() {}
+    /// - Parameter capacity: How many tasks can hold one key at the same time; at least 1.
+    package init(capacity: Int = 1) { state = Mutex(State(capacity: capacity)) }
 
     /// Whether a task holds the key.
     package func isHeld(_ key: Key) -> Bool { state.withLock { $0.lines[key] != nil } }
@@ -80,8 +88,8 @@ package final class KeyedLock<Key: Hashable & Sendable>: Sendable {
             }
         } onCancel: {
             let waiter = state.withLock { state -> Waiter? in
-                guard let place = state.lines[key]?.firstIndex(where: { $0.id == id }) else { return nil }
-                return state.lines[key]?.remove(at: place)
+                guard let place = state.lines[key]?.waiters.firstIndex(where: { $0.id == id }) else { return nil }
+                return state.lines[key]?.waiters.remove(at: place)
             }
             waiter?.continuation.resume(throwing: CancellationError())
         }
@@ -102,11 +110,10 @@ package final class KeyedLock<Key: Hashable & Sendable>: Sendable {
 
     private func release(_ key: Key) {
         let next = state.withLock { state -> Waiter? in
-            guard let line = state.lines[key], !line.isEmpty else {
-                state.lines[key] = nil
-                return nil
-            }
-            return state.lines[key]?.removeFirst()
+            guard let line = state.lines[key] else { return nil }
+            guard line.waiters.isEmpty else { return state.lines[key]?.waiters.removeFirst() }
+            state.lines[key] = line.holders > 1 ? Line(holders: line.holders - 1) : nil
+            return nil
         }
         next?.continuation.resume()
     }

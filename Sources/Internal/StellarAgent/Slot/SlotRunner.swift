@@ -9,6 +9,16 @@ package struct SlotRunner: Sendable {
     /// How long to wait after a process exits before reading its log. A separate process writes the log, so the last lines can
     /// arrive late.
     static let logDelay = Duration.milliseconds(100)
+    /// How many containers are created at once, and how many are deleted. More would only share the same CPUs, until the
+    /// calls to containerd and the CNI plugins time out. Time in the queue counts against none of those timeouts.
+    static let concurrency = 16
+
+    /// Removals have their own queue, so that a large deploy does not delay them.
+    private enum Operation {
+        case create, delete
+    }
+
+    private let queue = KeyedLock<Operation>(capacity: Self.concurrency)
 
     package var runtime: any RuntimePort
     package var network: any NetworkPort
@@ -77,17 +87,24 @@ package struct SlotRunner: Sendable {
     }
 
     /// Creates the container, its network and its task, but does not start the task.
-    ///
+    func makeTask(_ slot: Slot, _ address: IPv4Address?) async throws -> (address: IPv4Address?, pid: UInt32) {
+        try await sandbox.prepareSandbox(for: slot)
+        return try await queue.withLock(.create) {
+            async let namespace: Void = network.makeNamespace(slot.id)
+            async let container: SlotFiles = makeContainer(slot, address)
+            let (_, paths) = try await (namespace, container)
+            return try await attachAndCreateTask(slot, files: paths)
+        }
+    }
+
     /// Creating the task is the slowest part, so the network is connected concurrently. The task only needs the
     /// namespace to exist.
-    func makeTask(_ slot: Slot, _ address: IPv4Address?) async throws -> (address: IPv4Address?, pid: UInt32) {
-        let id = slot.id
-        try await sandbox.prepareSandbox(for: slot)
-        async let namespace: Void = network.makeNamespace(id)
-        async let container: SlotFiles = makeContainer(slot, address)
-        let (_, paths) = try await (namespace, container)
-        async let attached = network.attach(id, loopbackOnly: !slot.service.network)
-        async let task = runtime.createTask(for: slot, log: paths.log)
+    private func attachAndCreateTask(
+        _ slot: Slot,
+        files: SlotFiles
+    ) async throws -> (address: IPv4Address?, pid: UInt32) {
+        async let attached = network.attach(slot.id, loopbackOnly: !slot.service.network)
+        async let task = runtime.createTask(for: slot, log: files.log)
         return try await (attached, task)
     }
 
@@ -101,10 +118,10 @@ package struct SlotRunner: Sendable {
         report(.creating, nil)
         let paths = try await files.prepare(slot, address: address)
         try await sandbox.prepareSandbox(for: slot)
-        try await network.makeNamespace(slot.id)
-        async let attached = network.attach(slot.id, loopbackOnly: !slot.service.network)
-        async let task = runtime.createTask(for: slot, log: paths.log)
-        let (connected, pid) = try await (attached, task)
+        let (connected, pid) = try await queue.withLock(.create) {
+            try await network.makeNamespace(slot.id)
+            return try await attachAndCreateTask(slot, files: paths)
+        }
         return try await start(slot, pid: pid, address: connected, report: report, permit: permit)
     }
 
@@ -139,29 +156,12 @@ package struct SlotRunner: Sendable {
 
     /// Removes the replica's task, container, network namespace and files, in that order. Stops at the first error.
     func tearDown(_ id: String, grace: Duration) async throws {
-        var first: (any Error)?
-        do {
-            if let id = ContainerID(id) { _ = try await runtime.stop(id, grace: grace) }
+        if let id = ContainerID(id) { _ = try await runtime.stop(id, grace: grace) }
+        try await queue.withUncancelledLock(.delete) {
             try await runtime.delete(id)
-        } catch {
-            first = error
+            try await network.detach(id)
+            try await files.remove(id)
         }
-        // Remove the network namespace only if the container was deleted. Otherwise a process may still be using the namespace.
-        if first == nil {
-            do {
-                try await network.detach(id)
-            } catch {
-                first = error
-            }
-        }
-        if first == nil {
-            do {
-                try await files.remove(id)
-            } catch {
-                first = error
-            }
-        }
-        if let first { throw first }
     }
 
     private func makeContainer(_ slot: Slot, _ address: IPv4Address?) async throws -> SlotFiles {
