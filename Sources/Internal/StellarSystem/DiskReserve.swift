@@ -3,6 +3,10 @@ import Synchronization
 
 /// A file that holds back disk space. Deleting an app or an image starts with a write, which a full disk would refuse.
 package final class DiskReserve: Sendable {
+    /// Briefly pauses the processes that could take released space. It returns the function that resumes them, or nil if
+    /// there are none. The pause must also end by itself.
+    package typealias Pause = @Sendable () async -> (@Sendable () async -> Void)?
+
     /// Enough for about a hundred transactions in Stellar's and containerd's databases.
     package static let defaultSize = 8 << 20
     /// Enough for a typical transaction.
@@ -10,15 +14,17 @@ package final class DiskReserve: Sendable {
 
     package let path: String
     private let maximumSize: Int
+    private let pauseWriters: Pause?
     /// The number of operations that may use the reserve now.
     private let spenders = Mutex(0)
     /// The reserve on a second disk, which is filled and spent together with this one.
     private let second = Mutex<DiskReserve?>(nil)
 
     /// Does not touch the disk. The file takes `size` bytes, or a sixteenth of the disk if that is less.
-    package init(in directory: String, size: Int = DiskReserve.defaultSize) {
+    package init(in directory: String, size: Int = DiskReserve.defaultSize, pausingWriters: Pause? = nil) {
         path = "\(directory)/.reserve"
         maximumSize = size
+        pauseWriters = pausingWriters
     }
 
     private var room: DiskRoom? { DiskRoom(at: Disk.parent(of: path)) }
@@ -52,24 +58,36 @@ package final class DiskReserve: Sendable {
 
     /// Runs an operation that must work on a full disk, and then refills the reserve.
     ///
-    /// If the disk is full, half of the reserve is released first. The process that filled the disk may take that space too,
-    /// so the other half is kept for ``releasePortion()``.
+    /// If the disk is full, half of the reserve is released first. The process that filled the disk would take that space at
+    /// once, so the writers are paused until the reserve has been refilled. An operation can outlast the pause, so the other
+    /// half is kept for ``releasePortion()``.
     package func spending<Result>(
         isolation: isolated (any Actor)? = #isolation,
         _ body: () async throws -> Result
     ) async rethrows -> Result {
-        spenders.withLock { count in
-            if count == 0 {
-                releaseHalfIfFull()
-                secondReserve?.releaseHalfIfFull()
-            }
+        let isFirst = spenders.withLock { count in
             count += 1
+            return count == 1
         }
-        defer {
-            spenders.withLock { $0 -= 1 }
-            fill()
+        let full = isFirst ? [self, secondReserve].compactMap { $0 }.filter { $0.room?.isFull == true } : []
+        let resume = full.isEmpty ? nil : await pauseWriters?()
+        spenders.withLock { _ in
+            for reserve in full { _ = reserve.shrink { $0 / 2 } }
         }
-        return try await body()
+        do {
+            let result = try await body()
+            await endSpending(resume)
+            return result
+        } catch {
+            await endSpending(resume)
+            throw error
+        }
+    }
+
+    private func endSpending(_ resume: (@Sendable () async -> Void)?) async {
+        spenders.withLock { $0 -= 1 }
+        fill()
+        await resume?()
     }
 
     /// Makes room to retry a failed write. Returns false if the reserve is empty, or if no operation may use it now.
@@ -78,10 +96,6 @@ package final class DiskReserve: Sendable {
             guard count > 0 else { return false }
             return shrink { max(0, $0 - Self.portion) }
         }
-    }
-
-    private func releaseHalfIfFull() {
-        if room?.isFull == true { _ = shrink { $0 / 2 } }
     }
 
     private func shrink(to newSize: (Int) -> Int) -> Bool {

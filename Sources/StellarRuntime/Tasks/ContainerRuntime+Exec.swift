@@ -65,7 +65,7 @@ extension ContainerRuntime {
         let text = message.lowercased()
         let causes: [String] = [
             "no space left on device", "disk quota exceeded", "read-only file system", "input/output error",
-            "too many open files", "cannot allocate memory",
+            "too many open files", "cannot allocate memory", "paused container",
         ]
         return causes.contains { text.firstRange(of: $0) != nil }
     }

@@ -79,3 +79,26 @@ package struct FreezeWatchdog: Sendable {
         }.value
     }
 }
+
+extension FreezeWatchdog {
+    /// Freezes all containers of a containerd namespace, for `limit` at most. It does not need containerd or disk space.
+    ///
+    /// - Returns: The function that thaws them, or nil if the namespace has no cgroup.
+    package static func freezeAll(in namespace: String, for limit: Duration) async -> (@Sendable () async -> Void)? {
+        let parent = ContainerCgroup(namespace: namespace, id: "")
+        guard parent.hasFreezer, let watchdog = try? await VolumeFolders.blocking({ try Self(for: parent) }) else {
+            return nil
+        }
+        // The caller's work may succeed without the freeze.
+        try? await watchdog.freeze(for: limit)
+        return {
+            // The watchdog stays until the thaw has succeeded, even in a cancelled task.
+            await Task {
+                while parent.hasFreezer, (try? await parent.setFrozen(false)) == nil {
+                    try? await Task.sleep(for: limit)
+                }
+            }.value
+            await watchdog.dismiss()
+        }
+    }
+}

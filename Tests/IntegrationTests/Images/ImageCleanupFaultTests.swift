@@ -26,6 +26,33 @@ struct ImageCleanupFaultTests {
         }
     }
 
+    @Test func anAppThatKeepsWritingCannotTakeTheReserve() async throws {
+        try await StellarCluster.with(1, containerd: .each) { cluster in
+            let node = cluster.nodes[0]
+            try await node.onDisk(mebibytes: 128) { disk in
+                try await cluster.form()
+                let image = try await cluster.push("busybox", .busybox())
+                let script =
+                    "until [ -e /go ]; do sleep 0.1; done; while :; do cat /dev/zero >> /file 2> /dev/null; done"
+                try await node.sctl("apps", "create", "-f", node.file("hog.json", shellApp("hog", image, script)))
+                try await node.sctl("exec", "hog", "--", "touch", "/go")
+                try await eventually("the disk is full") {
+                    let free = try await ChildProcess.check("stat", ["-f", "-c", "%a", disk.path])
+                    return free == "0\n" ? true : nil
+                }
+                for _ in 1...12 { try await node.sctl("images", "prune") }
+                for _ in 1...3 {
+                    await node.stop()
+                    try await node.start()
+                }
+                try await node.sctl("rm", "hog")
+                #expect(try await node.ctr("containers", "list", "-q").isEmpty)
+                await node.stop()
+                await node.containerd?.stop()
+            }
+        }
+    }
+
     @Test func oldVersionsMakeWayAndAFullDiskCanBeFreed() async throws {
         try await StellarCluster.with(1, containerd: .each) { cluster in
             let node = cluster.nodes[0]

@@ -2,11 +2,15 @@ import Logging
 import StellarCore
 import StellarNode
 import StellarPeers
+import StellarRuntime
 import StellarState
 import StellarSystem
 
 /// The configuration and shared dependencies of all daemon components.
 struct DaemonContext: Sendable {
+    /// The longest pause of the containers while the disk reserve is in use. The daemon normally starts well within it.
+    private static let fullDiskPause = Duration.seconds(2)
+
     var configuration: DaemonConfiguration
     var problems = Problems()
     /// Conditions that are probably unintended, but leave the node healthy.
@@ -21,7 +25,9 @@ struct DaemonContext: Sendable {
     init(_ configuration: DaemonConfiguration, logger: Logger) {
         self.configuration = configuration
         self.logger = logger
-        reserve = DiskReserve(in: configuration.dataDirectory)
+        reserve = DiskReserve(in: configuration.dataDirectory) { [namespace = configuration.namespace] in
+            await FreezeWatchdog.freezeAll(in: namespace, for: Self.fullDiskPause)
+        }
     }
 
     /// This node.
