@@ -70,6 +70,20 @@ import Testing
         }
     }
 
+    @Test func deletedLogIsCreatedAgain() async throws {
+        try await TemporaryDirectory.with { directory in
+            let path = "\(directory)/log"
+            var log = LogFile(path, maximumBytes: 1000, maximumFiles: 3)
+            var reader = LogReader(path)
+            log.append(Self.line(1, "old"))
+            _ = reader.next()
+            #expect(unlink(path) == 0)
+            log.append(Self.line(2, "new"))
+            let texts = Self.texts(reader.next())
+            #expect(texts == ["new"])
+        }
+    }
+
     @Test func logIsBoundedAndReadAcrossRotations() async throws {
         try await TemporaryDirectory.with { directory in
             let path = "\(directory)/log"

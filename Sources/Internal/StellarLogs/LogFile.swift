@@ -49,9 +49,14 @@ package struct LogFile: ~Copyable {
     }
 
     private mutating func write(_ bytes: [UInt8]) -> Bool {
+        // An operator may have deleted or truncated the file to free space.
+        var status = stat()
+        if descriptor >= 0, fstat(descriptor, &status) == 0, status.st_nlink == 0 {
+            close(descriptor)
+            descriptor = -1
+        }
         if descriptor < 0 { open() }
         while descriptor >= 0 {
-            // Another program may have truncated the file.
             size = max(0, Int(lseek(descriptor, 0, SEEK_END)))
             var written = 0
             while written < bytes.count {
