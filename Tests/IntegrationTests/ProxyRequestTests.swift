@@ -303,14 +303,15 @@ struct ProxyRequestTests {
 
     @Test func aWebsiteNeedsNoDirectives() async throws {
         try await withLab(flags: ["--proxy-trusted-range", "127.0.0.9/32"]) { lab in
-            let page = "<p>{env.PATH}"
+            let page = #"<p>{env.PATH} \{x\}"#
             let gate = """
                 "forward_auth": {"service": "main", "port": 8080, "path": "/verify", "copy_headers": ["remote-user", "Role"]}
                 """
             try await lab.deploy(
                 "site",
                 [
-                    "site.test": #""compress": true, "policy": "cookie", "maintenance_page": "\#(page)""#,
+                    "site.test":
+                        #""compress": true, "policy": "cookie", "maintenance_page": \#(page.debugDescription)"#,
                     "www.test": #""redirect": "https://safe.test""#, "safe.test": #""tls": true"#, "staff.test": gate,
                 ]
             )

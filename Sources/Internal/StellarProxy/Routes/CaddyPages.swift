@@ -77,7 +77,8 @@ enum CaddyPages {
     /// The error route that shows an app's own page in place of ``unavailable``.
     static func maintenance(_ html: String) -> JSONNode {
         // Caddy would expand `{file.PATH}`. This compares bytes, because a combining mark hides a brace in a `Character`.
-        let escaped = Array(html.utf8).replacing("{".utf8, with: "\\{".utf8)
+        // Caddy also drops one backslash before a closing brace.
+        let escaped = Array(html.utf8).replacing("{".utf8, with: "\\{".utf8).replacing("\\}".utf8, with: "\\\\}".utf8)
         let route = page(503, html: String(decoding: escaped, as: UTF8.self), error: unavailableError)
         return .route([.subroute([route])], match: .expression("{http.error.status_code} == 503"))
     }
