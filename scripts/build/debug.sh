@@ -9,4 +9,5 @@ cd "$(dirname "$0")/../.."
 scripts/build/swift-version.sh
 # Only releases report their commit, so that committing does not cause a rebuild.
 unset STELLAR_COMMIT
-swift_build "$@"
+# Only editors need the index, and they build their own.
+swift_build --disable-index-store "$@"

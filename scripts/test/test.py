@@ -10,7 +10,7 @@
 
 With `unit` and `only`, a test is skipped if it needs root or a program that is missing. With the other plans it fails.
 
-`all` repeats the proxy and compatibility tests with the newest Caddy, containerd and CNI plugins. If those cannot be
+`all` repeats the compatibility tests with the newest Caddy, containerd and CNI plugins. If those cannot be
 downloaded, it skips that part, or fails with STELLAR_REQUIRE_NEWEST=1. The same goes for the S3 server.
 """
 
@@ -37,14 +37,15 @@ SMOKE = INTEGRATION + (
 BINARIES = r"^SctlTests\.(Process|Context)Tests/|\.(IPAMPluginTLS|ContainerNetwork|Script|DaemonSeed)Tests/"
 # These run the programs that scripts/build/examples.sh builds.
 EXAMPLES = r"ExampleProgramTests/"
-NEWEST = INTEGRATION + r"(Proxy\w*|CertificateOrder|NewestPrograms|Compatibility|Docker\w+|BuiltCode)Tests/|\.(ProxyConfiguration|ComposeOracle)Tests/"
+NEWEST = INTEGRATION + r"(NewestPrograms|Compatibility|Docker\w+)Tests/|\.(ProxyConfiguration|ComposeOracle)Tests/"
 # The suites of the plan `long`. With them, `make test` would take over 90 minutes on two slow cores.
 SOAK = (
-    INTEGRATION + r"(\w*Fault|HealingOnNodes|Recipe|Shop|Tutorial|ProxyProtocol|ManyCommands|Outage|Crash|StreamInterruption|WordPress)Tests/|"
-    + SIMULATIONS + r"(DaemonSeed|\w*Scenario)Tests/"
+    INTEGRATION + r"(\w*Fault|HealingOnNodes|Recipe|Shop|Tutorial|ProxyProtocol|ManyCommands|Outage|Crash|StreamInterruption|WordPress"
+    r"|CertificateOrder|Database|Lab|Monitoring|RoundTrip)Tests/|"
+    + SIMULATIONS + r"(DaemonSeed|DeployRule|Script|\w*Scenario)Tests/"
 )
 # Only `long` repeats these with the newest programs.
-SOAK_NEWEST = INTEGRATION + r"(ProxyProtocol|ProxyRequest|CertificateOrder)Tests/"
+SOAK_NEWEST = INTEGRATION + r"(Proxy\w*|CertificateOrder|BuiltCode)Tests/"
 # These suites start first, so that all workers finish at about the same time.
 LONG = r"Fault|Proxy|Database|Shop|Tutorial|Guide|Port|Ending|Certificate|Attack|Healing|Dashboard|Monitoring|GossipPeer|Interop|Pull|Seed|Secured|Volume|Isolation|Deploy"
 
@@ -159,16 +160,17 @@ def everything(runner):
         # The release build often uses only one core. Fill the other with checks that do not depend on timing.
         others = build.suites(SIMULATIONS, skip=[BINARIES, SOAK])
         others += [script("scripts/test/test-checks.sh"), script("scripts/test/test-embedding.sh"), script("scripts/generate/docs.sh")]
-        runner.stage("release build and simulations", [script("scripts/build/release.sh", minutes=45)] + low_priority(others), workers=2)
+        release = script("scripts/build/release.sh stellar sctl", minutes=45)
+        runner.stage("release build and simulations", [release] + low_priority(others), workers=2)
 
         os.environ["STELLAR_PROGRAMS"] = str(Path("bin").resolve())
         jobs = [script("scripts/test/test-servers.sh readme")]
         if Path(newest, "usr").exists():
             path = f"{newest}/usr/bin:{os.environ['PATH']}"
-            jobs += build.suites(NEWEST, skip=[SOAK_NEWEST], label=" with the newest programs", STELLAR_NEWEST=newest, PATH=path)
+            jobs += build.suites(NEWEST, label=" with the newest programs", STELLAR_NEWEST=newest, PATH=path)
         else:
             say("skip  the tests with the newest programs, which are not available; scripts/test/newest-programs.sh shows why")
-        jobs += [script("scripts/test/test-package.sh"), script("scripts/test/test-demo.sh")]
+        jobs += [script("scripts/test/test-demo.sh")]
         jobs += build.suites(f"{INTEGRATION}|{BINARIES}|{EXAMPLES}", skip=[SOAK])
         jobs += [script("scripts/lint/check-tail-calls.sh", ".build-release/release/stellar", ".build-release/release/sctl")]
         runner.stage("integration tests on release binaries", jobs, INTEGRATION_WORKERS)
@@ -182,6 +184,7 @@ def long(runner):
         os.environ["STELLAR_PROGRAMS"] = str(Path("bin").resolve())
         path = f"{newest}/usr/bin:{os.environ['PATH']}"
         jobs = build.suites(SOAK_NEWEST, label=" with the newest programs", STELLAR_NEWEST=newest, PATH=path)
+        jobs += [script("scripts/test/test-package.sh")]
         runner.stage("long tests on release binaries", jobs + build.suites(SOAK), INTEGRATION_WORKERS)
 
 
