@@ -155,11 +155,14 @@ struct AppRecordsTests {
         let own = desired("1") { $0.resources.memory = 600 << 20 }
         var other = own
         other.app.name = "other"
-        func warnings(_ apps: [DesiredApp]) -> [String] {
-            own.overcommitWarnings(among: apps) { _ in NodeCapacity(platform: "", cpuMillis: 1000, memory: 1 << 30) }
+        func warnings(_ apps: [DesiredApp], since previous: DesiredApp? = nil) -> [String] {
+            own.overcommitWarnings(since: previous, among: apps) { _ in
+                NodeCapacity(platform: "", cpuMillis: 1000, memory: 1 << 30)
+            }
         }
         #expect(warnings([own]).isEmpty)
         #expect(warnings([own, other]).count == 1)
+        #expect(warnings([own, other], since: own).isEmpty)
         other.app.services[0].job = JobPolicy()
         #expect(warnings([own, other]).isEmpty)
     }

@@ -120,7 +120,7 @@ public struct PlacementError: Error, Sendable, Hashable, CustomStringConvertible
         if let memory = service.reservations.memory { needs.append("\(HumanSize.format(memory)) of unreserved memory") }
         let available = nodes.map { node in
             let has = load[node.id] ?? NodeLoad()
-            var parts = ["\(replicas[node.id] ?? 0) replicas"]
+            var parts = ["\(replicas[node.id] ?? 0) replicas of \(service.name)"]
             if let taken = ports[node.id] { parts.append("\(taken.service) uses \(taken.port)") }
             if let capacity = node.capacity {
                 let free = capacity.memory - min(has.memory, capacity.memory)

@@ -93,7 +93,7 @@ import Testing
             Issue.record("it was placed")
         } catch {
             #expect(error.errors.map(\.reason) == [.noRoom(ContainerID(app: "x", service: "s", replica: 3))])
-            for value in ["x.s.3", "1.1 GB", "large (2 replicas, 0 B of 4.3 GB"] {
+            for value in ["x.s.3", "1.1 GB", "large (2 replicas of s, 0 B of 4.3 GB"] {
                 #expect(error.description.contains(value), "\(error)")
             }
         }

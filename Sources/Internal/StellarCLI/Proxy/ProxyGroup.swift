@@ -88,7 +88,7 @@ struct ProxyCerts: Verb {
         render(certificates) { Self.table(certificates, now: Int64(time(nil))) }
         if certificates.contains(where: { !$0.hasExpiresAt && $0.problem.isEmpty }) {
             console.note(
-                "Another node may be ordering a missing certificate. To see its errors: sctl cluster health"
+                "A missing certificate may still be on order. To see the errors of all nodes: sctl cluster health"
             )
         }
     }

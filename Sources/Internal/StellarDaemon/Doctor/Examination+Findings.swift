@@ -105,7 +105,7 @@ extension Examination {
         space.map { place in
             let text = "\(place.path) has \(place.bytes >> 20) MiB free"
             return place.bytes < Self.littleSpace
-                ? .warning(text, "free some space, for example with: sctl images prune") : .ok(text)
+                ? .warning(text, "find what uses the disk: sctl cluster health --disk") : .ok(text)
         }
     }
 

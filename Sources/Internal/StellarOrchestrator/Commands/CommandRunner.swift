@@ -257,7 +257,7 @@ package struct CommandRunner: Sendable {
     ) async throws -> (write: AppVersion.Write?, started: Started?) {
         try await pending.publishing(record) {
             let (previous, desired, records) = try await scheduleAndCommit(record, progress)
-            let overcommit = desired.rolledOut.overcommitWarnings(among: Array(cache.apps.values)) {
+            let overcommit = desired.rolledOut.overcommitWarnings(since: previous, among: Array(cache.apps.values)) {
                 context.store.capacity(of: $0)
             }
             for warning in record.command.warnings(given: desired) + overcommit {

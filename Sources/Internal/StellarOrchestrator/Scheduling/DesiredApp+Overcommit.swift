@@ -3,9 +3,15 @@ import StellarState
 
 extension DesiredApp {
     /// A warning for each node on which this app has memory limits, if the limits of all apps exceed the node's memory.
-    func overcommitWarnings(among apps: [DesiredApp], capacity: (String) -> NodeCapacity?) -> [String] {
+    /// A command that does not raise the app's limits gets no warning.
+    func overcommitWarnings(
+        since previous: DesiredApp?,
+        among apps: [DesiredApp],
+        capacity: (String) -> NodeCapacity?
+    ) -> [String] {
         let own = memoryLimits
-        guard !own.isEmpty else { return [] }
+        func total(_ limits: [(node: String, bytes: UInt64)]) -> Double { limits.reduce(0) { $0 + Double($1.bytes) } }
+        guard total(own) > total(previous?.memoryLimits ?? []) else { return [] }
         let all = own + apps.filter { $0.app.name != app.name }.flatMap { $0.memoryLimits }
         let sums = [String: UInt64](all.map { ($0.node, $0.bytes) }) { sum, bytes in sum + min(bytes, UInt64.max - sum)
         }

@@ -235,8 +235,6 @@ extension PlacementInput {
             switch error.reason {
             case .noNodes where !reasons.isEmpty:
                 return "\(error): " + reasons.values.sorted().joined(separator: "; ")
-            case .noRoom:
-                return "\(error). The replica counts are for \(error.app).\(error.service) only"
             default:
                 return error.description
             }

@@ -180,7 +180,9 @@ package final class Connection {
         if code == Self.sharedMemorySizeFailed { return failure(SQLITE_FULL, sql) }
         switch code & 0xff {
         case SQLITE_CORRUPT, SQLITE_NOTADB: return StorageError(.corrupt, reason)
-        case SQLITE_FULL: return StorageError(.full, "cannot write \(path): no space left on the disk; free some space")
+        case SQLITE_FULL:
+            let advice = "to see what uses it: sctl cluster health --disk"
+            return StorageError(.full, "cannot write \(path): no space left on the disk; \(advice)")
         default: return StorageError(.statement, "\(path): \(reason), in: \(sql)")
         }
     }
