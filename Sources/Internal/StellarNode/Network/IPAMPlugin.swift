@@ -16,8 +16,8 @@ import SwiftProtobuf
 package enum IPAMPlugin {
     /// The input size limit. A real network configuration is about 1 KB at most.
     private static let maximumInputBytes = 1 << 20
-    /// The timeout for each call. The daemon normally responds in milliseconds.
-    private static let deadline = Duration.seconds(5)
+    /// The timeout for each call. It is long, so that on a busy node the caller's own limit (`CNITimeout`) decides.
+    private static let deadline = Duration.seconds(120)
 
     private static func standardInput() throws -> [UInt8] {
         do {

@@ -148,6 +148,8 @@ package actor IPAllocator {
             )
         }
         if !ids.isEmpty { try await waitForSubnet?() }
+        // The IPAM plugin asks for an address that is already allocated, and must not wait for other containers' writes.
+        if alongside == nil, ids.count == 1, let address = pool?.address(of: ids[0]) { return [ids[0]: address] }
         return try await lock.withLock { try await self.allocateLocked(ids, alongside: alongside) }
     }
 
