@@ -42,7 +42,7 @@ NEWEST = INTEGRATION + r"(NewestPrograms|Compatibility|Docker\w+)Tests/|\.(Proxy
 SOAK = (
     INTEGRATION + r"(\w*Fault|HealingOnNodes|Recipe|Shop|Tutorial|ProxyProtocol|ManyCommands|Outage|Crash|StreamInterruption|WordPress"
     r"|CertificateOrder|Database|Lab|Monitoring|RoundTrip)Tests/|"
-    + SIMULATIONS + r"(DaemonSeed|DeployRule|Script|\w*Scenario)Tests/"
+    + SIMULATIONS + r"(DaemonSeed|DeployRule|\w*Scenario)Tests/"
 )
 # Only `long` repeats these with the newest programs.
 SOAK_NEWEST = INTEGRATION + r"(Proxy\w*|CertificateOrder|BuiltCode)Tests/"
@@ -160,8 +160,7 @@ def everything(runner):
         # The release build often uses only one core. Fill the other with checks that do not depend on timing.
         others = build.suites(SIMULATIONS, skip=[BINARIES, SOAK])
         others += [script("scripts/test/test-checks.sh"), script("scripts/test/test-embedding.sh"), script("scripts/generate/docs.sh")]
-        release = script("scripts/build/release.sh stellar sctl", minutes=45)
-        runner.stage("release build and simulations", [release] + low_priority(others), workers=2)
+        runner.stage("release build and simulations", [script("scripts/build/release.sh", minutes=45)] + low_priority(others), workers=2)
 
         os.environ["STELLAR_PROGRAMS"] = str(Path("bin").resolve())
         jobs = [script("scripts/test/test-servers.sh readme")]
