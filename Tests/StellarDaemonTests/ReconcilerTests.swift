@@ -41,6 +41,23 @@ struct ReconcilerTests {
         }
     }
 
+    @Test func replicaIsDrainedEvenBeforeARestartedDaemonHasInspectedIt() async throws {
+        try await FakeNode.with { node in
+            try await node.run { daemon in
+                try await daemon.apps.create(app) { _ in }
+                _ = try await daemon.reconciler.writeStatus()
+            }
+            // This daemon's control plane never runs, so it inspects nothing.
+            let peers = FakePeers(remote: { _ in NoNode() }, members: { [] }, isWaiting: { false })
+            let own = Node(id: FakeNode.id, address: "127.0.0.1:9000")
+            let daemon = try await SimulatedDaemon(own, on: node.host, database: node.database, peers: peers)
+            let id = ContainerID(app: "demo", service: "web", replica: 1)
+            daemon.reconciler.announceKnown()
+            await daemon.reconciler.send(id) { $0.apply(nil) + $0.requestRemoval() }
+            #expect(await daemon.reconciler.machines[id]?.withdrawn != nil)
+        }
+    }
+
     @Test func redeployingUnchangedAppIsANoOp() async throws {
         try await FakeNode.with { node in
             try await node.run { daemon in

@@ -66,10 +66,11 @@ extension Reconciler {
             case .check(let number, let check, let address, let moment):
                 plan(PlannedCheck(id: id, number: number, check: check, address: address), at: moment)
             case .withdraw:
-                // Remember the endpoint, so that its requests can be drained before the process is stopped.
-                if machines[id]?.hasProcess == true {
-                    machines[id]?.withdrawn = directory.replica(id, on: node.id)
-                }
+                // Remember the endpoint, so that its requests can be drained before the process is stopped. Just after a
+                // daemon restart, a replica gets traffic although its state machine does not know its process yet.
+                let replica = directory.replica(id, on: node.id)
+                let isAlive = replica.flatMap { runner.processes.sample($0.pid) }?.hasEnded == false
+                if isAlive || machines[id]?.hasProcess == true { machines[id]?.withdrawn = replica }
                 directory.set(id, on: node.id, nil)
             case .startTimer(let timer, let moment):
                 queue.submit { [weak self, clock] in
