@@ -134,7 +134,7 @@ services:
 volumes: {data: {}}
 END
     sctl deploy --file greedy.yaml
-    has 'No space left' sctl exec greedy.main -- sh -c 'head -c 900M /dev/zero 2>&1 > /t/file; rm /t/file'
+    has 'No space left' sctl exec greedy.main -- sh -c 'dd if=/dev/zero of=/t/file bs=1M count=900; rm /t/file'
     sctl exec greedy.main -- dd if=/dev/zero of=/large/file bs=1M count=900 || true
     eventually has 'was killed' sctl events greedy
     signs Grace
