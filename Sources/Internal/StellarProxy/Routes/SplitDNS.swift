@@ -9,11 +9,11 @@ import StellarState
 /// certificate or a public DNS record proves that the name leads to this cluster. A user's certificate does not, so it counts
 /// only for its own app. A certificate outlives a move of its domain, so public DNS can overrule it.
 struct SplitDNS {
-    /// Where a name's public DNS records point.
+    /// The result of looking up a host name in public DNS.
     enum Destination {
-        /// A router in front of a node.
+        /// The name resolves to a router in front of a node.
         case router
-        /// Certainly not this cluster.
+        /// The name resolves only to addresses outside this cluster.
         case elsewhere
     }
 
