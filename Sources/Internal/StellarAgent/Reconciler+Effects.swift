@@ -69,7 +69,7 @@ extension Reconciler {
                 // Remember the endpoint, so that its requests can be drained before the process is stopped. Just after a
                 // daemon restart, a replica gets traffic although its state machine does not know its process yet.
                 let replica = directory.replica(id, on: node.id)
-                let isAlive = replica.flatMap { runner.processes.sample($0.pid) }?.hasEnded == false
+                let isAlive = replica.map { runner.processes.isAlive($0.pid) } ?? false
                 if isAlive || machines[id]?.hasProcess == true { machines[id]?.withdrawn = replica }
                 directory.set(id, on: node.id, nil)
             case .startTimer(let timer, let moment):
@@ -78,7 +78,7 @@ extension Reconciler {
                     await self?.send(id) { $0.timerFired(timer, now: SlotTime(clock)) }
                 }
             case .probe(let pid, let ending):
-                if let sample = runner.processes.sample(pid), !sample.hasEnded { break }
+                if runner.processes.isAlive(pid) { break }
                 send(id) { $0.processEnded(pid: pid, ending, now: now) }
             case .report(let tokens, let line): watchers.report(tokens, line)
             case .resolve(let tokens, let failure): watchers.resolve(tokens, failure)

@@ -65,8 +65,7 @@ extension Reconciler {
     /// before containerd has been inspected.
     package nonisolated func announceKnown() {
         for row in store.rows(in: Tables.replicas, under: node.id) {
-            guard let process = Int32(exactly: row.value.pid), process > 0,
-                let sample = runner.processes.sample(row.value.pid), !sample.hasEnded
+            guard let process = Int32(exactly: row.value.pid), process > 0, runner.processes.isAlive(row.value.pid)
             else { continue }
             directory.set(row.key.child, on: node.id, row.value.replica)
         }

@@ -52,3 +52,8 @@ package struct ProcessSample: Sendable, Hashable {
         self.delay = delay
     }
 }
+
+extension ProcessPort {
+    /// Whether the process exists and has not exited.
+    func isAlive(_ pid: UInt32) -> Bool { sample(pid)?.hasEnded == false }
+}

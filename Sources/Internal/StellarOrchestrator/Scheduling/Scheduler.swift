@@ -232,12 +232,8 @@ extension PlacementInput {
     /// The messages of `failure`, with the details that a user needs to act on them.
     func explain(_ failure: PlacementErrors) -> String {
         let lines = failure.errors.map { error -> String in
-            switch error.reason {
-            case .noNodes where !reasons.isEmpty:
-                return "\(error): " + reasons.values.sorted().joined(separator: "; ")
-            default:
-                return error.description
-            }
+            guard case .noNodes = error.reason, !reasons.isEmpty else { return error.description }
+            return "\(error): " + reasons.values.sorted().joined(separator: "; ")
         }
         return lines.joined(separator: "\n")
     }
