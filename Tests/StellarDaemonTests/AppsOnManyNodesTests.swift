@@ -78,8 +78,10 @@ struct AppsOnManyNodesTests {
     @Test(arguments: [false, true])
     func anAppThatOnlyADeadNodeKnowsIsNotFound(_ isSeen: Bool) async throws {
         try await FakeNodes.with { nodes in
+            for name in ["n2", "n3"] { nodes.takeDown(name) }
             try await nodes["n1"].apps.create(.sample("demo", [.sample("web", image: Self.image)])) { _ in }
             nodes.takeDown("n1", isSeen: isSeen)
+            for name in ["n2", "n3"] { nodes.bringBack(name) }
             let error = await #expect(throws: AppError.self) {
                 try await nodes["n3"].apps.scale("demo", to: 2) { _ in }
             }

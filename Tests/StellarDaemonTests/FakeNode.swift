@@ -69,6 +69,8 @@ struct NoNode: AppNode {
 
     func records(of app: String, newerThan known: AppVersion?) async -> AppRecords? { nil }
 
+    func store(_ records: AppRecords) throws { throw Called() }
+
     func resolve(_ image: String, _ policy: PullPolicy?) async throws -> ResolvedImage { throw Called() }
 
     func prepare(_ images: [Slot], _ progress: @escaping ProgressHandler) async throws -> AppOutcome { throw Called() }

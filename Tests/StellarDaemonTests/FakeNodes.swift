@@ -42,6 +42,12 @@ final class FakeNodes: Sendable {
         var dead: Set<String> = []
         var labels: [String: Labels] = [:]
         var calls: [String] = []
+        /// The nodes that were asked for an app's records, or to store them.
+        var witnesses: Set<String> = []
+        /// The nodes that never respond to those calls.
+        var hanging: Set<String> = []
+        /// The nodes that have been alive for a long time. The others have just joined.
+        var settled: Set<String> = []
         /// Runs before each call between nodes; may throw, or take a node down.
         var tamper: (@Sendable (_ call: String, _ node: String) async throws -> Void)?
     }
@@ -155,9 +161,9 @@ final class FakeNodes: Sendable {
     }
 
     private func views(of own: String) -> [NodeView] {
-        let (dead, labels) = state.withLock { ($0.dead, $0.labels) }
+        let (dead, labels, settled) = state.withLock { ($0.dead, $0.labels, $0.settled) }
         let members = names.map { name in
-            ClusterMember(
+            var member = ClusterMember(
                 name: name,
                 address: "\(name):7946",
                 metadata: (try? NodeAnnouncement(address: "\(name):9000", labels: labels[name] ?? [:]).metadata().bytes)
@@ -166,6 +172,8 @@ final class FakeNodes: Sendable {
                 lastSeen: dead.contains(name) ? .seconds(120) : .zero,
                 isSelf: name == own
             )
+            if settled.contains(name) { member.stateAge = NodeView.syncTime }
+            return member
         }
         return NodeView.all(members, own: Node(id: own, address: "\(own):9000", labels: labels[own] ?? [:]))
     }
@@ -212,6 +220,7 @@ final class FakeNodes: Sendable {
         state.withLock { state in
             state.down.remove(name)
             state.dead.remove(name)
+            state.settled.remove(name)
         }
         reportNodeChange()
     }
@@ -238,6 +247,12 @@ final class FakeNodes: Sendable {
         }
     }
 
+    fileprivate func witness(_ node: String) async throws -> LocalNode {
+        state.withLock { _ = $0.witnesses.insert(node) }
+        while state.withLock({ $0.hanging.contains(node) }) { try await Task.sleep(for: .milliseconds(20)) }
+        return try local(node)
+    }
+
     /// - Throws: if the node is down.
     fileprivate func local(_ node: String) throws -> LocalNode {
         guard state.withLock({ !$0.down.contains(node) }) else {
@@ -253,9 +268,11 @@ final class FakeNodes: Sendable {
 
         func responds() -> Bool { true }
 
-        func records(of app: String, newerThan known: AppVersion?) async -> AppRecords? {
-            try? nodes.local(name).records(of: app, newerThan: known)
+        func records(of app: String, newerThan known: AppVersion?) async throws -> AppRecords? {
+            try await nodes.witness(name).records(of: app, newerThan: known)
         }
+
+        func store(_ records: AppRecords) async throws { try await nodes.witness(name).store(records) }
 
         func resolve(_ image: String, _ policy: PullPolicy?) async throws -> ResolvedImage {
             try await nodes.reach("resolve", name).resolve(image, policy)

@@ -26,7 +26,7 @@ struct FakePeers: OrchestratorEnvironment, ClusterPort, LeasePort {
     func firstConflict(with ports: [PublishedPort], on nodes: Set<String>?) -> PortConflict? { nil }
     func findHostPaths(_ paths: [String]) -> [String: HostPathContents] { [:] }
     func httpStatus(of endpoint: Endpoint, at address: IPv4Address, within timeout: Duration) -> Int? { 200 }
-    func confirmRoutes(of desired: DesiredApp, includingStoppedDaemons: Bool) -> [String: StellarError] { [:] }
+    func confirmRoutes(of desired: DesiredApp, on nodes: [NodeView]) -> [String: StellarError] { [:] }
     func canConnect(to port: UInt16, at address: IPv4Address, within timeout: Duration) -> Bool { true }
     func checkURLs(of desired: DesiredApp) -> [URLReport] { [] }
     func drain(_ id: ContainerID, replica: Replica) {}

@@ -96,7 +96,7 @@ final class ClusterSimulation: @unchecked Sendable {  // why: one thread runs a 
         let machine = gossip.nodes[index].machine
         let now = GossipTime(nanoseconds: gossip.localTime(index))
         let members = machine.members.map { member in
-            ClusterMember(
+            var view = ClusterMember(
                 name: member.name,
                 address: "\(member.endpoint)",
                 metadata: member.metadata,
@@ -104,6 +104,8 @@ final class ClusterSimulation: @unchecked Sendable {  // why: one thread runs a 
                 lastSeen: member.isPresent ? .zero : now - member.lastSeen,
                 isSelf: member.name == machine.own.name
             )
+            view.stateAge = now - member.since
+            return view
         }
         return NodeView.all(members, own: node(index))
     }

@@ -130,10 +130,14 @@ struct SimulatedRemoteNode: AppNode {
         (try? await cluster.call(index, from: life, limit: PeerTimeout.quick) { $0.node.responds() }) ?? false
     }
 
-    func records(of app: String, newerThan known: AppVersion?) async -> AppRecords? {
-        try? await cluster.call(index, from: life, limit: PeerTimeout.quick) {
+    func records(of app: String, newerThan known: AppVersion?) async throws -> AppRecords? {
+        try await cluster.call(index, from: life, limit: PeerTimeout.quick) {
             $0.node.records(of: app, newerThan: known)
         }
+    }
+
+    func store(_ records: AppRecords) async throws {
+        try await cluster.call(index, from: life, limit: PeerTimeout.quick) { try await $0.node.store(records) }
     }
 
     func resolve(_ image: String, _ policy: PullPolicy?) async throws -> ResolvedImage {

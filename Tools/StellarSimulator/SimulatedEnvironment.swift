@@ -75,8 +75,8 @@ extension SimulatedEnvironment: OrchestratorEnvironment {
     }
 
     /// There is no firewall to update, so a node confirms by responding.
-    func confirmRoutes(of desired: DesiredApp, includingStoppedDaemons: Bool) async -> [String: StellarError] {
-        let peers = nodes().filter(\.isReachable)
+    func confirmRoutes(of desired: DesiredApp, on nodes: [NodeView]) async -> [String: StellarError] {
+        let peers = nodes.filter(\.isReachable)
         let silent = Set(peers.map(\.id)).subtracting(await responding(peers, limit: PeerTimeout.quick))
         return Dictionary(uniqueKeysWithValues: silent.map { ($0, StellarError(.unavailable, "no response")) })
     }

@@ -16,6 +16,10 @@ package struct LocalNode: LocalAppNode {
         return records
     }
 
+    package func store(_ records: AppRecords) async throws {
+        if reconciler.store.records(of: records.app) != records { try await reconciler.store.take(records.entries) }
+    }
+
     package func resolve(_ image: String, _ policy: PullPolicy?) async throws -> ResolvedImage {
         let runtime = reconciler.runner.runtime
         if policy == .missing || policy == .never, let digest = try await runtime.localDigest(image) {
@@ -72,9 +76,7 @@ package struct LocalNode: LocalAppNode {
     ) async throws -> AppOutcome {
         try await reconciler.queue.perform {
             try await reconciler.holding(records.app) {
-                if reconciler.store.records(of: records.app) != records {
-                    try await reconciler.store.take(records.entries)
-                }
+                try await store(records)
                 try await reconciler.recover()
                 return try await reconcile(records, occasion, progress)
             }

@@ -7,25 +7,6 @@ import StellarStore
 struct Dispatcher {
     let context: OrchestratorContext
 
-    /// Fetches an app's records from the reachable nodes, so that a command builds on every command that finished before it.
-    func catchUp(_ app: String) async {
-        await context.agent.waitForInitialSync()
-        context.cache.refresh(app)
-        let known = context.cache.current.versions[app]
-        let peers = await context.nodes().filter(\.isReachable)
-        let entries = await withTaskGroup(of: [StoreEntry].self) { group in
-            for peer in peers {
-                group.addTask { await context.agent(of: peer).records(of: app, newerThan: known)?.entries ?? [] }
-            }
-            return await group.reduce(into: Set<StoreEntry>()) { $0.formUnion($1) }
-        }
-        guard !entries.isEmpty else { return }
-        // Merge the fetched records into the local store. Errors are ignored, because an entry that the store rejects here
-        // would also be rejected when it arrives by gossip.
-        try? await context.store.take(entries.sorted { ($0.stamp, $0.origin) > ($1.stamp, $1.origin) })
-        context.cache.refresh(app)
-    }
-
     /// Sends an app's records to `nodes`, and waits until each node has applied its steps of `plan` or has failed.
     func apply(
         _ records: AppRecords,

@@ -71,11 +71,10 @@ package protocol OrchestratorEnvironment: NodeDirectory {
     func httpStatus(of endpoint: Endpoint, at address: IPv4Address, within timeout: Duration) async -> Int?
     /// Whether a replica accepts a TCP connection.
     func canConnect(to port: UInt16, at address: IPv4Address, within timeout: Duration) async -> Bool
-    /// Makes all nodes route to the app's current replicas.
+    /// Makes nodes route to the app's current replicas.
     ///
-    /// - Parameter includingStoppedDaemons: whether to count machines that are up while their daemon restarts.
-    /// - Returns: the error of each node that did not confirm.
-    func confirmRoutes(of desired: DesiredApp, includingStoppedDaemons: Bool) async -> [String: StellarError]
+    /// - Returns: the error of each node that did not confirm. A node that is unavailable has one only if its machine is up.
+    func confirmRoutes(of desired: DesiredApp, on nodes: [NodeView]) async -> [String: StellarError]
     /// Requests the app's URLs through this node's proxy.
     func checkURLs(of desired: DesiredApp) async -> [URLReport]
 }
@@ -130,6 +129,7 @@ package struct OrchestratorContext: Sendable {
     package var store: any StorePort { cache.store }
     var scheduler: Scheduler { Scheduler(context: self) }
     var dispatcher: Dispatcher { Dispatcher(context: self) }
+    var witnesses: Witnesses { Witnesses(context: self) }
     var writer: AppWriter { AppWriter(context: self) }
 
     package func nodes() async -> [NodeView] { await environment.nodes() }
@@ -150,7 +150,7 @@ package struct OrchestratorContext: Sendable {
         }
     }
 
-    /// Takes the per-app lock, fetches the app's latest records from the other nodes, and runs `body`. `body` continues even
+    /// Takes the per-app lock, fetches the app's latest records from its witnesses, and runs `body`. `body` continues even
     /// if the calling task is cancelled.
     ///
     /// - Throws: ``AppError``.
@@ -162,7 +162,7 @@ package struct OrchestratorContext: Sendable {
             return try await jobs.perform {
                 try await locks.withUncancelledLock(app) {
                     try await agent.holding(app) {
-                        await dispatcher.catchUp(app)
+                        await witnesses.catchUp(app)
                         return try await body()
                     }
                 }

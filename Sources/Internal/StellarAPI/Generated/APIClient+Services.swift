@@ -726,6 +726,11 @@ extension APIClient {
             try await client.call(StellarMethods.PeerApps.newest, request)
         }
 
+        /// Stores an app's records, without waiting for its replicas.
+        package func store(_ request: PeerAppApplyRequest) async throws {
+            try await client.send(StellarMethods.PeerApps.store, request)
+        }
+
         /// Returns the digest that the called node would run for an image. Changes nothing.
         package func resolve(_ request: PeerAppResolveRequest) async throws -> PeerAppResolveResponse {
             try await client.call(StellarMethods.PeerApps.resolve, request)

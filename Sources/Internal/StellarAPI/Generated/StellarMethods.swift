@@ -208,6 +208,7 @@ public enum StellarMethods {
         package static let packageName = "io.stellar.peer.v1"
         package static let serviceName = "io.stellar.peer.v1.Apps"
         package static let newest = RPCMethod(serviceName, "Newest")
+        package static let store = RPCMethod(serviceName, "Store")
         package static let resolve = RPCMethod(serviceName, "Resolve")
         package static let prepare = RPCMethod(serviceName, "Prepare")
         package static let apply = RPCMethod(serviceName, "Apply")

@@ -29,6 +29,9 @@ struct PeerAppsService: Sendable {
                     )
                     return PeerAppNewestResponse.with { $0.records = records?.messages ?? [] }
                 },
+                .unary(StellarMethods.PeerApps.store) { (request: PeerAppApplyRequest, _) in
+                    try await node.store(Self.records(in: request))
+                },
                 .unary(StellarMethods.PeerApps.resolve) { (request: PeerAppResolveRequest, _) in
                     let found = try await node.resolve(request.image, PullPolicy(rawValue: request.pullPolicy))
                     return PeerAppResolveResponse.with { ($0.digest, $0.note) = (found.digest, found.note ?? "") }
@@ -39,9 +42,7 @@ struct PeerAppsService: Sendable {
                 },
                 .serverStreaming(StellarMethods.PeerApps.apply) {
                     (request: PeerAppApplyRequest, writer: RPCResponseWriter<PeerAppEvent>, _) in
-                    guard let records = AppRecords(request.records) else {
-                        throw RPCError(.invalidArgument, "invalid request: the first record must be an app version")
-                    }
+                    let records = try Self.records(in: request)
                     func apply() async throws {
                         try await respond(writer) {
                             try await node.apply(records, request.requested ? .requested : .noticed, $0).message
@@ -60,6 +61,13 @@ struct PeerAppsService: Sendable {
                 },
             ]
         )
+    }
+
+    private static func records(in request: PeerAppApplyRequest) throws -> AppRecords {
+        guard let records = AppRecords(request.records) else {
+            throw RPCError(.invalidArgument, "invalid request: the first record must be an app version")
+        }
+        return records
     }
 
     private static func id(_ text: String) throws -> ContainerID {

@@ -50,13 +50,11 @@ struct ClusterEnvironment: OrchestratorEnvironment {
         (try? await ProxyTarget(address: address, port: port).connect(within: timeout)) != nil
     }
 
-    func confirmRoutes(of desired: DesiredApp, includingStoppedDaemons: Bool) async -> [String: StellarError] {
-        let down = await cluster.nodes().filter {
-            includingStoppedDaemons && !$0.isAvailable && $0.lastSeen < NodeView.leaveGrace
-        }
-        var errors = await routes.confirm(desired)
+    func confirmRoutes(of desired: DesiredApp, on nodes: [NodeView]) async -> [String: StellarError] {
+        var errors = await routes.confirm(desired, on: nodes.filter(\.isAvailable))
         // The proxy and the firewall of a machine keep working without its daemon.
-        for node in down where await HostPresence.probe(node.address, delay: node.distance.delay) != .noResponse {
+        for node in nodes where !node.isAvailable {
+            guard await HostPresence.probe(node.address, delay: node.distance.delay) != .noResponse else { continue }
             errors[node.id] = StellarError(.unavailable, node.standing)
         }
         return errors

@@ -20,22 +20,23 @@ struct RemoteNode: AppNode {
 
     func responds() async -> Bool { await !clients.responding([view], limit: PeerTimeout.quick).isEmpty }
 
-    func records(of app: String, newerThan known: AppVersion?) async -> AppRecords? {
+    func records(of app: String, newerThan known: AppVersion?) async throws -> AppRecords? {
         let request = PeerAppNewestRequest.with { request in
             request.app = app
             if let known { request.known = known.message }
         }
-        let found = await clients.call([view], limit: PeerTimeout.quick) { try await $0.peerApps.newest(request) }
-        guard case .success(let response)? = found.first?.result, let records = AppRecords(response.records) else {
-            return nil
-        }
-        return records.app == app ? records : nil
+        let records = AppRecords(try await call(limit: PeerTimeout.quick) { try await $0.newest(request) }.records)
+        return records?.app == app ? records : nil
+    }
+
+    func store(_ records: AppRecords) async throws {
+        let request = PeerAppApplyRequest.with { $0.records = records.messages }
+        try await call(limit: PeerTimeout.quick) { try await $0.store(request) }
     }
 
     func resolve(_ image: String, _ policy: PullPolicy?) async throws -> ResolvedImage {
         let request = PeerAppResolveRequest.with { ($0.image, $0.pullPolicy) = (image, policy?.rawValue ?? "") }
-        let found = await clients.call([view], limit: PeerTimeout.registry) { try await $0.peerApps.resolve(request) }
-        guard let response = try found.first?.result.get() else { throw CancellationError() }
+        let response = try await call(limit: PeerTimeout.registry) { try await $0.resolve(request) }
         return ResolvedImage(digest: response.digest, note: response.note.isEmpty ? nil : response.note)
     }
 
@@ -122,6 +123,15 @@ struct RemoteNode: AppNode {
             )
         }
         return outcome.entries.map(\.entry)
+    }
+
+    private func call<Response: Sendable>(
+        limit: Duration,
+        _ body: @escaping @Sendable (APIClient.PeerApps) async throws -> Response
+    ) async throws -> Response {
+        let found = await clients.call([view], limit: limit) { try await body($0.peerApps) }
+        guard let result = found.first?.result else { throw CancellationError() }
+        return try result.get()
     }
 
     private typealias Receive = @Sendable (PeerAppEvent) async throws -> Void

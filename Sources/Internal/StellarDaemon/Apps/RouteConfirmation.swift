@@ -7,7 +7,7 @@ import StellarState
 import StellarStore
 import SwiftProtobuf
 
-/// Makes a deploy wait until every reachable node routes the app's URLs, published ports and service addresses to its replicas.
+/// Makes a deploy wait until nodes route the app's URLs, published ports and service addresses to its replicas.
 ///
 /// Nodes otherwise learn of the app and its replicas by gossip, which can be slower than the user's first request.
 struct RouteConfirmation: Sendable {
@@ -18,10 +18,10 @@ struct RouteConfirmation: Sendable {
     var addresses: ServiceAddresses
     var proxy: NodeProxy
 
-    /// Sends the app's records and replica statuses to the reachable nodes, and waits for their firewalls and proxies.
+    /// Sends the app's records and replica statuses to `nodes`, and waits for their firewalls and proxies.
     ///
     /// - Returns: The error of each node that did not confirm.
-    func confirm(_ desired: DesiredApp) async -> [String: StellarError] {
+    func confirm(_ desired: DesiredApp, on nodes: [NodeView]) async -> [String: StellarError] {
         guard let records = cache.store.records(of: desired.app.name)?.messages else { return [:] }
         let statuses = desired.assignment.entries.compactMap {
             cache.store.entry(NestedKey($0.node, $0.slot), in: Tables.replicas)
@@ -33,7 +33,7 @@ struct RouteConfirmation: Sendable {
             request.records = records + statuses.dropFirst(start).prefix(room).map { PeerAppRecord($0) }
             return request
         }
-        let results = await cluster.everywhere(cluster.nodes().filter(\.isAvailable)) {
+        let results = await cluster.everywhere(nodes) {
             for request in requests { try await install(request) }
         } withClient: { client in
             for request in requests { try await client.peerApps.confirmRoutes(request) }

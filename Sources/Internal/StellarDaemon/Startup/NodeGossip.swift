@@ -280,6 +280,7 @@ extension ClusterMember {
             isSelf: member.isSelf
         )
         distance = member.distance
+        stateAge = member.stateAge
         if member.isPresent, !distance.hasSamples { distance.add(member.isSelf ? .zero : Self.assumedRoundTrip) }
     }
 }

@@ -62,43 +62,45 @@ package struct CommandRunner: Sendable {
             isRestricted: !requester.isAdmin,
             allowsEmptyVolumes: allowsEmptyVolumes
         )
-        var started: Started?
-        let write = try await rollouts.watching(command, progress) {
-            let result: (write: AppVersion.Write?, started: Started?) = try await context.withApp(command.app) {
-                try checks.checkAccess(for: command)
-                if let spec = command.spec(given: cache.apps[command.app]) {
-                    try await checks.checkCanRun(spec)
-                    try checks.checkVolumesExist(of: spec)
-                    try await VolumeCommands(context: context).inspectSeededVolumes(of: spec)
+        return try await context.witnesses.publishing(command.app) {
+            var started: Started?
+            let write = try await rollouts.watching(command, progress) {
+                let result: (write: AppVersion.Write?, started: Started?) = try await context.withApp(command.app) {
+                    try checks.checkAccess(for: command)
+                    if let spec = command.spec(given: cache.apps[command.app]) {
+                        try await checks.checkCanRun(spec)
+                        try checks.checkVolumesExist(of: spec)
+                        try await VolumeCommands(context: context).inspectSeededVolumes(of: spec)
+                    }
+                    if let spec = command.newSpec {
+                        try await AppFiles(app: spec.name, store: context.store)
+                            .save(for: spec, uploads: files, clock: context.clock)
+                    }
+                    var record = record
+                    record.command = try await SecretCommands(context: context).prepare(command, input: secrets)
+                    switch command {
+                    case .delete where isCancelled && cache.apps[command.app] == nil: return (nil, nil)
+                    case .delete: return (try await delete(command, progress), nil)
+                    case .rollout: return (try await commitWithoutScheduling(command).records.version.command, nil)
+                    default: return try await execute(record, progress)
+                    }
                 }
-                if let spec = command.newSpec {
-                    try await AppFiles(app: spec.name, store: context.store)
-                        .save(for: spec, uploads: files, clock: context.clock)
-                }
-                var record = record
-                record.command = try await SecretCommands(context: context).prepare(command, input: secrets)
-                switch command {
-                case .delete where isCancelled && cache.apps[command.app] == nil: return (nil, nil)
-                case .delete: return (try await delete(command, progress), nil)
-                case .rollout: return (try await commitWithoutScheduling(command).records.version.command, nil)
-                default: return try await execute(record, progress)
-                }
+                started = result.started
+                return result.write
             }
-            started = result.started
-            return result.write
+            // Wait without the per-app lock, so that another command can correct or delete an app that never becomes ready.
+            guard waitsUntilReady, let started else { return write }
+            var monitor = RolloutMonitor(context: context, progress: progress)
+            let failure = try await monitor.wait(
+                for: started.replicas,
+                areWatched: watchesStartup,
+                of: command.app,
+                until: started.goal,
+                after: write
+            )
+            if let failure, let error = SlotFailure.error([failure], withLog: true) { throw AppError(of: error) }
+            return write
         }
-        // Wait without the per-app lock, so that another command can correct or delete an app that never becomes ready.
-        guard waitsUntilReady, let started else { return write }
-        var monitor = RolloutMonitor(context: context, progress: progress)
-        let failure = try await monitor.wait(
-            for: started.replicas,
-            areWatched: watchesStartup,
-            of: command.app,
-            until: started.goal,
-            after: write
-        )
-        if let failure, let error = SlotFailure.error([failure], withLog: true) { throw AppError(of: error) }
-        return write
     }
 
     /// Computes the app's state before and after a command, without changing anything.
@@ -144,9 +146,9 @@ package struct CommandRunner: Sendable {
         }
     }
 
-    /// The app's state, after fetching its latest records from the other nodes.
+    /// The app's state, after fetching its latest records from its witnesses.
     package func latest(_ app: String) async -> DesiredApp? {
-        await context.dispatcher.catchUp(app)
+        await context.witnesses.catchUp(app)
         return cache.apps[app]
     }
 

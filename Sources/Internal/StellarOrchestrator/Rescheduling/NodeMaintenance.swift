@@ -96,7 +96,12 @@ package struct NodeMaintenance: Sendable {
             input.load = apps.values.load(without: app)
             let next = desired.rebalanced(input, now: context.clock.unixSeconds)
             guard next != desired else { continue }
-            if !isDryRun, try await context.writer.writePlacements(of: next, after: version) == nil { continue }
+            if !isDryRun {
+                let written = try await context.witnesses.publishing(app) {
+                    try await context.writer.writePlacements(of: next, after: version)
+                }
+                guard written != nil else { continue }
+            }
             apps[app] = next
             moved += next.movesUnderWay.keys.sorted().map { id in
                 Rebalanced(id: id, from: desired.assignment[id] ?? "", to: next.assignment[id] ?? "")

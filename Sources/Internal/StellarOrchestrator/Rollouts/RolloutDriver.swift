@@ -178,7 +178,7 @@ struct RolloutDriver {
         }
         // A node has a newer command for the app. Fetch that command, so that `dispatchLatest` sees it and ends this
         // rollout.
-        if outcome.superseded != nil { await context.dispatcher.catchUp(name) }
+        if outcome.superseded != nil { await context.witnesses.catchUp(name) }
         return outcome.failures
     }
 

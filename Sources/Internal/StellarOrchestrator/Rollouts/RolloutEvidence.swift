@@ -1,4 +1,4 @@
-package import StellarCore
+import StellarCore
 import StellarState
 
 /// Interprets what the nodes and the URLs say at the end of a change.
@@ -95,11 +95,6 @@ struct RolloutEvidence {
         warnings += urls.flatMap(\.warnings)
         return urls.map { .url($0.url, service: $0.service, status: $0.status) } + warnings.map { .warning($0) }
     }
-}
-
-extension Service {
-    /// Whether clients can reach the service through any node.
-    package var isExposed: Bool { !ports.isEmpty || endpoints.contains { $0.protocol == .http && $0.host != nil } }
 }
 
 extension DesiredApp {

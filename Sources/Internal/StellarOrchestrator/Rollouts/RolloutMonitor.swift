@@ -4,7 +4,7 @@ import StellarSystem
 
 /// Decides whether a change works. Every command that starts replicas goes through these steps:
 ///
-///     ready ─▶ answers ─▶ routed ─▶ (next batch …) ─▶ watched ─▶ confirmed by all nodes ─▶ URLs work
+///     ready ─▶ answers ─▶ routed ─▶ (next batch …) ─▶ watched ─▶ confirmed by the nodes ─▶ URLs work
 ///
 /// A step passes only on evidence, has a deadline, and keeps checking the steps before it. ``RolloutDriver`` turns the verdicts
 /// into batches and rollbacks. A change with nothing to roll back to, such as a new app, only waits for the last verdict.
@@ -15,7 +15,7 @@ struct RolloutMonitor {
         case ready
         /// Old replicas may stop.
         case nextBatch
-        /// The replicas have been watched, and all reachable nodes route to them.
+        /// The replicas have been watched, and the reachable nodes route to them.
         case routed
         /// The app's URLs work too.
         case serving
@@ -172,10 +172,10 @@ struct RolloutMonitor {
         of desired: DesiredApp,
         includingStoppedDaemons: Bool
     ) async -> [String: StellarError] {
-        let errors = await context.environment.confirmRoutes(
-            of: desired,
-            includingStoppedDaemons: includingStoppedDaemons
-        )
+        let nodes = context.cache.current.nodesRouting(to: desired, among: await context.nodes()).filter {
+            $0.isAvailable || includingStoppedDaemons && $0.lastSeen < NodeView.leaveGrace
+        }
+        let errors = await context.environment.confirmRoutes(of: desired, on: nodes)
         for node in await context.nodes().availableIDs where errors[node] == nil { routeWait.starts[node] = nil }
         return errors
     }

@@ -22,7 +22,7 @@ package struct VolumeCommands: Sendable {
     /// from the other nodes first.
     package func reports(named name: String) async throws -> [VolumeReport] {
         let app = String(name.prefix { $0 != "." })
-        await context.dispatcher.catchUp(app)
+        await context.witnesses.catchUp(app)
         let all = context.cache.volumeReports(of: app, nodes: await context.nodes())
         let named = Set(context.cache.volumes(named: name, among: all.map(\.volume)))
         let reports = all.filter { named.contains($0.volume) }
@@ -253,7 +253,7 @@ package struct VolumeCommands: Sendable {
             throw AppError(.notFound, "no matching data for \"\(name)\" in the trash (see: sctl volumes list --trash)")
         }
         try checkAccess(to: [volume])
-        await context.dispatcher.catchUp(volume.app)
+        await context.witnesses.catchUp(volume.app)
         let catalog = context.cache.volumeCatalog(of: volume.app)
         let report = VolumeReport(
             volume,
@@ -315,7 +315,7 @@ package struct VolumeCommands: Sendable {
     package func create(_ name: String, on node: String?) async throws -> Outcome {
         let volume = try Self.newName(name)
         try checkAccess(to: [volume])
-        await context.dispatcher.catchUp(volume.app)
+        await context.witnesses.catchUp(volume.app)
         try await perform(.create, [volume], on: node ?? context.node.id) { _ in }
         return Outcome(volumes: [volume], node: node ?? context.node.id)
     }
@@ -448,7 +448,7 @@ package struct VolumeCommands: Sendable {
         let request = VolumeRequest(action, volumes, known: context.cache.volumeCatalog(of: app))
         do {
             let entries = try await context.agent(of: try await availableNode(node)).perform(request, progress)
-            try? await context.store.take(entries)
+            try? await context.witnesses.publishing(app) { try await context.store.take(entries) }
             context.cache.refresh(app)
         } catch let error as NodeUnreachable {
             throw AppError(

@@ -17,7 +17,7 @@ package protocol DrainEnvironment: Sendable {
     func finishRequests(to targets: Set<ProxyTarget>, within timeout: Duration) async
 }
 
-/// Removes a replica from DNS, the proxies, the published ports and the service addresses of all nodes before it stops.
+/// Removes a replica from DNS, the proxies, the published ports and the service addresses before it stops.
 package struct ReplicaDrain: Sendable {
     private let node: String
     private let cache: LiveAppCache
@@ -66,7 +66,12 @@ package struct ReplicaDrain: Sendable {
             message.timeoutMilliseconds = UInt32(replica.drainTimeout / .milliseconds(1))
             message.addresses = targets.sorted().map(\.description)
         }
-        let peers = await respondingPeers(until: clock.now + min(Self.busyLimit, replica.drainTimeout))
+        var nodes = await environment.nodes()
+        if targets.isEmpty, !replica.isPublished {
+            let current = cache.current
+            nodes = current.apps[id.app].map { current.nodesRouting(to: $0, among: nodes) } ?? []
+        }
+        let peers = await responding(among: nodes, until: clock.now + min(Self.busyLimit, replica.drainTimeout))
         async let sent: Void = environment.send(request, to: peers, limit: replica.drainTimeout + Self.margin)
         await environment.finishRequests(to: targets, within: replica.drainTimeout)
         await sent
@@ -77,15 +82,15 @@ package struct ReplicaDrain: Sendable {
     }
 
     /// The other nodes that respond now, including those that gossip still considers down.
-    private func respondingPeers(until end: ContinuousClock.Instant) async -> [NodeView] {
-        let all = await environment.nodes()
+    private func responding(among all: [NodeView], until end: ContinuousClock.Instant) async -> [NodeView] {
+        let ids = Set(all.map(\.id))
         let doubtful = all.filter { !$0.isAvailable && !$0.address.isEmpty && $0.lastSeen < Self.recently }
         let back = await environment.responding(doubtful, limit: Self.quickLimit)
         let reachable = all.map { back.contains($0.id) ? $0.responding : $0 }.filter(\.isReachable)
         var responding = await environment.responding(reachable, limit: Self.responseLimit)
         while clock.now < end {
             let busy = await environment.nodes().filter {
-                $0.isReachable && $0.status == .alive && !responding.contains($0.id)
+                ids.contains($0.id) && $0.isReachable && $0.status == .alive && !responding.contains($0.id)
             }
             guard !busy.isEmpty, (try? await clock.sleep(for: Self.retryDelay)) != nil else { break }
             responding.formUnion(await environment.responding(busy, limit: Self.responseLimit))

@@ -55,6 +55,8 @@ package struct ClusterMember: Sendable, Hashable {
     package var conflict: String?
     package var isSelf = false
     package var distance = NodeDistance()
+    /// How long the node has been in its state.
+    package var stateAge = Duration.zero
 
     package init(
         name: String,

@@ -27,6 +27,9 @@ package struct NodeView: Sendable, Hashable {
     /// running, while a longer absence usually means that the machine was shut down.
     package static let leaveGrace = Duration.seconds(60)
 
+    /// How long a node counts as having just joined. The stores normally sync within two seconds, and retry after fifteen.
+    package static let syncTime = Duration.seconds(30)
+
     package var id: String
     /// The API address as `host:port`; empty if the node announces none.
     package var address: String
@@ -46,6 +49,8 @@ package struct NodeView: Sendable, Hashable {
     /// Whether the node announces that it cannot run containers because it cannot write to its disk.
     package var isUnfit = false
     package var distance = NodeDistance()
+    /// Whether the node joined or came back so recently that it may have records that the others lack.
+    package var hasJustJoined = false
 
     /// Explains to the user why the node is down or why a call to it failed; empty if the node is healthy.
     package var reason: String {
@@ -88,6 +93,7 @@ package struct NodeView: Sendable, Hashable {
         (lastSeen, conflict, gossipAddress) = (member.lastSeen, member.conflict, member.address)
         isSelf = member.isSelf
         distance = member.distance
+        hasJustJoined = member.state == .alive && member.stateAge < Self.syncTime
         switch member.state {
         case .alive: status = .alive
         case .suspect: status = .suspect

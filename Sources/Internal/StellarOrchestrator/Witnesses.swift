@@ -1,0 +1,98 @@
+import StellarCore
+import StellarState
+import StellarStore
+import StellarSystem
+
+/// Makes a command build on the last confirmed one, at a cost that does not depend on the size of the cluster.
+///
+/// An app's witnesses are the first three live nodes in its rendezvous order. A command reads the app's records from two of
+/// them when it starts, and writes to two before it returns, so the next command meets at least one that has them. Unreachable
+/// witnesses never fail a command. This is Dynamo's "sloppy quorum" (DeCandia et al., SOSP 2007, section 4.6).
+struct Witnesses {
+    private static let count = 3
+    /// How long to wait for the last witness once enough have responded. It has no effect unless that node is slow.
+    private static let grace = Duration.milliseconds(100)
+
+    let context: OrchestratorContext
+
+    /// Fetches an app's latest records into the local store.
+    func catchUp(_ app: String) async {
+        await context.agent.waitForInitialSync()
+        context.cache.refresh(app)
+        let known = context.cache.current.versions[app]
+        let read: @Sendable (any AppNode) async throws -> [StoreEntry] = {
+            try await $0.records(of: app, newerThan: known)?.entries ?? []
+        }
+        let nodes = await context.nodes()
+        let witnesses = Self.of(app, among: nodes)
+        // A node that was cut off may have confirmed commands that the witnesses do not have yet.
+        let returned = nodes.filter(\.hasJustJoined)
+        let majority = witnesses.count / 2 + 1
+        var (found, hasQuorum) = await call(witnesses, needing: majority, andAllOf: returned, read)
+        if !hasQuorum {
+            let asked = Set((witnesses + returned).map(\.id))
+            found += await call([], needing: 0, andAllOf: nodes.filter { !asked.contains($0.id) }, read).results
+        }
+        let entries = Set(found.joined())
+        guard !entries.isEmpty else { return }
+        // An entry that the store rejects here would also be rejected when it arrives by gossip.
+        try? await context.store.take(entries.sorted { ($0.stamp, $0.origin) > ($1.stamp, $1.origin) })
+        context.cache.refresh(app)
+    }
+
+    /// Runs a command, and then sends the app's records to its witnesses if they have changed, even if the command failed.
+    func publishing<Result>(_ app: String, _ command: () async throws -> Result) async throws -> Result {
+        let before = context.store.records(of: app)
+        do {
+            let result = try await command()
+            await publish(app, unless: before)
+            return result
+        } catch {
+            await publish(app, unless: before)
+            throw error
+        }
+    }
+
+    private func publish(_ app: String, unless known: AppRecords?) async {
+        guard let records = context.store.records(of: app), records != known else { return }
+        let witnesses = Self.of(app, among: await context.nodes())
+        _ = await call(witnesses, needing: (witnesses.count + 1) / 2) { try await $0.store(records) }
+    }
+
+    static func of(_ app: String, among nodes: [NodeView]) -> [NodeView] { Array(nodes.ranked(for: app).prefix(count)) }
+
+    /// Calls nodes in parallel, until `quorum` of the witnesses have succeeded and each of `others` has succeeded or failed.
+    /// This node counts without a call.
+    private func call<Result: Sendable>(
+        _ witnesses: [NodeView],
+        needing quorum: Int,
+        andAllOf others: [NodeView] = [],
+        _ body: @escaping @Sendable (any AppNode) async throws -> Result
+    ) async -> (results: [Result], hasQuorum: Bool) {
+        let witnessIDs = Set(witnesses.map(\.id))
+        let peers = (witnesses + others.filter { !witnessIDs.contains($0.id) }).filter(\.isReachable)
+        var awaited = Set(others.filter(\.isReachable).map(\.id))
+        var missing = quorum - witnesses.count(where: \.isSelf)
+        var results: [Result] = []
+        await withTaskGroup(of: (node: String, result: Result?)?.self) { [context] group in
+            for peer in peers { group.addTask { (peer.id, try? await body(context.agent(of: peer))) } }
+            defer { group.cancelAll() }
+            var isInGrace = false
+            for _ in peers {
+                if missing <= 0, awaited.isEmpty, !isInGrace {
+                    isInGrace = true
+                    group.addTask {
+                        try? await context.clock.sleep(for: Self.grace)
+                        return nil
+                    }
+                }
+                guard case let response?? = await group.next() else { return }
+                awaited.remove(response.node)
+                guard let result = response.result else { continue }
+                results.append(result)
+                if witnessIDs.contains(response.node) { missing -= 1 }
+            }
+        }
+        return (results, missing <= 0)
+    }
+}
