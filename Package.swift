@@ -138,7 +138,7 @@ let executables = [
     executable(
         "stellar",
         [
-            "CStellarCrash", "StellarAPI", "StellarDaemon", "StellarNet", "StellarNode", "StellarProxy",
+            "CStellarCrash", "StellarAPI", "StellarDaemon", "StellarNet", "StellarNode",
             "StellarSystem", argumentParser, logging,
         ]
     ),

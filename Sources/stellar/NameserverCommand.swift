@@ -2,11 +2,11 @@ import ArgumentParser
 import StellarDaemon
 import StellarNode
 
-/// `stellar nameserver`: the nameserver of this node's containers. The daemon starts it.
+/// `stellar nameserver`: the nameserver of this node's containers and proxy. The daemon starts it.
 struct NameserverCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "nameserver",
-        abstract: "Answer the DNS queries of this node's containers. The daemon starts this process.",
+        abstract: "Answer the DNS queries of this node's containers and proxy. The daemon starts this process.",
         shouldDisplay: false
     )
 

@@ -14,7 +14,7 @@ struct Stellar: AsyncParsableCommand {
         version: "stellar version \(StellarVersion.description)",
         subcommands: [
             Server.self, Config.self, DoctorCommand.self, HealthCommand.self, NameserverCommand.self,
-            ProxyNamesCommand.self, AppArmorCommand.self,
+            AppArmorCommand.self,
         ]
     )
 

@@ -193,10 +193,10 @@ struct ProxyProtocolTests {
                 }
             }
             #expect(upgrade.failed + upgrade.closed == 0, "\(upgrade)")
-            try await eventually("each proxy has the new nameserver alone") {
+            try await eventually("each node has the new nameserver alone") {
                 let found = try await ChildProcess.run(
                     "pgrep",
-                    ["-af", "proxy-names --directory \(cluster.directory)/"]
+                    ["-af", "nameserver --directory \(cluster.directory)/"]
                 )
                 let commands = found.output.split(separator: "\n")
                 let upgraded = BuiltProduct.path("stellar")

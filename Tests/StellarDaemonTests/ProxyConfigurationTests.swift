@@ -13,13 +13,11 @@ import Testing
 @Suite(.requires(.root, .caddy)) struct ProxyConfigurationTests {
     private static let hash = "$2a$14$2gTsdgQ0x0ZEPLjTjAgYZ.HmzBhVDIX9F3HPwnBtYyhuKrLGTpkOy"
 
-    private func withCaddy(_ body: (CaddyBinary, CaddyConfiguration, ProxyProcesses) async throws -> Void) async throws
-    {
+    private func withCaddy(_ body: (CaddyBinary, CaddyConfiguration, CaddyProcess) async throws -> Void) async throws {
         try await TemporaryDirectory.with { directory in
-            let parts = ProxyProcesses(
+            let parts = CaddyProcess(
                 stateDirectory: "\(directory)/state",
-                dataDirectory: "\(directory)/data",
-                ownProgram: ""
+                dataDirectory: "\(directory)/data"
             )
             try parts.prepare()
             let caddy = try await CaddyBinary(path: try #require(parts.caddyPath()), user: parts.user)

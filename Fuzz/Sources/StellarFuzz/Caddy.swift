@@ -6,7 +6,13 @@
 func fuzzCaddyOutput(_ input: [UInt8]) {
     _ = AccessLog.entry(from: input[...])
     var counts = RequestCounts()
-    if let request = AccessLog.summary(of: input[...]) { counts.add(status: request.status, seconds: request.seconds) }
+    var weights = RequestWeights()
+    for line in input.split(separator: UInt8(ascii: "\n")) {
+        let weight = weights.weight(of: line)
+        if let request = AccessLog.summary(of: line) {
+            counts.add(status: request.status, seconds: request.seconds, count: weight)
+        }
+    }
     _ = CaddyBinary.errorMessage(in: input)
     _ = CaddyVersion(String(decoding: input, as: UTF8.self))
 }

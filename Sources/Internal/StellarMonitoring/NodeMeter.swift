@@ -18,6 +18,7 @@ package actor NodeMeter {
     private let namespace: String
     private let clock: HostClock
     private let log: AccessLog
+    private var weights = RequestWeights()
     package nonisolated let outOfMemory: OutOfMemoryWatch
 
     /// The requests since the daemon started, by app.
@@ -55,7 +56,7 @@ package actor NodeMeter {
         var last = (slot: clock.unixSeconds / MetricHistory.sampleInterval, time: clock.now)
         var isBusy = false
         while true {
-            // Caddy rotates its log after about 25,000 requests, and a whole file must not pass between two reads.
+            // Caddy rotates its log after about 25,000 lines, and a whole file must not pass between two reads.
             let period: Int64 =
                 isBusy ? 1000 : await proxy.status == .unused ? 1000 * MetricHistory.sampleInterval : 5000
             try await clock.sleep(for: .milliseconds(period - clock.unixMilliseconds % period + 10))
@@ -74,8 +75,13 @@ package actor NodeMeter {
         let lines = log.readNewLines()
         var byHost: [String: RequestCounts] = [:]
         for line in lines {
-            guard let request = AccessLog.summary(of: line) else { continue }
-            byHost[request.host, default: RequestCounts()].add(status: request.status, seconds: request.seconds)
+            let weight = weights.weight(of: line)
+            guard weight > 0, let request = AccessLog.summary(of: line) else { continue }
+            byHost[request.host, default: RequestCounts()].add(
+                status: request.status,
+                seconds: request.seconds,
+                count: weight
+            )
         }
         let apps = agent.cache.current.apps
         for (host, counts) in byHost {

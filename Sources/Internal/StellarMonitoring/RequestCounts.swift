@@ -14,12 +14,12 @@ package struct RequestCounts: Sendable, Equatable {
     package var errors: UInt64 { classes[4] }
 
     /// - Parameter status: 0 if the client disconnected first, which counts as 4xx.
-    package mutating func add(status: Int, seconds: Double) {
-        classes[status < 100 ? 3 : min(status / 100, 5) - 1] += 1
+    package mutating func add(status: Int, seconds: Double, count: Int = 1) {
+        classes[status < 100 ? 3 : min(status / 100, 5) - 1] += UInt64(count)
         // The duration of a websocket is not a latency.
         guard status != 101 else { return }
-        buckets[Self.bounds.firstIndex { seconds <= $0 } ?? Self.bounds.count] += 1
-        self.seconds += seconds
+        buckets[Self.bounds.firstIndex { seconds <= $0 } ?? Self.bounds.count] += UInt64(count)
+        self.seconds += seconds * Double(count)
     }
 
     package mutating func add(_ other: RequestCounts) {

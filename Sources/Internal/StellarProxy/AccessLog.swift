@@ -5,8 +5,15 @@ import StellarSystem
 import SwiftProtobuf
 
 /// Reads Caddy's access log, which has one line of JSON for each request.
+///
+/// Logging costs Caddy about a fifth of its time, so it writes at most ``entriesPerSecond``. Errors have a budget of their own.
+/// It also writes a sample of all requests, from which ``RequestWeights`` estimates those that have no entry.
 package final class AccessLog {
     package static let file = "access.log"
+    static let entriesPerSecond = 500
+    static let requestsPerSample = 20
+    /// The name of a sample's first field. In an entry, the same field is named `level`.
+    static let sampleKey = "sample"
     /// Caddy rotates the file at 10 MB.
     private static let maximumBytes = 11 << 20
     /// Longer lines are skipped.
@@ -66,7 +73,7 @@ package final class AccessLog {
     /// Parses a line. Returns nil if it is not an access log entry.
     package static func entry(from line: ArraySlice<UInt8>) -> ProxyLogEntry? {
         guard let root = try? JSONReader.read(Array(line), maximumSize: maximumLineBytes),
-            let request = root["request"],
+            root[sampleKey] == nil, let request = root["request"],
             let time = duration(root["ts"])
         else { return nil }
         var entry = ProxyLogEntry()
@@ -132,5 +139,28 @@ package final class AccessLog {
     private static func duration(_ node: JSONNode?) -> Duration? {
         guard let seconds = node?.scalar.flatMap({ Double($0) }), (0..<1e11).contains(seconds) else { return nil }
         return .microseconds(Int64(seconds * 1e6))
+    }
+}
+
+/// Tells how many requests each line of the access log stands for. Pass it all lines, in order.
+///
+/// An entry is one request. A sample counts only while entries are being dropped, which shows as consecutive samples.
+package struct RequestWeights: Sendable {
+    /// Two samples can be adjacent without any dropped entry, because a reload restarts Caddy's count.
+    private static let shortestRun = 3
+    private static let samplePrefix = Array(#"{"\#(AccessLog.sampleKey)":"#.utf8)
+
+    /// The number of samples since the last entry, for errors and for other requests.
+    private var runs = (errors: 0, others: 0)
+
+    package init() {}
+
+    package mutating func weight(of line: ArraySlice<UInt8>) -> Int {
+        let isSample = line.starts(with: Self.samplePrefix)
+        let isError = line.drop { $0 != UInt8(ascii: ":") }.starts(with: #":"error""#.utf8)
+        let run = isSample ? (isError ? runs.errors : runs.others) + 1 : 0
+        if isError { runs.errors = run } else { runs.others = run }
+        guard isSample else { return 1 }
+        return AccessLog.requestsPerSample * (run < Self.shortestRun ? 0 : run == Self.shortestRun ? run : 1)
     }
 }

@@ -11,7 +11,7 @@ package import StellarSystem
 /// Supervises this node's proxy: runs Caddy while any app has an HTTP endpoint, and publishes each host's replicas to it.
 ///
 /// It coordinates four parts: the process (``CaddyState`` and ``CaddyRunner``), the routes (``RouteTable``), the certificates
-/// (``ProxyCertificates``) and draining (``ProxyRequests``). The proxy's processes keep serving while the daemon is stopped.
+/// (``ProxyCertificates``) and draining (``ProxyRequests``). Caddy keeps serving while the daemon is stopped.
 package actor NodeProxy {
     package struct Settings: Sendable {
         package var httpPort: Int
@@ -44,7 +44,7 @@ package actor NodeProxy {
         case failed(String)
     }
 
-    /// How often the proxy's processes are checked.
+    /// How often Caddy is checked.
     package static let period = Duration.seconds(2)
     /// How often to check whether Caddy is installed while no app uses the proxy.
     private static let unusedPeriod = Duration.seconds(30)
@@ -52,7 +52,7 @@ package actor NodeProxy {
     private static let lookupPeriod = Duration.seconds(60)
 
     package nonisolated let settings: Settings
-    package nonisolated let parts: ProxyProcesses
+    package nonisolated let parts: CaddyProcess
     private let cache: LiveAppCache
     private let directory: ServiceDirectory
     private let certificates: ProxyCertificates
@@ -90,7 +90,7 @@ package actor NodeProxy {
 
     package init(
         _ settings: Settings,
-        parts: ProxyProcesses,
+        parts: CaddyProcess,
         cache: LiveAppCache,
         directory: ServiceDirectory,
         certificates: SharedCertificates,
@@ -340,7 +340,7 @@ package actor NodeProxy {
     // MARK: Shared certificates
 
     private func shareCertificates() async {
-        guard !routes.routes.isEmpty, await certificates.shared.synchronize(), let caddy = parts.running(.caddy) else {
+        guard !routes.routes.isEmpty, await certificates.shared.synchronize(), let caddy = parts.running else {
             return
         }
         // Caddy reads its CA only at startup.
@@ -392,7 +392,7 @@ package actor NodeProxy {
 
     /// Terminates Caddy if it hangs or its admin socket is gone. The next pass starts a new process.
     private func endSilent() async {
-        guard state.isRunning, let caddy = parts.running(.caddy) else { return }
+        guard state.isRunning, let caddy = parts.running else { return }
         let hasAnswered = (try? await parts.admin.requests()) != nil
         switch state.checked(hasAnswered: hasAnswered, hasSocket: access(parts.adminSocket, F_OK) == 0) {
         case .terminate:
@@ -403,12 +403,12 @@ package actor NodeProxy {
         }
     }
 
-    /// Starts the proxy's processes if they are not running, and stops them when no app needs them.
+    /// Starts Caddy if it is not running, and stops it when no app needs it.
     private func keepRunning() async {
         guard !isStarting else { return }
         guard !routes.routes.isEmpty else {
             if !isStopped {
-                exiting = parts.running(.caddy) ?? exiting
+                exiting = parts.running ?? exiting
                 parts.stop()
             }
             isStopped = true
@@ -419,8 +419,7 @@ package actor NodeProxy {
         isStopped = false
         isStarting = true
         defer { isStarting = false }
-        parts.retireOutdatedNames()
-        if let caddy = parts.running(.caddy) {
+        if let caddy = parts.running {
             if let version = try? await runner.installedCaddy().version, version != parts.startedVersion {
                 await stop(caddy, reason: "it is restarting with caddy \(version)")
             }
@@ -430,12 +429,7 @@ package actor NodeProxy {
             lastCrash = clock.unixSeconds
             crashHandler?(reason)
         }
-        if state.isRunning, parts.running(.names) != nil {
-            state.backoff.running(now: clock.now)
-            // Caddy answers 503 without a nameserver, and its previous configuration may use the previous one's port.
-            if let former = parts.running(.formerNames), (try? hasConfiguration()) == true { former.signal(SIGTERM) }
-            return
-        }
+        if state.isRunning { return state.backoff.running(now: clock.now) }
         guard state.backoff.allowsStart(now: clock.now) else { return }
         do {
             try await start()
@@ -446,7 +440,7 @@ package actor NodeProxy {
 
     private func start() async throws {
         try parts.prepare()
-        let isNew = parts.running(.caddy) == nil
+        let isNew = parts.running == nil
         if isNew {
             let caddy = try await runner.installedCaddy()
             try await runner.prepareStart(after: exiting)
@@ -455,11 +449,9 @@ package actor NodeProxy {
             await certificates.plan(for: routes)
             // A file that the settings refer to may have changed since they were last validated.
             await checkAgain()
-            if parts.running(.names) == nil { try await parts.startNames(clock: clock) }
-            try parts.startCaddy(caddy, configuration: configuration(version: caddy.version, ports: parts.ports()))
+            try parts.start(caddy, configuration: configuration(version: caddy.version, ports: parts.ports()))
         } else {
             await certificates.plan(for: routes)
-            if parts.running(.names) == nil { try await parts.startNames(clock: clock) }
         }
         await adopt(try await runner.waitUntilServing(isNew: isNew))
     }

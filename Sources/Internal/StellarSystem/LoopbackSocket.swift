@@ -22,7 +22,7 @@ package enum LoopbackSocket {
         guard descriptor >= 0 else { return -errno }
         var port = port
         var result = descriptor
-        _ = PortHandover.takeOver(descriptor) {
+        _ = PortHandover.takeOver(descriptor, for: .proxyNames) {
             result = bound(descriptor, host: 1, port: &port)
             return result >= 0
         }

@@ -2,7 +2,7 @@ import CStellarLinux
 import Glibc
 import Synchronization
 
-/// Lets a new process take over a server's UDP port without losing a datagram. A process can hold one such port.
+/// Lets a new process take over a server's UDP port without losing a datagram.
 ///
 /// With `SO_REUSEPORT` (socket(7)), any process of the same user can take a port, including root in a container on the host
 /// network. So a server sets the option only while it binds, and after it has been told that its successor is starting.
@@ -10,20 +10,35 @@ package enum PortHandover {
     /// The signal that announces a successor. Its default action is to do nothing.
     package static let signal = SIGURG
 
-    private static let held = Atomic<Int32>(-1)
+    /// The servers of a process. Each holds one port.
+    package enum Server {
+        case containerNames, proxyNames
+    }
+
+    // A signal handler may neither lock nor allocate.
+    private static let containerSocket = Atomic<Int32>(-1)
+    private static let proxySocket = Atomic<Int32>(-1)
 
     /// Binds a socket, and directs all new datagrams to it. The previous server can still answer those in its queue.
     ///
     /// - Parameter bind: Binds the socket, and returns whether that succeeded.
-    package static func takeOver(_ descriptor: Int32, bind: () -> Bool) -> Bool {
+    package static func takeOver(_ descriptor: Int32, for server: Server, bind: () -> Bool) -> Bool {
         setShared(true, on: descriptor)
         guard bind() else { return false }
         // If the kernel refuses, both sockets get datagrams.
         _ = CStellar_prefer_second_socket(descriptor)
         setShared(false, on: descriptor)
-        held.store(descriptor, ordering: .relaxed)
-        Glibc.signal(signal) { _ in PortHandover.setShared(true, on: PortHandover.held.load(ordering: .relaxed)) }
+        switch server {
+        case .containerNames: containerSocket.store(descriptor, ordering: .relaxed)
+        case .proxyNames: proxySocket.store(descriptor, ordering: .relaxed)
+        }
+        Glibc.signal(signal) { _ in PortHandover.shareAll() }
         return true
+    }
+
+    private static func shareAll() {
+        setShared(true, on: containerSocket.load(ordering: .relaxed))
+        setShared(true, on: proxySocket.load(ordering: .relaxed))
     }
 
     private static func setShared(_ isShared: Bool, on descriptor: Int32) {

@@ -1,37 +1,60 @@
 import Glibc
-import StellarCore
+import NIOPosix
+package import StellarCore
 import StellarSystem
+import SystemPackage
 
-/// The proxy's nameserver. It is a stateless, single-threaded process that listens on loopback and outlives the daemon.
-package struct ProxyNamesServer: Sendable {
+/// The proxy's nameserver. It is stateless, and listens on loopback. It has its own thread, so that containers cannot delay the
+/// proxy by flooding their nameserver in the same process.
+package struct ProxyNamesServer: Sendable, Hashable, Codable {
     /// The proxy's queries are a few hundred bytes at most.
     private static let maximumBytes = 1500
 
-    private var nobody: ProxyTarget { ProxyTarget(address: ProxyNames.retryAddress, port: pages.unavailable.port) }
-
-    private let table: ProxyTable
+    private let directory: String
     private let storage: String
     private let port: UInt16
-    private let pages: ProxyNames.Pages
+    private let pagesPort: UInt16
 
     /// - Parameters:
     ///   - storage: Caddy's storage directory, which contains the pending ACME challenges.
-    ///   - port: The port to listen on at 127.0.0.1.
-    package init(table: ProxyTable, storage: String, port: UInt16, pages: ProxyNames.Pages) {
-        (self.table, self.storage, self.port, self.pages) = (table, storage, port, pages)
+    ///   - port: The UDP port to listen on at 127.0.0.1.
+    ///   - pagesPort: The port that serves Caddy's error pages.
+    package init(table: ProxyTable, storage: String, port: UInt16, pagesPort: UInt16) {
+        directory = table.directory
+        self.storage = storage
+        self.port = port
+        self.pagesPort = pagesPort
     }
 
-    /// Takes over the port from any previous server and serves forever.
+    private var table: ProxyTable { ProxyTable(directory: directory) }
+    private var nobody: ProxyTarget { ProxyTarget(address: ProxyNames.retryAddress, port: pagesPort) }
+
+    private var pages: ProxyNames.Pages {
+        ProxyNames.Pages(
+            unknown: ProxyTarget(address: IPv4Address(127, 0, 0, 1), port: pagesPort),
+            unavailable: ProxyTarget(address: IPv4Address(127, 0, 0, 2), port: pagesPort),
+            redirect: ProxyTarget(address: IPv4Address(127, 0, 0, 5), port: pagesPort)
+        )
+    }
+
+    /// Takes over the port from any previous server, and serves until the process exits.
     ///
-    /// - Parameter ready: Called once the port is bound.
-    /// - Returns: The `errno` if the port cannot be used.
-    package func run(ready: () -> Void) -> Int32 {
+    /// - Throws: `StellarError` if the port cannot be used.
+    package func start() throws(StellarError) {
         let descriptor = LoopbackSocket.takeOver(port: port)
-        guard descriptor >= 0 else { return -descriptor }
-        defer { close(descriptor) }
-        ready()
-        var buffer = [UInt8](repeating: 0, count: Self.maximumBytes)
-        while true { answer(descriptor, &buffer) }
+        guard descriptor >= 0 else {
+            let reason = Errno(rawValue: -descriptor)
+            throw StellarError(
+                .unavailable,
+                "cannot listen for the proxy's DNS queries on 127.0.0.1:\(port): \(reason)"
+            )
+        }
+        let thread = NIOThreadPool(numberOfThreads: 1)
+        thread.start()
+        thread.submit { _ in
+            var buffer = [UInt8](repeating: 0, count: Self.maximumBytes)
+            withExtendedLifetime(thread) { while true { answer(descriptor, &buffer) } }
+        }
     }
 
     /// Makes requests wait for a new replica after a host name or route loses its last one, as in a restart. The wait ends

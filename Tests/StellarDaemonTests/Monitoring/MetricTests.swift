@@ -15,6 +15,18 @@ import Testing
         #expect(AccessLog.summary(of: Array(line.utf8).dropLast(35)) == nil)
     }
 
+    /// `e` is an entry and `s` a sample. Capitals are errors.
+    @Test(arguments: [
+        ("eseeseees", 6), ("esse", 2), ("essse", 62), ("esssse", 82), ("sEsEsEs", 83), ("sSsSe", 1), ("SeSeS", 62),
+    ])
+    func samplesCountOnlyWhileEntriesAreDropped(log: String, requests: Int) {
+        var weights = RequestWeights()
+        let lines = log.map {
+            #"{"\#($0.lowercased() == "s" ? "sample" : "level")":"\#($0.isUppercase ? "error" : "info")"}"#
+        }
+        #expect(lines.map { weights.weight(of: Array($0.utf8)[...]) }.reduce(0, +) == requests)
+    }
+
     @Test func latenciesOfSeveralNodesGiveOneQuantile() throws {
         let points = [(count: 90, seconds: 0.004), (count: 10, seconds: 0.7)].map { node in
             var counts = RequestCounts()

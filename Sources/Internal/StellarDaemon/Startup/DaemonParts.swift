@@ -137,14 +137,6 @@ struct DaemonParts: Sendable {
         return addresses
     }
 
-    private static func proxyParts(_ configuration: DaemonConfiguration) -> ProxyProcesses {
-        ProxyProcesses(
-            stateDirectory: "\(configuration.stateDirectory)/proxy",
-            dataDirectory: "\(configuration.dataDirectory)/proxy",
-            ownProgram: Disk.ownProgram
-        )
-    }
-
     private static func proxy(
         _ context: DaemonContext,
         _ disk: StoreArea,
@@ -152,7 +144,7 @@ struct DaemonParts: Sendable {
         _ cluster: ClusterOperations
     ) -> NodeProxy {
         let configuration = context.configuration
-        let parts = proxyParts(configuration)
+        let parts = configuration.caddyProcess
         let proxy = NodeProxy(
             .init(
                 httpPort: configuration.proxyHTTPPort,

@@ -4,6 +4,7 @@ import StellarCore
 import StellarNet
 import StellarNode
 import StellarPeers
+import StellarProxy
 import StellarState
 import StellarSystem
 
@@ -48,8 +49,10 @@ struct NetworkArea: Sendable {
         )
         await disk.addresses.beforeAllocating { try await nodeNetwork.confirmedSubnet() }
         context.problems.register(.containers) { [network.problem].compactMap { $0 } + nameserver.problems }
-        // The nameserver outlives the daemon only if a container needs it.
-        context.resources.add { if (try? await network.attachedIDs().isEmpty) == true { await nameserver.stop() } }
+        // The nameserver outlives the daemon only if a container or the proxy needs it.
+        context.resources.add { [caddy = context.configuration.caddyProcess] in
+            if caddy.running == nil, (try? await network.attachedIDs().isEmpty) == true { await nameserver.stop() }
+        }
         context.problems.register(.node) { await nodeNetwork.problems() }
         return NetworkArea(
             network: network,
@@ -182,6 +185,21 @@ struct NetworkArea: Sendable {
             zone: disk.directory.zone,
             clock: context.clock,
             logger: context.logger("nameserver")
-        ) { NameserverSettings(subnet: $0, clients: others, domain: configuration.domain, upstreams: upstreams) }
+        ) { subnet in
+            NameserverSettings(
+                subnet: subnet,
+                clients: others,
+                domain: configuration.domain,
+                upstreams: upstreams,
+                // The proxy reports this error if an app needs it.
+                proxy: try? configuration.caddyProcess.namesServer()
+            )
+        }
+    }
+}
+
+extension DaemonConfiguration {
+    var caddyProcess: CaddyProcess {
+        CaddyProcess(stateDirectory: "\(self.stateDirectory)/proxy", dataDirectory: "\(self.dataDirectory)/proxy")
     }
 }

@@ -15,8 +15,17 @@ package struct NameserverSettings: StoredValue {
     package var domain: String
     /// The upstream servers as `host:port`; empty to use the host's resolvers.
     package var upstreams: [String]
+    /// The server for the proxy's queries; nil if no port could be chosen for it.
+    package var proxy: ProxyNamesServer?
 
-    package init(subnet: IPv4Subnet, clients: [IPv4Subnet], domain: String, upstreams: [String]) {
+    package init(
+        subnet: IPv4Subnet,
+        clients: [IPv4Subnet],
+        domain: String,
+        upstreams: [String],
+        proxy: ProxyNamesServer?
+    ) {
+        self.proxy = proxy
         self.subnet = subnet
         self.clients = clients
         self.domain = domain
@@ -59,7 +68,7 @@ struct NameserverFiles: Sendable {
     var process: DetachedProcess? { ProcFile.read(pid).flatMap { DetachedProcess($0) } }
 }
 
-/// `stellar nameserver`: the process that answers containers' DNS queries, even while the daemon is down.
+/// `stellar nameserver`: the process that answers the DNS queries of containers and the proxy, even while the daemon is down.
 package struct NameserverProcess: Sendable {
     private static let period = Duration.seconds(1)
     /// The process exits after the pid file has named another process, or none, for this many periods. The delay lets
@@ -91,8 +100,15 @@ package struct NameserverProcess: Sendable {
         async let _ = nameserver.runRetrying()
         var reported: String?
         var misses = 0
+        var pendingProxy = settings.proxy
         while misses < Self.maximumMisses {
-            let status = nameserver.problem ?? ""
+            var status = nameserver.problem ?? ""
+            do throws(StellarError) {
+                try pendingProxy?.start()
+                pendingProxy = nil
+            } catch {
+                if status.isEmpty { status = error.message }
+            }
             if status != reported, (try? Disk.replace(files.status, with: status)) != nil { reported = status }
             try await Task.sleep(for: Self.period)
             // Apply zone changes now, so that the next query has little to catch up on.

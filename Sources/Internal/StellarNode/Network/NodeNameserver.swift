@@ -21,8 +21,8 @@ package actor NodeNameserver {
     private let logger: Logger
     private let turn = AsyncLock()
 
-    /// The settings for the node's subnet, and a resolver with the same settings for ``ask(_:type:app:)``.
-    private var current: (settings: NameserverSettings, resolver: Nameserver)?
+    /// The node's subnet, and a resolver with the settings of the process for ``ask(_:type:app:)``.
+    private var current: (subnet: IPv4Subnet, resolver: Nameserver)?
     private var isZoneComplete = false
     /// Replaced processes that have yet to exit.
     private var retired: [DetachedProcess] = []
@@ -56,9 +56,8 @@ package actor NodeNameserver {
 
     /// Serves on the subnet's gateway. If that fails, ``run()`` retries.
     package func use(_ subnet: IPv4Subnet) async {
-        guard current?.settings.subnet != subnet else { return }
-        let settings = settings(subnet)
-        current = (settings, settings.nameserver(zone: zone, logger: logger))
+        guard current?.subnet != subnet else { return }
+        current = (subnet, settings(subnet).nameserver(zone: zone, logger: logger))
         await controller.attempt { try await self.check() }
     }
 
@@ -92,7 +91,7 @@ package actor NodeNameserver {
     private func checkInTurn() async throws {
         retired.removeAll { !$0.isRunning }
         guard let current else { return }
-        let json = String(decoding: current.settings.encoded, as: UTF8.self)
+        let json = String(decoding: settings(current.subnet).encoded, as: UTF8.self)
         let arguments = ["nameserver", "--directory", files.directory, "--settings", json]
         if !isRunning(with: arguments) { try await start(arguments) }
         if isZoneComplete { try zone.keepLog(at: files.zone) }

@@ -8,7 +8,7 @@ import StellarSystem
 struct ProxyCertificates: Sendable {
     let shared: SharedCertificates
     let settings: NodeProxy.Settings
-    let parts: ProxyProcesses
+    let parts: CaddyProcess
 
     func list(for routes: ProxyRoutes, unusable: [Endpoint.HTTP.Certificate: String]) -> [HostCertificate] {
         let used = HostCertificate.list(routes, unusable: unusable, in: parts.dataDirectory)

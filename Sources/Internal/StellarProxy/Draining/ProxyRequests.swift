@@ -7,7 +7,7 @@ struct ProxyRequests: Sendable {
     private static let refreshTime = Duration.milliseconds(250)
     private static let drainInterval = Duration.milliseconds(50)
 
-    let parts: ProxyProcesses
+    let parts: CaddyProcess
     let clock: HostClock
 
     /// Waits until no request to these replicas is in flight, or until the timeout. They must have left the routes.
@@ -17,7 +17,7 @@ struct ProxyRequests: Sendable {
         while clock.now < end {
             if let busy = try? await parts.admin.requests() {
                 if targets.isDisjoint(with: busy.keys) { return }
-            } else if parts.running(.caddy) == nil {
+            } else if parts.running == nil {
                 // Caddy is not running. A Caddy that is only slow to respond may still have requests in flight.
                 return
             }

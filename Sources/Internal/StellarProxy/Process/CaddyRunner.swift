@@ -10,12 +10,12 @@ actor CaddyRunner {
     private static let stopLimit = Duration.seconds(20)
 
     private let settings: NodeProxy.Settings
-    private let parts: ProxyProcesses
+    private let parts: CaddyProcess
     private let clock: HostClock
     /// The installed Caddy, and the change time of its binary when it was inspected.
     private var installed: (caddy: CaddyBinary, changed: [Int])?
 
-    init(settings: NodeProxy.Settings, parts: ProxyProcesses, clock: HostClock) {
+    init(settings: NodeProxy.Settings, parts: CaddyProcess, clock: HostClock) {
         self.settings = settings
         self.parts = parts
         self.clock = clock
@@ -37,14 +37,14 @@ actor CaddyRunner {
     }
 
     nonisolated var exitReason: String {
-        let error = CaddyBinary.errorMessage(in: parts.output(of: .caddy))
+        let error = CaddyBinary.errorMessage(in: parts.output)
         return error.isEmpty ? "caddy exited" : "caddy exited: \(error)"
     }
 
     /// - Parameter isNew: whether this daemon has started the process.
     func waitUntilServing(isNew: Bool) async throws -> DetachedProcess {
         let start = clock.now
-        while let process = parts.running(.caddy) {
+        while let process = parts.running {
             // A Caddy that an earlier daemon started may still listen on other ports.
             if await parts.admin.isConfigured(), !isNew || acceptsConnections { return process }
             guard clock.now - start < Self.startLimit else {

@@ -23,7 +23,7 @@ package struct CaddyUser: Sendable {
     /// `<StateDir>/proxy`.
     package var stateDirectory: String
 
-    package var environment: [String: String] { ["PATH": ProxyProcesses.searchPath, "HOME": "\(Self.dataPath)/home"] }
+    package var environment: [String: String] { ["PATH": CaddyProcess.searchPath, "HOME": "\(Self.dataPath)/home"] }
 
     /// Protects a Caddy of normal size when the host runs out of memory (proc(5), `oom_score_adj`). With the daemon's
     /// score, a flood of requests that inflates Caddy would get a database killed instead.

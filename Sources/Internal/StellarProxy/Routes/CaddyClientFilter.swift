@@ -15,8 +15,9 @@ struct CaddyClientFilter {
     /// Matches a single label, a name in a ``PrivateDomain``, or a private IPv4 address.
     private static let hasPrivateHost: JSONNode = {
         let domains = PrivateDomain.all.map { $0.replacing(".", with: #"\."#) }.joined(separator: "|")
-        let address = #"(10|127|192\.168|172\.(1[6-9]|2\d|3[01])|100\.(6[4-9]|[7-9]\d|1[01]\d|12[0-7]))\.[\d.]+"#
-        return .header("Host", matching: #"(?i)^([^.]+|.*\.(\#(domains))|\#(address))(:\d*)?$"#)
+        let address = #"(?:10|127|192\.168|172\.(?:1[6-9]|2\d|3[01])|100\.(?:6[4-9]|[7-9]\d|1[01]\d|12[0-7]))\.[\d.]+"#
+        // Caddy would store every capturing group of every request.
+        return .header("Host", matching: #"(?i)^(?:[^.]+|.*\.(?:\#(domains))|\#(address))(?::\d*)?$"#)
     }()
 
     /// - Parameter networks: ``Endpoint/HTTP/allowedNetworks``.

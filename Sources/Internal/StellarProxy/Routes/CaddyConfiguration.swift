@@ -7,7 +7,7 @@ import StellarState
 /// It does not list replicas: Caddy looks them up in ``ProxyNames``. Deploys, scaling and restarts therefore need no reload. Only
 /// hosts with custom settings have a route here, and one catch-all route serves all others.
 package struct CaddyConfiguration: Sendable, Hashable {
-    /// The loopback ports that the proxy's processes use among themselves.
+    /// The loopback ports between Caddy and the nameserver.
     package struct Ports: Sendable, Hashable {
         /// The nameserver's UDP port on 127.0.0.1.
         package var names: UInt16
@@ -74,22 +74,41 @@ package struct CaddyConfiguration: Sendable, Hashable {
                 ("roll_size_mb", .number(megabytes)), ("roll_keep", .number(2)),
             ])
         }
-        let accessLogger = JSONNode.texts(["http.log.access"])
-        // Request headers can contain API keys.
-        let omitted = ["request>headers", "request>tls"].map {
-            ($0, JSONNode.dictionary([("filter", .text("delete"))]))
+        func encoder(omitting fields: [String], levelKey: String = "level") -> JSONNode {
+            let omitted = fields.map { ($0, JSONNode.dictionary([("filter", .text("delete"))])) }
+            return .dictionary([
+                ("format", .text("filter")), ("fields", .dictionary(omitted)),
+                ("wrap", .dictionary([("format", .text("json")), ("level_key", .text(levelKey))])),
+            ])
         }
-        let encoder: JSONNode = .dictionary([
-            ("format", .text("filter")), ("wrap", .dictionary([("format", .text("json"))])),
-            ("fields", .dictionary(omitted)),
-        ])
-        let access: JSONNode = .dictionary([
-            ("include", accessLogger), ("encoder", encoder), ("writer", file(AccessLog.file, megabytes: 10)),
-        ])
+        let accessLogger = JSONNode.texts(["http.log.access"])
+        // Caddy logs the first entries of each interval, and then one in `thereafter`. It counts each level separately.
+        func access(_ encoder: JSONNode, first: Int, per interval: Int, thereafter: Int) -> JSONNode {
+            let sampling: JSONNode = .dictionary([
+                ("first", .number(first)), ("interval", .number(interval * 1_000_000_000)),
+                ("thereafter", .number(thereafter)),
+            ])
+            return .dictionary([
+                ("include", accessLogger), ("encoder", encoder), ("sampling", sampling),
+                ("writer", file(AccessLog.file, megabytes: 10)),
+            ])
+        }
+        // Request headers can contain API keys.
+        let sensitive = ["request>headers", "request>tls"]
+        let never = 1_000_000_000
+        let entries = access(encoder(omitting: sensitive), first: AccessLog.entriesPerSecond, per: 1, thereafter: never)
+        let samples = access(
+            encoder(omitting: sensitive + ["request>uri", "resp_headers"], levelKey: AccessLog.sampleKey),
+            first: 1,
+            per: never,
+            thereafter: AccessLog.requestsPerSample
+        )
+        // Caddy 2.6 would encode every request for this log, in case there is an error.
         let others: JSONNode = .dictionary([
-            ("level", .text("WARN")), ("exclude", accessLogger), ("writer", file(CaddyLog.file, megabytes: 5)),
+            ("level", .text("WARN")), ("exclude", accessLogger), ("encoder", encoder(omitting: ["request"])),
+            ("writer", file(CaddyLog.file, megabytes: 5)),
         ])
-        return .dictionary([("logs", .dictionary([("default", others), ("access", access)]))])
+        return .dictionary([("logs", .dictionary([("default", others), ("access", entries), ("samples", samples)]))])
     }
 
     // MARK: Certificates
@@ -221,7 +240,7 @@ package struct CaddyConfiguration: Sendable, Hashable {
     /// Removes the trailing dot from a fully qualified `Host`. If the header is still not a DNS name (it is missing, or an IPv6
     /// address), the request is answered here, because Caddy could not look it up.
     private static let normalizeHost: JSONNode = {
-        let isNotName = JSONNode.not(.header("Host", matching: #"^[\w-]+(\.[\w-]+)*(:\d*)?$"#))
+        let isNotName = JSONNode.not(.header("Host", matching: #"^[\w-]+(?:\.[\w-]+)*(?::\d*)?$"#))
         let removeDot = JSONNode.requestHeaders([JSONNode.replacement(of: #"\.(:\d*)?$"#, with: "$1", in: "Host")])
         let routes: [JSONNode] = [.route([removeDot]), .route([.subroute(CaddyPages.unknownHost)], match: isNotName)]
         return .route([.subroute(routes)], match: isNotName)

@@ -6,13 +6,13 @@ import StellarSystem
 /// Caddy gets an empty marker file for each HTTPS host name.
 struct ProxyFiles {
     let table: ProxyTable
-    private let parts: ProxyProcesses
+    private let parts: CaddyProcess
     private var backends: [String: [ProxyTarget]] = [:]
     private var secure: Set<String> = []
     /// False until the previous daemon's files have been read.
     private(set) var isCurrent = false
 
-    init(parts: ProxyProcesses) {
+    init(parts: CaddyProcess) {
         self.parts = parts
         table = parts.table
     }

@@ -14,10 +14,10 @@ struct RouteTable {
     var files: ProxyFiles
     /// The error from the last attempt to write ``files``.
     private var unwritten: String?
-    private let parts: ProxyProcesses
+    private let parts: CaddyProcess
     private let logger: Logger
 
-    init(parts: ProxyProcesses, logger: Logger) {
+    init(parts: CaddyProcess, logger: Logger) {
         self.parts = parts
         self.logger = logger
         files = ProxyFiles(parts: parts)
@@ -37,7 +37,7 @@ struct RouteTable {
     /// - Returns: false if that failed. The next pass tries again.
     mutating func write(_ new: ProxyRoutes, caddy: CaddyState) -> Bool {
         do {
-            let isLoaded = caddy.loaded.map { $0 == checked.apps } ?? (parts.running(.caddy) == nil)
+            let isLoaded = caddy.loaded.map { $0 == checked.apps } ?? (parts.running == nil)
             var replicas = new.files
             if caddy.refused != nil, let loaded = caddy.loaded {
                 // Without replicas these hosts answer 503, rather than serve pages without their password.

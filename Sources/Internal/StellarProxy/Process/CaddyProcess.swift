@@ -1,0 +1,121 @@
+import Glibc
+import StellarCore
+package import StellarNet
+import StellarState
+package import StellarSystem
+
+/// Manages Caddy's process and files. Caddy keeps running while the daemon is down, and the next daemon finds it through its
+/// pid file.
+package struct CaddyProcess: Sendable {
+    /// `<StateDir>/proxy`.
+    package var stateDirectory: String
+    /// `<DataDir>/proxy`.
+    package var dataDirectory: String
+
+    package init(stateDirectory: String, dataDirectory: String) {
+        self.stateDirectory = stateDirectory
+        self.dataDirectory = dataDirectory
+    }
+
+    static let searchPath = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
+
+    package var user: CaddyUser { CaddyUser(dataDirectory: dataDirectory, stateDirectory: stateDirectory) }
+
+    package func prepare() throws {
+        try user.prepare()
+        try Disk.makeDirectory(table.directory)
+    }
+
+    var admin: CaddyAdmin { CaddyAdmin(path: adminSocket) }
+    var adminSocket: String { "\(stateDirectory)/admin/admin.sock" }
+    package var logDirectory: String { "\(dataDirectory)/logs" }
+    package var table: ProxyTable { ProxyTable(directory: "\(stateDirectory)/hosts") }
+    package var storage: CaddyStorage { CaddyStorage(directory: "\(dataDirectory)/storage") }
+
+    /// The path of the `caddy` binary, if it is installed.
+    func caddyPath() -> String? {
+        ProgramSearch.path(of: "caddy", in: getenv("PATH").map { String(cString: $0) } ?? Self.searchPath)
+    }
+
+    /// The version of the Caddy that was started last. It differs from the installed one after a package upgrade.
+    var startedVersion: CaddyVersion? { ProcFile.read(versionFile).flatMap { CaddyVersion($0) } }
+
+    private var versionFile: String { "\(stateDirectory)/caddy.version" }
+    private var pidFile: String { "\(stateDirectory)/caddy.pid" }
+    private var outputFile: String { "\(dataDirectory)/caddy.out" }
+    var configurationFile: String { "\(stateDirectory)/caddy.json" }
+    private var portsFile: String { "\(stateDirectory)/ports" }
+
+    /// Caddy's process; nil if it is not running.
+    package var running: DetachedProcess? {
+        guard let process = DetachedProcess(ProcFile.read(pidFile) ?? ""), process.isRunning else { return nil }
+        return process
+    }
+
+    /// The server that Caddy asks for replicas. The node's nameserver process runs it.
+    package func namesServer() throws -> ProxyNamesServer {
+        let ports = try ports()
+        return ProxyNamesServer(table: table, storage: storage.directory, port: ports.names, pagesPort: ports.pages)
+    }
+
+    /// Starts Caddy as its own user.
+    ///
+    /// - Throws: `DetachedProcess.Failure`, `StellarError`.
+    func start(_ caddy: CaddyBinary, configuration: CaddyConfiguration) throws {
+        try Disk.replace(configurationFile, with: configuration.text, mode: 0o600)
+        try Disk.replace(versionFile, with: "\(caddy.version)\n")
+        var environment = user.environment
+        // Caddy has a small heap and allocates a lot for each request. With Go's default of 100 it collects garbage all the time.
+        environment["GOGC"] = getenv("GOGC").map { String(cString: $0) } ?? "200"
+        let arguments = user.shellArguments(running: [caddy.path, "run", "--config", "-"])
+        unlink(outputFile)
+        let process = try DetachedProcess.start(
+            "/bin/sh",
+            arguments,
+            environment: environment,
+            input: configurationFile,
+            log: outputFile
+        )
+        try Disk.replace(pidFile, with: process.description)
+    }
+
+    /// Stops Caddy and removes its files, except for certificates. Caddy finishes its in-flight requests first.
+    package func stop() {
+        running?.signal(SIGTERM)
+        for folder in ["hosts", "tls"] { try? Disk.removeDirectory("\(stateDirectory)/\(folder)") }
+        for file in [pidFile, configurationFile, versionFile, adminSocket] { unlink(file) }
+    }
+
+    /// The end of Caddy's standard output and error since its last start.
+    package var output: [UInt8] { (try? Disk.tail(outputFile, bytes: 64 << 10)) ?? [] }
+
+    /// Returns the proxy's internal ports. They are kept until the next reboot, so that Caddy and the nameserver find each
+    /// other after one of them restarts.
+    package func ports() throws -> CaddyConfiguration.Ports {
+        let known = (ProcFile.read(portsFile) ?? "").split(whereSeparator: \.isWhitespace).compactMap { UInt16($0) }
+        if known.count == 2 { return .init(names: known[0], pages: known[1]) }
+        guard let names = Self.freePort(SOCK_DGRAM, hosts: [1]),
+            let pages = Self.freePort(SOCK_STREAM, hosts: [1, 2, 3, 5])
+        else {
+            throw StellarError(.unavailable, "no free port in \(Self.privilegedPorts) on 127.0.0.1")
+        }
+        try Disk.makeDirectory(stateDirectory)
+        try Disk.replace(portsFile, with: "\(names) \(pages)\n")
+        return .init(names: names, pages: pages)
+    }
+
+    /// Only root can bind these ports. Otherwise, another user could take a port during a restart and redirect Caddy's
+    /// requests.
+    private static let privilegedPorts = PortTable.reserved
+
+    /// Returns a port that is free on 127.0.0.N for every N in `hosts`.
+    private static func freePort(_ type: __socket_type, hosts: [UInt8]) -> UInt16? {
+        for var port in privilegedPorts.shuffled() {
+            var sockets: [Int32] = []
+            defer { for socket in sockets where socket >= 0 { close(socket) } }
+            for host in hosts { sockets.append(LoopbackSocket.open(type, host: host, port: &port)) }
+            if sockets.allSatisfy({ $0 >= 0 }) { return port }
+        }
+        return nil
+    }
+}
