@@ -9,7 +9,7 @@ endif
 export STELLAR_COMMIT
 
 .DEFAULT_GOAL := release
-.PHONY: help build release docker-build package test-vm demo demo-clean lab lab-clean test-unit check test test-asan fuzz soak format lint docs reference bench generate sim sim-report
+.PHONY: help build release docker-build package test-vm demo demo-clean lab lab-clean test-unit check test test-asan fuzz soak format lint docs reference bench bench-quick generate sim sim-report
 
 help:
 	@echo 'make             builds release binaries in bin/ (also: make release)'
@@ -29,6 +29,7 @@ help:
 	@echo 'make test-vm     tests AppArmor, WireGuard, reboots and power cuts on two virtual machines (root)'
 	@echo 'make soak        runs the long fault and upgrade tests; SOAK=10 sets the minutes per randomized test (root)'
 	@echo 'make bench       runs the benchmarks (root)'
+	@echo 'make bench-quick compares the main ratios with the recorded ones, in five minutes (root)'
 	@echo 'make sim         runs simulations with new seeds, or SEEDS=1-1000; NODES=100 sets the gossip and store cluster size'
 	@echo 'make sim-report  regenerates the plots in Docs/Internals'
 	@echo 'make format      formats the Swift sources'
@@ -90,6 +91,9 @@ soak:
 
 bench:
 	@Benchmarks/run.sh
+
+bench-quick:
+	@Benchmarks/quick.sh
 
 sim:
 	@scripts/test/gossip-sim.sh run $(if $(SEEDS),--seeds $(SEEDS)) $(if $(NODES),--nodes $(NODES))

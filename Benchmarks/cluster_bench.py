@@ -264,6 +264,7 @@ def load(directory, hub, sctl, apps, replicas):
     all_nodes = nodes(directory)
     first = all_nodes[0]
     wait("all are alive", lambda: run(sctl, first, "cluster", "nodes")[1].count(" alive ") == len(all_nodes))
+    formed = time.monotonic()
 
     def deploy(name, count):
         service = {"name": "main", "image": "busybox", "replicas": count, "pull_policy": "missing",
@@ -280,10 +281,14 @@ def load(directory, hub, sctl, apps, replicas):
     print("%d nodes, %d apps, %d replicas" % (len(all_nodes), apps, apps * replicas))
     for verb in "ls", "ps":
         show("sctl " + verb, "%.0f ms" % statistics.median(run(sctl, first, verb)[0] for _ in range(11)))
+    # Until then, commands also ask the nodes that have just joined.
+    time.sleep(max(formed + 30 - time.monotonic(), 0))
     times = []
     for _ in range(5):
         times.append(deploy("extra", 1))
         run(sctl, first, "rm", "extra")
+        # All nodes share this machine's CPUs, and are still storing the last change.
+        time.sleep(2)
     show("deploy of one more replica", "%.0f ms" % statistics.median(times))
     with sqlite3.connect("file:%s/data/stellar.db?mode=ro" % first, uri=True) as database:
         size = database.execute("SELECT page_count * page_size FROM pragma_page_count, pragma_page_size").fetchone()[0]

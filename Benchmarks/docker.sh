@@ -1,17 +1,18 @@
 # shellcheck shell=bash
-# Source this after lab_setup. start_docker unpacks and starts Debian's Docker, with a busybox image named `server`.
+# Source this after lab_setup. start_docker unpacks and starts the Docker of Debian testing, with a busybox image named `server`.
 
 # Docker gets a network namespace of its own, because dockerd rewrites the firewall rules.
 netns=${prefix}docker
-docker=("$work/docker/usr/bin/docker" --config "$work/docker/config" --host "unix://$work/docker.sock")
+programs=$work/newest/usr
+docker=("$programs/bin/docker" --config "$work/docker/config" --host "unix://$work/docker.sock")
 start_docker() {
-    (cd "$work" && within 120 apt-get download docker.io) > "$work/dockerd.log" 2>&1 || return 1
-    dpkg -x "$work"/docker.io_*.deb "$work/docker"
+    quietly "$root/scripts/test/newest-programs.sh" "$work/newest" || fail "cannot download Docker"
+    mkdir "$work/docker"
     ip netns add "$netns"
     inside ip link set lo up
     start_containerd moby
-    echo "{\"deprecated-key-path\": \"$work/docker/key.json\"}" > "$work/docker/daemon.json"
-    background dockerd env PATH="$work/docker/usr/sbin:$PATH" dockerd --config-file "$work/docker/daemon.json" \
+    echo {} > "$work/docker/daemon.json"
+    background dockerd env PATH="$programs/sbin:$programs/libexec/docker:$PATH" dockerd --config-file "$work/docker/daemon.json" \
         --host "unix://$work/docker.sock" --containerd "$work/containerd.sock" --pidfile "$work/docker/pid" \
         --data-root "$work/docker/data" --exec-root "$work/docker/run"
     dockerd_pid=$pid
@@ -21,6 +22,7 @@ start_docker() {
     for name in sh httpd; do ln -s busybox "$work/image/bin/$name"; done
     tar -C "$work/image" -c . | quietly within 60 "${docker[@]}" import - server
 }
+docker_pids() { echo "$dockerd_pid"; pgrep -P "$dockerd_pid" || true; }
 stop_docker() {
     [ -n "${dockerd_pid-}" ] || return 0
     within 30 "${docker[@]}" swarm leave --force > /dev/null 2>&1

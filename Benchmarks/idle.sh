@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# idle.sh [SECONDS]: measures a daemon's memory and CPU use for SECONDS (10), first idle and then with 50 containers
+# idle.sh [SECONDS]: measures a node's memory and CPU use for SECONDS (10), first idle and then with 50 containers
 # that each log a line per second. Also measures binary sizes and `sctl` run times.
 set -euo pipefail
 source "$(dirname "$0")/lib.sh"
@@ -9,22 +9,17 @@ start_containerd
 start_stellar
 seconds=${1:-10}
 
-# ticks PID: CPU time so far, in ms (proc(5), utime and stime of /proc/PID/stat).
-ticks() { awk -v hz="$(getconf CLK_TCK)" '{print ($14 + $15) * 1000 / hz}' "/proc/$1/stat"; }
-
-# at_rest WHAT MEGABYTES MILLISECONDS: prints the daemon's memory and CPU use next to the given limits.
+# at_rest WHAT: prints the memory and CPU use of all of Stellar's processes, and of the daemon alone.
+# shellcheck disable=SC2046
 at_rest() {
-    local before after rss anon
-    before=$(ticks "$stellar_pid")
-    sleep "$seconds"
-    after=$(ticks "$stellar_pid")
-    rss=$(awk '/^VmRSS/ {print $2 / 1024}' "/proc/$stellar_pid/status")
-    anon=$(awk '/^RssAnon/ {print $2 / 1024}' "/proc/$stellar_pid/status")
-    printf '%-44s %8.1f MB       limit %s (anonymous: %.1f)\n' "$1: RSS" "$rss" "$2" "$anon"
-    printf '%-44s %8.2f ms/s     limit %s\n' "$1: CPU" "$(awk -v a="$before" -v b="$after" -v s="$seconds" 'BEGIN {print (b - a) / s}')" "$3"
+    printf '%-44s %8s ms/s\n' "$1: CPU of all processes" "$(cpu_per_second "$seconds" $(stellar_pids))"
+    printf '%-44s %8s ms/s\n' "$1: CPU of the daemon" "$(cpu_per_second "$seconds" "$stellar_pid")"
+    printf '%-44s %8s MB       %s processes\n' "$1: PSS of all processes" "$(pss_mb $(stellar_pids))" "$(stellar_pids | wc -l)"
+    printf '%-44s %8s MB       anonymous: %.1f\n' "$1: PSS of the daemon" "$(pss_mb "$stellar_pid")" \
+        "$(awk '/^RssAnon/ {print $2 / 1024}' "/proc/$stellar_pid/status")"
 }
 sleep 2
-at_rest "idle daemon" 25 2
+at_rest "no apps"
 
 for binary in stellar sctl; do
     size=$(stat -c %s "$bin/$binary")
@@ -57,5 +52,5 @@ cat > "$work/fifty.json" <<END
 END
 quietly inside "$bin/sctl" apps create -f "$work/fifty.json"
 sleep 10
-at_rest "50 containers that print" 35 5
+at_rest "50 containers"
 quietly inside "$bin/sctl" apps delete fifty

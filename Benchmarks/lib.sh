@@ -167,9 +167,29 @@ floor_down() { # floor_down ID
     ip netns delete "$1"
 }
 
-report() { # report WHAT OURS FLOOR
+# record KEY RATIO: passes one of the ratios in ratios.tsv to quick.sh.
+record() { echo "$1 $2" >> "${BENCH_RATIOS:-/dev/null}"; }
+
+report() { # report WHAT OURS FLOOR [KEY]
     printf '%-44s %6s ms   floor %6s ms   ratio %s\n' "$1" "$2" "$3" "$(ratio "$2" "$3")"
+    [ $# = 3 ] || record "$4" "$(ratio "$2" "$3")"
 }
+
+# pss_mb PID...: the processes' memory, in which a shared page counts in proportion (proc(5), smaps_rollup).
+pss_mb() { for pid in "$@"; do cat "/proc/$pid/smaps_rollup"; done | awk '$1 == "Pss:" {sum += $2} END {printf "%.1f", sum / 1024}'; }
+
+# cpu_per_second SECONDS PID...: the milliseconds of CPU time that the processes and their exited children use per second.
+cpu_per_second() {
+    local seconds=$1 before
+    shift
+    ticks() { for pid in "$@"; do cat "/proc/$pid/stat"; done | awk '{sum += $14 + $15 + $16 + $17} END {print sum}'; }
+    before=$(ticks "$@")
+    sleep "$seconds"
+    awk -v used=$(($(ticks "$@") - before)) -v hz="$(getconf CLK_TCK)" -v s="$seconds" 'BEGIN {printf "%.1f", used * 1000 / hz / s}'
+}
+
+# The pids of this run's daemons, nameservers and log writers.
+stellar_pids() { pgrep -f "^[^ ]*/stellar (server|nameserver) .*${work##*/}|^$work/[^ ]*/stellar-log"; }
 
 bench_teardown() {
     local pid task name device

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # proxy.sh [ROUNDS [SECONDS]]: compares a node's proxy with a bare Caddy that has the same server as a fixed upstream
-# (15 rounds of 2 seconds).
+# (15 rounds of 2 seconds). Also compares the request metric with the number of requests that were sent.
 set -euo pipefail
 source "$(dirname "$0")/lib.sh"
 help_if_requested "$@"
@@ -40,6 +40,7 @@ wait_for 30 stellar fetch 80
 measure() {
     inside wrk -t 2 -c 32 -d "$seconds" --latency -H 'Host: hello.test' "http://127.0.0.1:$1/" > "$work/out"
     ! grep -E 'Non-2xx|Socket errors' "$work/out" >&2 || fail "requests failed"
+    awk '/requests in/ {print $1}' "$work/out" >> "$work/sent-$1"
     awk '/Requests\/sec/ {rate = $2} $1 == "99%" {
         value = $2 + 0; if ($2 ~ /ms$/) value *= 1000; else if ($2 !~ /us$/) value *= 1000000; p99 = value
     } END {printf "%d %d", rate, p99}' "$work/out"
@@ -53,3 +54,8 @@ done
 line() { printf '%-32s %8.0f %-3s  bare Caddy %8.0f %-3s  ratio %s\n' "$1" "$(median $2)" "$4" "$(median $3)" "$4" "$(paired "$2" "$3")"; }
 line "proxy: requests" "${our_rates[*]}" "${their_rates[*]}" /s
 line "proxy: p99" "${our_ends[*]}" "${their_ends[*]}" us
+record proxy-rate "$(paired "${our_rates[*]}" "${their_rates[*]}")"
+record proxy-p99 "$(paired "${our_ends[*]}" "${their_ends[*]}")"
+sent=$(awk '{sum += $1} END {print sum}' "$work/sent-80")
+counted=$(inside "$bin/sctl" metrics | awk '/^stellar_http_requests_total/ {sum += $2} END {print sum}')
+printf '%-32s %8d      sent       %8d      ratio %s\n' "proxy: requests in the metric" "$counted" "$sent" "$(ratio "$counted" "$sent")"

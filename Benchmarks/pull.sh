@@ -71,6 +71,7 @@ for ((round = 0; round < rounds; round++)); do
 done
 a=$(median "${ours[@]}") b=$(median "${theirs[@]}")
 echo "pull of 100 MB in 4 layers: sctl $a ms (${ours[*]}), ctr $b ms (${theirs[*]}): ratio $(ratio "$a" "$b")"
+record pull "$(ratio "$a" "$b")"
 a=$(median "${again_ours[@]}") b=$(median "${again_theirs[@]}")
 echo "the same, all present:      sctl $a ms, ctr $b ms: ratio $(ratio "$a" "$b")"
 echo "daemon memory: $before kB before, $(rss) kB after, $(($(peak) - before)) kB more at the highest"
