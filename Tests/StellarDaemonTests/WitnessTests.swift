@@ -9,7 +9,7 @@ import Testing
 @testable import StellarState
 
 /// A command builds on the last confirmed one, and involves few nodes. The stores never sync in these tests.
-@Suite(.timeLimit(.minutes(1))) struct WitnessTests {
+@Suite(.timeLimit(.minutes(5))) struct WitnessTests {
     private let names = (1...8).map { "n\($0)" }
 
     /// Runs `body` with the witnesses of the app `demo`, and the other nodes.

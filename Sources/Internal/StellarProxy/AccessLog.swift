@@ -6,7 +6,7 @@ import SwiftProtobuf
 
 /// Reads Caddy's access log, which has one line of JSON for each request.
 ///
-/// Logging costs Caddy about a fifth of its time, so it writes at most ``entriesPerSecond``. Errors have a budget of their own.
+/// To save CPU time and disk writes, Caddy writes at most ``entriesPerSecond``. Errors have a budget of their own.
 /// It also writes a sample of all requests, from which ``RequestWeights`` estimates those that have no entry.
 package final class AccessLog {
     package static let file = "access.log"
@@ -123,7 +123,7 @@ package final class AccessLog {
                 }
                 offset += length
                 guard offset <= bytes.count else { return nil }
-                let text = bytes[offset...].prefix(300).prefix { $0 != UInt8(ascii: end) }
+                let text = bytes[offset...].prefix(300).prefix { $0 != UInt8(ascii: end) && $0 != UInt8(ascii: "}") }
                 return String(decoding: UnsafeRawBufferPointer(rebasing: text), as: UTF8.self)
             }
             guard let host = value(after: #","host":""#, until: "\""),

@@ -15,6 +15,15 @@ import Testing
         #expect(AccessLog.summary(of: Array(line.utf8).dropLast(35)) == nil)
     }
 
+    @Test func aSampleIsCountedButNotShown() throws {
+        let line = Array(
+            #"{"sample":"info","ts":1.5,"request":{"method":"GET","host":"a.test"},"duration":0.25,"size":5,"status":200}"#
+                .utf8
+        )
+        #expect(try #require(AccessLog.summary(of: line[...])) == ("a.test", 200, 0.25))
+        #expect(AccessLog.entry(from: line[...]) == nil)
+    }
+
     /// `e` is an entry and `s` a sample. Capitals are errors.
     @Test(arguments: [
         ("eseeseees", 6), ("esse", 2), ("essse", 62), ("esssse", 82), ("sEsEsEs", 83), ("sSsSe", 1), ("SeSeS", 62),
