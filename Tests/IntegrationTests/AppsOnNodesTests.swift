@@ -161,6 +161,16 @@ struct AppsOnNodesTests {
                 }
             }
             for node in cluster.nodes { #expect(try await node.running().isEmpty) }
+
+            for (node, seconds) in zip(cluster.nodes, [1001, 1002]) {
+                let version = try node.file("app.json", Self.app(image, replicas: 1, script: "sleep \(seconds)"))
+                try await node.sctl("apps", "create", "-f", version)
+            }
+            let (first, last) = (cluster.nodes[0], cluster.nodes[2])
+            try await last.sctl("rollback", "demo")
+            #expect(try await first.sctl("apps", "inspect", "demo", "--format", "file").contains("sleep 1001"))
+            try await first.sctl("secrets", "set", "demo.key", "--file", first.file("key", "value"))
+            try await last.sctl("secrets", "delete", "demo.key")
         }
     }
 

@@ -96,8 +96,10 @@ struct ServiceAddressTests {
             }
             #expect(try await node.lookUp("web.main.apps.test") == [address])
 
-            kill(try nameserver(), SIGKILL)
-            try await eventually("the daemon restarts the nameserver") { try await resolves() ? true : nil }
+            for signal in [SIGKILL, SIGSTOP] {
+                kill(try nameserver(), signal)
+                try await eventually("the daemon replaces the nameserver") { try await resolves() ? true : nil }
+            }
 
             let last = try nameserver()
             try await node.sctl("apps", "delete", "web")

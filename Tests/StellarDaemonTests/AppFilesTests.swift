@@ -100,6 +100,8 @@ private struct Partitioned: StorePort {
     func take(_: [StoreEntry]) {}
     func forget(_: String) {}
     func seen() -> [String: StoreStamp] { [:] }
+    func hasWrites(of origin: String, upTo stamp: StoreStamp) -> Bool { true }
+    func sync(with names: [String]) {}
     func waitConverged(_: StoreStamp, within _: Duration) -> [StoreConvergence] { [] }
 
     func write(

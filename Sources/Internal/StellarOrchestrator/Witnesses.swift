@@ -34,9 +34,16 @@ struct Witnesses {
             found += await call([], needing: 0, andAllOf: nodes.filter { !asked.contains($0.id) }, read).results
         }
         let entries = Set(found.joined())
-        guard !entries.isEmpty else { return }
         // An entry that the store rejects here would also be rejected when it arrives by gossip.
-        try? await context.store.take(entries.sorted { ($0.stamp, $0.origin) > ($1.stamp, $1.origin) })
+        if !entries.isEmpty {
+            try? await context.store.take(entries.sorted { ($0.stamp, $0.origin) > ($1.stamp, $1.origin) })
+        }
+        // The records do not include the app's history, secrets and files. The node that ran the last command has those.
+        if let latest = context.store.records(of: app)?.version.command,
+            !context.store.hasWrites(of: latest.origin, upTo: latest.stamp)
+        {
+            await context.store.sync(with: [latest.origin])
+        }
         context.cache.refresh(app)
     }
 

@@ -12,7 +12,8 @@ struct ProxyLogs: Verb {
             Each line has the time, client address, status, method, host and path, duration and response size. If the \
             proxy responded instead of the app, the line ends with the reason.
 
-            Each node logs only the requests that it receives. Use --addr to read another node's log.
+            Each node logs only the requests that it receives, and at most 500 errors and 500 others per second. Use \
+            --addr to read another node's log.
 
             EXAMPLES:
               sctl proxy logs          # Show the last 100 requests

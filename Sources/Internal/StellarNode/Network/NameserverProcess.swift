@@ -60,7 +60,8 @@ struct NameserverFiles: Sendable {
     var zone: String { "\(directory)/zone" }
     /// The pid file, which identifies the current nameserver process.
     var pid: String { "\(directory)/pid" }
-    /// The status file. The process leaves it empty while serving, and otherwise writes the error to it.
+    /// The status file. The process leaves it empty while serving, and otherwise writes the error to it. It
+    /// touches the file every second.
     var status: String { "\(directory)/status" }
     var output: String { "\(directory)/output" }
 
@@ -110,6 +111,8 @@ package struct NameserverProcess: Sendable {
                 if status.isEmpty { status = error.message }
             }
             if status != reported, (try? Disk.replace(files.status, with: status)) != nil { reported = status }
+            // This shows the daemon that the process does not hang.
+            utimes(files.status, nil)
             try await Task.sleep(for: Self.period)
             // Apply zone changes now, so that the next query has little to catch up on.
             log.catchUp()

@@ -13,6 +13,9 @@ package actor NodeNameserver {
     private static let processLimit = Duration.seconds(10)
     private static let pollInterval = Duration.milliseconds(5)
 
+    /// A process that has not touched its status file for this many checks in a row is replaced.
+    private static let maximumSilentChecks = 5
+
     private let files: NameserverFiles
     private let zone: LiveZone
     private let settings: @Sendable (IPv4Subnet) -> NameserverSettings
@@ -23,6 +26,7 @@ package actor NodeNameserver {
 
     /// The node's subnet, and a resolver with the settings of the process for ``ask(_:type:app:)``.
     private var current: (subnet: IPv4Subnet, resolver: Nameserver)?
+    private var heartbeat = (time: 0, silentChecks: 0)
     private var isZoneComplete = false
     /// Replaced processes that have yet to exit.
     private var retired: [DetachedProcess] = []
@@ -93,9 +97,24 @@ package actor NodeNameserver {
         guard let current else { return }
         let json = String(decoding: settings(current.subnet).encoded, as: UTF8.self)
         let arguments = ["nameserver", "--directory", files.directory, "--settings", json]
+        try await killIfSilent()
+        if let process = files.process, !process.isRunning {
+            logger.warning("the nameserver exited; starting it again")
+        }
         if !isRunning(with: arguments) { try await start(arguments) }
         if isZoneComplete { try zone.keepLog(at: files.zone) }
         if let reason = ProcFile.read(files.status), !reason.isEmpty { throw StellarError(.unavailable, reason) }
+    }
+
+    private func killIfSilent() async throws {
+        var status = stat()
+        guard let process = files.process, process.isRunning, stat(files.status, &status) == 0 else { return }
+        let time = status.st_mtim.tv_sec
+        heartbeat = (time, time == heartbeat.time ? heartbeat.silentChecks + 1 : 0)
+        guard heartbeat.silentChecks >= Self.maximumSilentChecks else { return }
+        logger.error("the nameserver is not responding; killing it", metadata: ["pid": "\(process.pid)"])
+        process.signal(SIGKILL)
+        try await wait { !process.isRunning }
     }
 
     /// Whether the process is running with these arguments. Returns false after an upgrade, because an older binary may

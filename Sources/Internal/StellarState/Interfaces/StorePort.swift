@@ -56,6 +56,12 @@ package protocol StorePort: Sendable {
     ///
     /// - Parameter limit: The timeout. When it expires, the result shows which nodes are still behind.
     func waitConverged(_ stamp: StoreStamp, within limit: Duration) async -> [StoreConvergence]
+
+    /// Whether this store has all writes of a node up to a stamp. ``take(_:)`` alone does not make this true.
+    func hasWrites(of origin: String, upTo stamp: StoreStamp) -> Bool
+
+    /// Exchanges all writes with these nodes, without gossip. It gives up after two seconds.
+    func sync(with names: [String]) async
 }
 
 extension StorePort {
@@ -76,10 +82,13 @@ extension StorePort {
 
     /// Writes changes, and waits for the live nodes to receive them, so that the next command can go to any node.
     ///
-    /// A node that has not received them within `limit` is not an error; it gets them later.
+    /// If gossip has not delivered them within `limit`, they are sent directly to the nodes that respond. The others get them later.
     package func writeAndReplicate(_ changes: [StoreChange], within limit: Duration = .seconds(3)) async throws {
         guard !changes.isEmpty, let stamp = try await write(changes).map(\.stamp).max() else { return }
-        _ = await waitConverged(stamp, within: limit)
+        let behind = await waitConverged(stamp, within: limit).filter {
+            if case .behind = $0.state { true } else { false }
+        }
+        if !behind.isEmpty { await sync(with: behind.map(\.node)) }
     }
 
     /// Waits until ``hasExchanged`` is true, the timeout expires, or `expectsPeers` returns false.

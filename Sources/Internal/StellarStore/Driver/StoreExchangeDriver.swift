@@ -144,6 +144,32 @@ extension ReplicatedStore {
         try await exchange(with: name, isFull: false, peers: peers)
     }
 
+    /// Syncs this store with several nodes in parallel, for when gossip has been too slow. Failures are ignored.
+    package func sync(with names: [String]) async {
+        await withTaskGroup(of: Bool.self) { group in
+            for name in names {
+                group.addTask {
+                    try? await self.compare(with: name)
+                    return true
+                }
+            }
+            group.addTask { [clock] in
+                try? await clock.sleep(for: Self.syncLimit)
+                return false
+            }
+            for _ in names { guard await group.next() == true else { break } }
+            group.cancelAll()
+        }
+    }
+
+    /// Whether this store has all writes of a node up to a stamp.
+    package func hasWrites(of origin: String, upTo stamp: StoreStamp) -> Bool {
+        state.withLock { $0.machine.vector[origin] >= stamp }
+    }
+
+    /// Short, as a user waits for a command.
+    private static let syncLimit = Duration.seconds(2)
+
     /// Hands this node's last writes to another node before shutdown. Otherwise the cluster would lack them until this
     /// node is back.
     package func handOver(to peers: any StoreTransport) async {
