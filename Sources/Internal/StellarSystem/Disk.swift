@@ -44,7 +44,8 @@ package enum Disk {
 
     /// Returns the last bytes of a file, or an empty array if the file does not exist.
     package static func tail(_ path: String, bytes wanted: Int) throws -> [UInt8] {
-        let descriptor = open(path, O_RDONLY | O_CLOEXEC)
+        // A less trusted user may have put a FIFO there.
+        let descriptor = open(path, O_RDONLY | O_NONBLOCK | O_CLOEXEC)
         guard descriptor >= 0 else {
             if errno == ENOENT { return [] }
             throw failure("read", path)

@@ -9,6 +9,8 @@ import SystemPackage
 package struct ProxyNamesServer: Sendable, Hashable, Codable {
     /// The proxy's queries are a few hundred bytes at most.
     private static let maximumBytes = 1500
+    /// Caddy's challenge files have a few hundred bytes.
+    private static let maximumChallengeBytes = 16 << 10
 
     private let directory: String
     private let storage: String
@@ -68,17 +70,21 @@ package struct ProxyNamesServer: Sendable, Hashable, Codable {
     /// node placed the order, the file arrives shortly. Files from earlier orders are ignored.
     private func challenge(of host: String, _ token: String) -> ProxyTarget {
         guard ProxyTable.isFileName(host), !token.isEmpty else { return nobody }
-        var found = glob_t()
-        defer { globfree(&found) }
-        guard glob("\(storage)/acme/*/challenge_tokens/\(host).json", GLOB_NOSORT, nil, &found) == 0 else {
-            return nobody
+        let isKnown = DirectoryOwner.access(storage) { storage -> Bool? in
+            var found = glob_t()
+            defer { globfree(&found) }
+            guard glob("\(storage)/acme/*/challenge_tokens/\(host).json", GLOB_NOSORT, nil, &found) == 0 else {
+                return false
+            }
+            return (0..<Int(found.gl_pathc)).contains { index in
+                let bytes = found.gl_pathv[index].flatMap {
+                    try? Disk.tail(String(cString: $0), bytes: Self.maximumChallengeBytes)
+                }
+                // DNS names are case-insensitive.
+                return String(decoding: bytes ?? [], as: UTF8.self).lowercased().contains("\"\(token)\"")
+            }
         }
-        let isKnown = (0..<Int(found.gl_pathc)).contains { index in
-            let text = found.gl_pathv[index].flatMap { ProcFile.read(String(cString: $0)) } ?? ""
-            // DNS names are case-insensitive.
-            return text.lowercased().contains("\"\(token)\"")
-        }
-        return isKnown ? pages.redirect : nobody
+        return isKnown == true ? pages.redirect : nobody
     }
 
     private func answer(_ descriptor: Int32, _ buffer: inout [UInt8]) {
