@@ -317,6 +317,27 @@ struct AppsOnManyNodesTests {
         }
     }
 
+    /// The deploy never tries the node of the other platform, and the rescheduler does not pull before it decides.
+    @Test func aReplicaIsNotRescheduledToAnotherPlatform() async throws {
+        try await FakeNodes.with { nodes in
+            for (name, platform) in [("n1", "linux/arm64"), ("n2", "linux/amd64"), ("n3", "linux/arm64")] {
+                let capacity = NodeCapacity(platform: platform, cpuMillis: 4000, memory: 8 << 30)
+                try await nodes[name].store.update(name, in: Tables.nodeInfo, to: capacity)
+            }
+            try await nodes.exchangeAll()
+            let service = Service.sample("web", image: "docker.io/library/arm:latest")
+            let apps = try nodes["n1"].apps
+            try await apps.create(.sample("demo", [service])) { _ in }
+            try #require(nodes.running == ["n1": ["demo.web.0"]])
+            var input = await apps.context.scheduler.input(for: "demo")
+            input.markUnavailable { $0.id == "n1" }
+            let desired = try apps.context.cache.current.desired("demo")
+            #expect(Array(desired.nodes(for: desired.ids(on: "n1"), of: service, input).values) == ["n3"])
+            try await apps.scale("demo", to: 4) { _ in }
+            #expect(nodes.running.mapValues(\.count) == ["n1": 2, "n3": 2])
+        }
+    }
+
     /// Written by a node whose clock was a year ahead.
     @Test func whyReportsFutureTimestamps() async throws {
         try await FakeNodes.with(["n1"]) { nodes in

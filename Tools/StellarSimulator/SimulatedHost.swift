@@ -299,6 +299,11 @@ final class SimulatedHost: RuntimePort, NetworkPort, FilesPort, ProcessPort, Pro
 
     func declaredVolumes(_ reference: String) -> [String] { Self.declaredVolumes(reference) }
 
+    /// An image named `arm` has only that variant.
+    func platforms(of reference: String) -> [String] {
+        reference.hasPrefix("docker.io/library/arm:") ? ["linux/arm64"] : ["linux/amd64", "linux/arm64"]
+    }
+
     func pull(
         _ reference: String,
         snapshotter: String,

@@ -61,6 +61,9 @@ package struct LocalNode: LocalAppNode {
                     throw SlotFailure(id: slot.id, code: .failedPrecondition, reason: reason)
                 }
                 outcome.imageVolumes[slot.service.image] = paths
+                outcome.imagePlatforms[slot.service.image] = try await reconciler.runner.runtime.platforms(
+                    of: slot.service.image
+                )
             }
             return outcome
         } catch let failure as SlotFailure {

@@ -86,11 +86,7 @@ extension ContainerRuntime {
         platform: Platform = .current
     ) async throws -> ImageConfiguration {
         try await imageErrors {
-            var found = try await imageRecord(reference)
-            if found == nil, let full = ImageReference(reference)?.description { found = try await imageRecord(full) }
-            guard let record = found, let target = Descriptor(record.target) else {
-                throw StellarError(.notFound, "image \"\(reference)\" is not on this node: pull it first")
-            }
+            let target = try await target(of: reference)
             let store = ContentStore(runtime: self, lease: nil)
             guard let image = try await store.image(target, platform: platform, name: reference) else {
                 throw StellarError(
@@ -102,7 +98,29 @@ extension ContainerRuntime {
         }
     }
 
+    /// Returns those of `candidates` for which a local image has a variant, whether or not that variant was pulled.
+    package func platforms(among candidates: [Platform], thatRun reference: String) async throws -> [Platform] {
+        let (target, store) = (try await target(of: reference), ContentStore(runtime: self, lease: nil))
+        var found: [Platform] = []
+        for platform in candidates {
+            do {
+                _ = try await store.image(target, platform: platform, name: reference)
+                found.append(platform)
+            } catch let error as ImageError where error.kind == .notFound {}
+        }
+        return found
+    }
+
     // MARK: Internal
+
+    private func target(of reference: String) async throws -> Descriptor {
+        var found = try await imageRecord(reference)
+        if found == nil, let full = ImageReference(reference)?.description { found = try await imageRecord(full) }
+        guard let record = found, let target = Descriptor(record.target) else {
+            throw StellarError(.notFound, "image \"\(reference)\" is not on this node: pull it first")
+        }
+        return target
+    }
 
     /// The record of an image's name; nil if it does not exist.
     func imageRecord(_ name: String) async throws -> ContainerdImagesImage? {

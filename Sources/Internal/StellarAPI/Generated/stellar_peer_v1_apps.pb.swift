@@ -288,11 +288,27 @@ public nonisolated struct PeerAppOutcome: Sendable {
   /// The paths that each pulled image declares as volumes.
   public var imageVolumes: Dictionary<String,PeerAppPaths> = [:]
 
+  /// The nodes' platforms on which each pulled image can run.
+  public var imagePlatforms: Dictionary<String,PeerAppPlatforms> = [:]
+
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
   public init() {}
 
   fileprivate var _superseded: PeerAppWrite? = nil
+}
+
+public nonisolated struct PeerAppPlatforms: Sendable {
+  // SwiftProtobuf.Message conformance is added in an extension below. See the
+  // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
+  // methods supported on all messages.
+
+  /// Such as linux/arm64.
+  public var platforms: [String] = []
+
+  public var unknownFields = SwiftProtobuf.UnknownStorage()
+
+  public init() {}
 }
 
 public nonisolated struct PeerAppPaths: Sendable {
@@ -824,7 +840,7 @@ nonisolated extension PeerAppEvent: SwiftProtobuf.Message, SwiftProtobuf._Messag
 
 nonisolated extension PeerAppOutcome: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".AppOutcome"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}failures\0\u{1}superseded\0\u{1}statuses\0\u{4}\u{3}image_volumes\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}failures\0\u{1}superseded\0\u{1}statuses\0\u{4}\u{3}image_volumes\0\u{3}image_platforms\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -836,6 +852,7 @@ nonisolated extension PeerAppOutcome: SwiftProtobuf.Message, SwiftProtobuf._Mess
       case 2: try { try decoder.decodeSingularMessageField(value: &self._superseded) }()
       case 3: try { try decoder.decodeRepeatedMessageField(value: &self.statuses) }()
       case 6: try { try decoder.decodeMapField(fieldType: SwiftProtobuf._ProtobufMessageMap<SwiftProtobuf.ProtobufString,PeerAppPaths>.self, value: &self.imageVolumes) }()
+      case 7: try { try decoder.decodeMapField(fieldType: SwiftProtobuf._ProtobufMessageMap<SwiftProtobuf.ProtobufString,PeerAppPlatforms>.self, value: &self.imagePlatforms) }()
       default: break
       }
     }
@@ -858,6 +875,9 @@ nonisolated extension PeerAppOutcome: SwiftProtobuf.Message, SwiftProtobuf._Mess
     if !self.imageVolumes.isEmpty {
       try visitor.visitMapField(fieldType: SwiftProtobuf._ProtobufMessageMap<SwiftProtobuf.ProtobufString,PeerAppPaths>.self, value: self.imageVolumes, fieldNumber: 6)
     }
+    if !self.imagePlatforms.isEmpty {
+      try visitor.visitMapField(fieldType: SwiftProtobuf._ProtobufMessageMap<SwiftProtobuf.ProtobufString,PeerAppPlatforms>.self, value: self.imagePlatforms, fieldNumber: 7)
+    }
     try unknownFields.traverse(visitor: &visitor)
   }
 
@@ -866,6 +886,37 @@ nonisolated extension PeerAppOutcome: SwiftProtobuf.Message, SwiftProtobuf._Mess
     if lhs._superseded != rhs._superseded {return false}
     if lhs.statuses != rhs.statuses {return false}
     if lhs.imageVolumes != rhs.imageVolumes {return false}
+    if lhs.imagePlatforms != rhs.imagePlatforms {return false}
+    if lhs.unknownFields != rhs.unknownFields {return false}
+    return true
+  }
+}
+
+nonisolated extension PeerAppPlatforms: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
+  public static let protoMessageName: String = _protobuf_package + ".AppPlatforms"
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}platforms\0")
+
+  public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
+    while let fieldNumber = try decoder.nextFieldNumber() {
+      // The use of inline closures is to circumvent an issue where the compiler
+      // allocates stack space for every case branch when no optimizations are
+      // enabled. https://github.com/apple/swift-protobuf/issues/1034
+      switch fieldNumber {
+      case 1: try { try decoder.decodeRepeatedStringField(value: &self.platforms) }()
+      default: break
+      }
+    }
+  }
+
+  public func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
+    if !self.platforms.isEmpty {
+      try visitor.visitRepeatedStringField(value: self.platforms, fieldNumber: 1)
+    }
+    try unknownFields.traverse(visitor: &visitor)
+  }
+
+  public static func ==(lhs: PeerAppPlatforms, rhs: PeerAppPlatforms) -> Bool {
+    if lhs.platforms != rhs.platforms {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }

@@ -19,6 +19,8 @@ package protocol RuntimePort: Sendable {
     func hasImage(_ reference: String, snapshotter: String) async throws -> Bool
     /// The paths that a local image declares as volumes.
     func declaredVolumes(_ reference: String) async throws -> [String]
+    /// The nodes' platforms on which a local image can run, such as `linux/arm64`.
+    func platforms(of reference: String) async throws -> [String]
     func pull(
         _ reference: String,
         snapshotter: String,

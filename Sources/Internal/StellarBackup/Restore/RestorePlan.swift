@@ -146,6 +146,7 @@ struct RestorePlan: Sendable {
         )
         desired.isRestricted = old.isRestricted
         desired.imageVolumes = old.imageVolumes
+        desired.imagePlatforms = old.imagePlatforms
         desired.stopped = old.stopped
         desired.scaled = old.scaled
         // A command from the deploy role must not run in an app that only admins control.

@@ -115,6 +115,7 @@ extension AppOutcome {
         if let superseded { message.superseded = superseded.message }
         message.statuses = statuses.map { PeerAppRecord($0) }
         message.imageVolumes = imageVolumes.mapValues { paths in .with { $0.paths = paths } }
+        message.imagePlatforms = imagePlatforms.mapValues { platforms in .with { $0.platforms = platforms } }
         return message
     }
 
@@ -133,5 +134,6 @@ extension AppOutcome {
         self.init(failures: failures, statuses: message.statuses.map(\.entry))
         if message.hasSuperseded { superseded = AppVersion.Write(message.superseded) }
         imageVolumes = message.imageVolumes.mapValues { Array($0.paths.prefix(Volume.maximumPerImage)) }
+        imagePlatforms = message.imagePlatforms.mapValues { Array($0.platforms.prefix(Self.maximumPlatforms)) }
     }
 }

@@ -87,6 +87,11 @@ package struct ContainerdPort: RuntimePort {
         try await runtime.imageConfiguration(reference).volumes
     }
 
+    package func platforms(of reference: String) async throws -> [String] {
+        let candidates = Set(["amd64", "arm64"].map { Platform(os: "linux", architecture: $0) } + [.current])
+        return try await runtime.platforms(among: Array(candidates), thatRun: reference).map(\.description).sorted()
+    }
+
     package func pull(
         _ reference: String,
         snapshotter: String,

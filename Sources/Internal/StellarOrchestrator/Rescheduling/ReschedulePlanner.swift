@@ -247,7 +247,7 @@ package struct ReschedulePlanner {
 
     /// Adds replicas of global services to new nodes, and removes those of forgotten nodes.
     private func placeGlobalServices(_ app: inout DesiredApp) {
-        var input = input
+        var input = app.withPlatforms(input)
         input.skipsFullNodes = true
         for service in app.app.services where service.isGlobal {
             var single = App(name: app.app.name, services: [service])
@@ -275,7 +275,7 @@ extension DesiredApp {
         _ input: PlacementInput
     ) -> [ContainerID: String] {
         guard !ids.isEmpty else { return [:] }
-        var input = input
+        var input = withPlatforms(input)
         var kept = Assignment()
         var chosen: [ContainerID: String] = [:]
         for (id, node) in assignment.entries where !ids.contains(id) {

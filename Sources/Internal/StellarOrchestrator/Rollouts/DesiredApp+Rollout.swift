@@ -245,7 +245,7 @@ extension DesiredApp {
             guard let count = numbers[service.name]?.count else { return nil }
             return count > service.replicas ? keepingNodes(of: service, input) : service
         }
-        var input = input
+        var input = withPlatforms(input)
         input.before = rollout?.former.first?.app
         for (slot, node) in assignment.entries where numbers[slot.service] == nil {
             if let service = app.service(named: slot.service) { input.load?[node, default: NodeLoad()].add(service) }
@@ -286,7 +286,7 @@ extension DesiredApp {
         target.images = good.images
         target.rollout = nil
         target.rollbackReason = reason
-        target.assignment = try Placement.assign(good.app, to: input, keeping: assignment)
+        target.assignment = try Placement.assign(good.app, to: target.withPlatforms(input), keeping: assignment)
         let started = target.rollout(from: self)
         return started.outdatedReplicas.isEmpty ? started : try started.nextBatch(input, broken: broken)
     }

@@ -8,7 +8,7 @@ struct Scheduler {
 
     /// The result of pulling images on one node.
     private enum Pull: Sendable {
-        case done(imageVolumes: [String: [String]])
+        case done(AppOutcome)
         /// The node cannot pull an image.
         case failed(SlotFailure)
         /// The node or its containerd does not respond.
@@ -79,8 +79,11 @@ struct Scheduler {
                 }
                 continue
             }
-            for case (_, .done(let declared)) in pulls { imageVolumes.merge(declared) { known, _ in known } }
             var result = desired
+            for case (_, .done(let outcome)) in pulls {
+                imageVolumes.merge(outcome.imageVolumes) { known, _ in known }
+                result.imagePlatforms = outcome.imagePlatforms.merging(result.imagePlatforms ?? [:]) { new, _ in new }
+            }
             result.addImageVolumes(imageVolumes)
             guard result.app == desired.app || imageVolumes == input.imageVolumes else { continue }
             try await context.agent.checkAddresses(for: starts.filter { $0.node == context.node.id }.map(\.slot))
@@ -156,7 +159,7 @@ struct Scheduler {
                         return (
                             node.id,
                             outcome.failures.first.map(Pull.failed)
-                                ?? .done(imageVolumes: outcome.imageVolumes)
+                                ?? .done(outcome)
                         )
                     } catch {
                         try Task.checkCancellation()

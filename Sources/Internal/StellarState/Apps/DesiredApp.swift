@@ -18,6 +18,8 @@ package struct DesiredApp: StoredValue {
     package var images: [String: String]
     /// The paths that each pinned image declares as volumes. An image is missing here until a node has pulled it.
     package var imageVolumes: [String: [String]] = [:]
+    /// The nodes' platforms on which each pinned image can run. An image is missing here until a node has pulled it.
+    package var imagePlatforms: [String: [String]]?
     /// The claims of the app's volumes, including volumes that no service mounts any more.
     package var volumes = VolumeCatalog()
     /// The replica count that each stopped service had before `sctl apps stop`.

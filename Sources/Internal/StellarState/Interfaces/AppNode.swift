@@ -104,6 +104,11 @@ package struct AppOutcome: Sendable, Hashable {
     package var unreachable: Set<ContainerID> = []
     /// The paths that each pulled image declares as volumes.
     package var imageVolumes: [String: [String]] = [:]
+    /// The nodes' platforms on which each pulled image can run.
+    package var imagePlatforms: [String: [String]] = [:]
+
+    /// More than a node reports for an image.
+    package static let maximumPlatforms = 8
 
     package init(failures: [SlotFailure] = [], statuses: [StoreEntry] = []) {
         self.failures = failures

@@ -1,0 +1,23 @@
+import StellarCore
+import StellarState
+
+// In a cluster with several CPU architectures, a replica must never be placed on a node that cannot run its image. A deploy finds
+// that out by pulling. Later batches, rescheduling and rebalancing do not pull first, so the app remembers the result.
+extension DesiredApp {
+    /// Adds the platforms of the app's images to a placement's input.
+    func withPlatforms(_ input: PlacementInput) -> PlacementInput {
+        var input = input
+        for (service, pinned) in zip(app.services, pinned.services) {
+            guard let platforms = imagePlatforms?[pinned.image] else { continue }
+            for name in [service.image, pinned.image] { input.platforms[name] = Set(platforms) }
+        }
+        return input
+    }
+
+    /// The known platforms of the images that the app runs, or could roll back to.
+    var platformsInUse: [String: [String]]? {
+        let specs = [pinned] + (rollout?.former ?? []).map { $0.app.pinned(to: $0.images) }
+        let images = Set(specs.flatMap(\.services).map(\.image))
+        return imagePlatforms?.filter { images.contains($0.key) }
+    }
+}
