@@ -1,5 +1,6 @@
 import ArgumentParser
 import CStellarCrash
+import Glibc
 import StellarAPI
 import StellarDaemon
 import StellarNet
@@ -23,6 +24,9 @@ struct Stellar: AsyncParsableCommand {
 
     static func main() async {
         CStellar_report_crashes()
+        // The system call filter keeps Dispatch from setting the priority of its threads. That is harmless, but Dispatch would log
+        // each failure. No thread starts before the first `await`.
+        setenv("LIBDISPATCH_LOG", "NO", 0)
         let name = CommandLine.arguments.first?.split(separator: "/").last ?? ""
         if name == IPAMPluginRequest.program { IPAMPlugin.run() } else { await main(nil) }
     }
