@@ -353,14 +353,14 @@ let testTargets = [
             "StellarAPI", "StellarClient", "StellarCompose", "StellarCore", "StellarRPC", "StellarRPCProtobuf",
             "StellarStore", "StellarTestKit", "stellar", "sctl", "stellar-lab", "stellar-log", nioCore, protobuf,
         ],
-        exclude: ["probes", "webapp"]
+        exclude: ["Formats", "probes", "webapp"]
     ),
 ]
 
 let package = Package(
     name: "stellar",
-    // Applies to `sctl` and the client libraries, and is untested. Everything else requires Linux.
-    platforms: [.macOS(.v26)],
+    // Applies to `sctl` and the client libraries, which need 15 for Synchronization. Everything else requires Linux.
+    platforms: [.macOS(.v15)],
     products: publicLibraries.map { .library(name: $0.name, targets: [$0.name]) }
         + executables.map { .executable(name: $0.name, targets: [$0.name]) },
     dependencies: dependencies,
