@@ -10,6 +10,7 @@ umask 022
 export LC_ALL=C PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
 
 binary=/usr/local/bin/stellar
+client=/usr/local/bin/sctl
 unit=/etc/systemd/system/stellar.service
 config=/etc/stellar.json
 firewall_profile=/etc/ufw/applications.d/stellar
@@ -106,9 +107,11 @@ install_packages() {
     done
     cat update.log >> $log
     if ! has caddy && [ -z "$(apt-cache search --names-only '^caddy$')" ]; then
-        echo "Warning: apt has no caddy here. To serve web apps, put Caddy 2.6 or later in /usr/local/bin." >&2
-        packages=${packages#caddy}
+        fail "apt has no caddy package, which Stellar needs as its proxy" "$(grep '^[EW]:' update.log | tail -n 5)" \
+            "Fix apt's sources, or put Caddy 2.6 or later in /usr/local/bin. Then run this command again."
     fi
+    # Otherwise the package would start its own service.
+    has caddy || mask_caddy
     apt-get install --yes --no-install-recommends --no-remove -o DPkg::Lock::Timeout=600 $packages >> $log 2>&1 9>&- ||
         fail "apt-get could not install the packages; its output is in $log on the host" "$(grep '^[EW]:' $log | tail -n 5)"
 }
@@ -155,14 +158,20 @@ grant() {
 install_node() {
     lock
     [ $# = 0 ] || verify "$1"
-    mask_caddy
     install_packages
+    mask_caddy
     open_firewall
     [ $# != 0 ] || return 0
     put stellar 755 $binary
     check_that_it_runs $binary
     put stellar.service 644 $unit
+    install_client
     systemctl daemon-reload
+}
+
+# There is none if the user passed a daemon alone.
+install_client() {
+    [ ! -e sctl ] || put sctl 755 $client
 }
 
 configure() { put stellar.json 600 $config; }
@@ -282,6 +291,7 @@ upgrade() {
     status=0
     systemd-run --quiet --wait --collect --unit stellar-upgrade sh -c "sh $work/node.sh replace > $work/result 2>&1" || status=1
     cat $work/result
+    [ $status != 0 ] || install_client
     rm -rf $work
     exit $status
 }
@@ -376,7 +386,7 @@ uninstall() {
     fi
     if [ -e $firewall_profile ]; then ufw delete allow Stellar > /dev/null || true; fi
     if [ -e $caddy_mark ]; then systemctl -q unmask caddy && { systemctl -q disable caddy 2> /dev/null || true; }; fi
-    rm -f $binary $unit $unit.bak $firewall_profile $caddy_mark
+    rm -f $binary $client $unit $unit.bak $firewall_profile $caddy_mark
     groupdel stellar 2> /dev/null || true
     systemctl daemon-reload
 }

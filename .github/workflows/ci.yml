@@ -15,7 +15,11 @@ concurrency:
 jobs:
   # Lint and unit tests. The full suite (.ci/run) needs root on a Debian 12 machine, not a container.
   unit:
-    runs-on: ubuntu-latest
+    strategy:
+      fail-fast: false
+      matrix:
+        runner: [ubuntu-24.04, ubuntu-24.04-arm]
+    runs-on: ${{ matrix.runner }}
     container: swift:6.3-bookworm
     timeout-minutes: 45
     steps:
@@ -33,3 +37,12 @@ jobs:
           useradd --create-home tester
           chown -R tester .
           runuser -u tester -- make test-unit
+
+  # The test targets need Linux, so this runs the binary instead.
+  macos:
+    runs-on: macos-26
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v4
+      - run: scripts/build/release-macos.sh
+      - run: scripts/test/test-client.sh bin/sctl

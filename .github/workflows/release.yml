@@ -1,3 +1,4 @@
+# Needs the secret STELLAR_SIGNING_KEY in the environment "release". CONTRIBUTING.md describes a release.
 name: Release
 
 on:
@@ -8,11 +9,8 @@ permissions:
   contents: read
 
 jobs:
-  linux:
-    strategy:
-      matrix:
-        runner: [ubuntu-24.04, ubuntu-24.04-arm]
-    runs-on: ${{ matrix.runner }}
+  linux-arm64:
+    runs-on: ubuntu-24.04-arm
     container: swift:6.3-bookworm
     timeout-minutes: 60
     steps:
@@ -20,44 +18,84 @@ jobs:
       - run: |
           git config --global --add safe.directory "$GITHUB_WORKSPACE"
           apt-get update
-          apt-get install -y --no-install-recommends make
-          make package
-          test "v$(bin/stellar --version | cut -d' ' -f3)" = "$GITHUB_REF_NAME"
+          apt-get install -y --no-install-recommends make openssh-client
+          make
+          scripts/test/test-client.sh bin/sctl
       - uses: actions/upload-artifact@v4
         with:
-          name: ${{ matrix.runner }}
-          path: dist/stellar*
+          name: platform-linux-arm64
+          path: bin
 
-  # Only sctl. It needs Homebrew's openssl@3, libnghttp2 and libyaml at run time, too.
   macos:
-    runs-on: macos-26
-    timeout-minutes: 60
-    # This build has never been tested, so it does not hold up the Linux packages.
-    continue-on-error: true
+    strategy:
+      matrix:
+        runner: [macos-26, macos-26-intel]
+    runs-on: ${{ matrix.runner }}
+    timeout-minutes: 90
     steps:
       - uses: actions/checkout@v4
-      - run: |
-          brew install openssl@3 libnghttp2 libyaml pkgconf
-          STELLAR_COMMIT=$(scripts/build/commit.sh) swift build -c release --product sctl
-          mkdir dist
-          cp LICENSE .build/release
-          tar -czf "dist/sctl-${GITHUB_REF_NAME#v}-macos-arm64.tar.gz" -C .build/release sctl LICENSE
+      - run: scripts/build/release-macos.sh
+      - run: scripts/test/test-client.sh bin/sctl
       - uses: actions/upload-artifact@v4
         with:
-          name: macos
-          path: dist/*
+          name: platform-${{ matrix.runner }}
+          path: bin
+
+  oldest-macos:
+    needs: macos
+    runs-on: macos-15
+    timeout-minutes: 10
+    steps:
+      - uses: actions/checkout@v4
+      - uses: actions/download-artifact@v4
+        with:
+          name: platform-macos-26
+          path: bin
+      - run: chmod +x bin/sctl && scripts/test/test-client.sh bin/sctl
+
+  dist:
+    needs: [linux-arm64, oldest-macos]
+    environment: release
+    runs-on: ubuntu-24.04
+    container: swift:6.3-bookworm
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v4
+      - uses: actions/download-artifact@v4
+        with:
+          pattern: platform-*
+          path: .build-platforms
+      - name: Build for linux/amd64
+        run: |
+          git config --global --add safe.directory "$GITHUB_WORKSPACE"
+          apt-get update
+          apt-get install -y --no-install-recommends make
+          make
+          test "v$(bin/stellar --version | cut -d' ' -f3)" = "$GITHUB_REF_NAME"
+      - name: Package and sign
+        env:
+          KEY: ${{ secrets.STELLAR_SIGNING_KEY }}
+          STELLAR_RELEASE_URL: ${{ github.server_url }}/${{ github.repository }}/releases/download/${{ github.ref_name }}
+          STELLAR_SIGNING_KEY: /dev/shm/signing-key
+        # With `-o release`, make does not run the build again while the key is present.
+        run: |
+          (umask 077 && printenv KEY > "$STELLAR_SIGNING_KEY")
+          env -u KEY make -o release dist PLATFORMS="$(echo .build-platforms/*)"
+          rm "$STELLAR_SIGNING_KEY"
+      - uses: actions/upload-artifact@v4
+        with:
+          name: release
+          path: dist/release
 
   publish:
-    needs: [linux, macos]
+    needs: dist
     runs-on: ubuntu-24.04
     permissions:
       contents: write
     steps:
       - uses: actions/download-artifact@v4
         with:
-          merge-multiple: true
+          name: release
       - env:
           GH_TOKEN: ${{ github.token }}
-        run: |
-          sha256sum -- * > SHA256SUMS
-          gh release create "$GITHUB_REF_NAME" --repo "$GITHUB_REPOSITORY" --draft --generate-notes -- *
+        run: gh release create "$GITHUB_REF_NAME" --repo "$GITHUB_REPOSITORY" --generate-notes -- *

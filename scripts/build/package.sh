@@ -1,6 +1,12 @@
 #!/usr/bin/env bash
-# package.sh [BINARIES [OUTPUT]]: builds a .deb and a tarball from the binaries in BINARIES (default: bin), and writes them
-# and their checksums to OUTPUT (default: dist). `make package` runs this script after a release build.
+# package.sh [BINARIES [OUTPUT [NATIVE]]]: packages the binaries in BINARIES (default: bin) into OUTPUT (default: dist).
+# `make package` runs this script after a release build, and dist.sh runs it for each platform. It writes:
+#
+#   sctl-VERSION-SYSTEM-CPU.tar.gz     sctl alone, for install.sh and Homebrew
+#   stellar-VERSION-linux-CPU.tar.gz   the daemon and sctl, for `sctl cluster init` and for systems without dpkg
+#   stellar_VERSION_CPU.deb            the same as a Debian package
+#
+# If BINARIES is for another platform, NATIVE must have the same version for this machine, which generates the manual pages.
 set -euo pipefail
 source "$(dirname "$0")/../lib.sh"
 help_if_requested "$@"
@@ -8,26 +14,40 @@ cd "$(dirname "$0")/../.."
 bin=$(realpath "${1:-bin}")
 mkdir -p "${2:-dist}"
 dist=$(realpath "${2:-dist}")
+native=$(realpath "${3:-$bin}")
 scripts/build/packages.sh package
 
 umask 022
-version=$("$bin/stellar" --version | cut -d' ' -f3)
-architecture=$(dpkg --print-architecture)
+version=$("$native/stellar" --version | cut -d' ' -f3)
+# The magic number and the CPU type, from an ELF or Mach-O header.
+case $(od -An -tx1 -N20 "$bin/sctl" | tr -d ' \n') in
+    7f454c46*3e00) system=linux architecture=amd64 ;;
+    7f454c46*b700) system=linux architecture=arm64 ;;
+    cffaedfe07000001*) system=darwin architecture=amd64 ;;
+    cffaedfe0c000001*) system=darwin architecture=arm64 ;;
+    *) echo "package: $bin/sctl is not an amd64 or arm64 binary for Linux or macOS" >&2; exit 1 ;;
+esac
 maintainer=${STELLAR_MAINTAINER:-Stellar maintainers <maintainers@stellar.example>}
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 
-# Find the highest glibc version that the binaries require. Ubuntu 22.04 has 2.35.
-glibc=$(readelf --version-info "$bin/stellar" "$bin/sctl" | sed -n 's/GLIBC_ABI_DT_RELR/GLIBC_2.36/; s/.*Name: GLIBC_\([0-9.]*\).*/\1/p' | sort -V | tail -n 1)
-dpkg --compare-versions "$glibc" le 2.35 || { echo "package: the binaries need glibc $glibc, but Ubuntu 22.04 has 2.35" >&2; exit 1; }
-
-# The licences of Stellar and of the Swift packages that are linked into it.
+# The licences of Stellar and of the code that is linked into it.
 licences() {
-    local file
+    local file checkouts
     cat LICENSE
-    printf '\nThe binaries include the Swift runtime and code from some of the packages below. On Debian, the Apache License 2.0 is in\n'
-    printf '/usr/share/common-licenses/Apache-2.0.\n\nSwift: Apache License 2.0 with Runtime Library Exception\n'
-    for file in "$(ls -d .build-release/checkouts .build/checkouts 2> /dev/null | head -n 1)"/*/LICENSE*; do
+    printf '\nThe binaries include code from some of the projects below. On Debian, the Apache License 2.0 is in\n'
+    printf '/usr/share/common-licenses/Apache-2.0, and archives have it in LICENSE-Apache-2.0.\n'
+    printf '\nSwift: Apache License 2.0 with Runtime Library Exception\n'
+    printf '\nlibstdc++ and libgcc: GNU GPL 3 (/usr/share/common-licenses/GPL-3) with the GCC Runtime Library Exception\n'
+    printf '\nlibyaml:\n'
+    cat /usr/share/doc/libyaml-dev/copyright
+    if [ $system = darwin ]; then
+        printf '\nOpenSSL: Apache License 2.0\n\nnghttp2:\n'
+        cat /usr/share/doc/libnghttp2-dev/copyright
+    fi
+    checkouts=$(ls -d .build-release/checkouts .build/checkouts 2> /dev/null | head -n 1) || true
+    [ -n "$checkouts" ] || { echo "package: the licences of the Swift packages are missing; run: swift package resolve" >&2; exit 1; }
+    for file in "$checkouts"/*/LICENSE*; do
         printf '\n%s: ' "$(basename "$(dirname "$file")")"
         if grep -q 'Apache License' "$file"; then echo 'Apache License 2.0'; else cat "$file"; fi
         cat "$(dirname "$file")"/NOTICE* 2> /dev/null || true
@@ -37,31 +57,50 @@ licences() {
 root=$work/deb
 share=$root/usr/share
 put() { install -D -m 644 /dev/stdin "$1"; }
-install -D -t "$root/usr/bin" "$bin/stellar" "$bin/sctl"
-install -D -t "$share/stellar" Packaging/node.sh
-put "$root/etc/stellar.json" < Packaging/stellar.json
-put "$root/lib/systemd/system/stellar.service" < Packaging/stellar.service
-for program in stellar sctl; do
-    scripts/generate/man-page.py "$bin/$program" | gzip -9n | put "$share/man/man1/$program.1.gz"
-    for pair in "bash:bash-completion/completions/$program" "zsh:zsh/vendor-completions/_$program" \
-        "fish:fish/vendor_completions.d/$program.fish"; do
-        if [ $program = sctl ]; then verb=completion; else verb=--generate-completion-script; fi
-        "$bin/$program" $verb "${pair%%:*}" | sed '1{/^#!/d}' | put "$share/${pair#*:}"
+
+# add_program NAME: adds a binary with its manual page and shell completions.
+add_program() {
+    local pair verb=--generate-completion-script
+    [ "$1" != sctl ] || verb=completion
+    install -D -t "$root/usr/bin" "$bin/$1"
+    scripts/generate/man-page.py "$native/$1" | gzip -9n | put "$share/man/man1/$1.1.gz"
+    for pair in "bash:bash-completion/completions/$1" "zsh:zsh/vendor-completions/_$1" "fish:fish/vendor_completions.d/$1.fish"; do
+        "$native/$1" $verb "${pair%%:*}" | sed '1{/^#!/d}' | put "$share/${pair#*:}"
     done
-done
+}
+
+# archive PROGRAM [FILE...]: writes a tarball of what has been added so far, and the files.
+archive() {
+    local name=$1-$version-$system-$architecture
+    mkdir "$work/$name"
+    cp -r "$root/usr/bin" "$share" "${@:2}" "$work/$name"
+    cp /usr/share/common-licenses/Apache-2.0 "$work/$name/share/doc/stellar/LICENSE-Apache-2.0"
+    [ "$1" = sctl ] || (cd "$work/$name/bin" && sha256sum stellar > stellar.sha256)
+    tar --create --owner 0 --group 0 --sort name --directory "$work" "$name" | gzip -n > "$dist/$name.tar.gz"
+    echo "$dist/$name.tar.gz"
+}
+
+add_program sctl
 licences | put "$share/doc/stellar/copyright"
 gzip -9n < CHANGELOG.md | put "$share/doc/stellar/NEWS.gz"
+# dist.sh sets this variable. sctl reads the file to download the daemon (Release.swift).
+[ -z "${STELLAR_RELEASE_FILE:-}" ] || put "$share/stellar/release" < "$STELLAR_RELEASE_FILE"
+archive sctl
+[ $system = linux ] || exit 0
+
+# Find the highest glibc version that the binaries require. Ubuntu 22.04 has 2.35.
+glibc=$(readelf --version-info "$bin/stellar" "$bin/sctl" | sed -n 's/GLIBC_ABI_DT_RELR/GLIBC_2.36/; s/.*Name: GLIBC_\([0-9.]*\).*/\1/p' | sort -V | tail -n 1)
+dpkg --compare-versions "$glibc" le 2.35 || { echo "package: the binaries need glibc $glibc, but Ubuntu 22.04 has 2.35" >&2; exit 1; }
+
+add_program stellar
+install -D -t "$share/stellar" Packaging/node.sh
+archive stellar Packaging/stellar.service Packaging/stellar.json
+
+# Only the package creates this group.
+sed '1a\    "AdminGroup": "stellar",' Packaging/stellar.json | put "$root/etc/stellar.json"
+put "$root/lib/systemd/system/stellar.service" < Packaging/stellar.service
 printf 'stellar (%s) stable; urgency=medium\n\n  * See NEWS.gz.\n\n -- %s  %s\n' "$version" "$maintainer" "$(date -R)" |
     gzip -9n | put "$share/doc/stellar/changelog.gz"
-
-# The tarball is for systems without dpkg. It also includes the simulator, which is as large as the daemon.
-name=stellar-$version-linux-$architecture
-mkdir "$work/$name"
-cp -r "$root/usr/bin" "$share" Packaging/stellar.service Packaging/stellar.json "$work/$name"
-[ ! -e "$bin/stellar-simulator" ] || cp "$bin/stellar-simulator" "$work/$name/bin"
-(cd "$work/$name/bin" && sha256sum stellar > stellar.sha256)
-tar --create --owner 0 --group 0 --sort name --directory "$work" "$name" | gzip -n > "$dist/$name.tar.gz"
-
 size=$(du -sk "$root" | cut -f1)
 install -D -t "$root/DEBIAN" Packaging/debian/{postinst,prerm,postrm}
 sed "s/@VERSION@/$version/; s/@ARCHITECTURE@/$architecture/; s/@MAINTAINER@/$maintainer/; s/@SIZE@/$size/; s/@GLIBC@/$glibc/" \
@@ -70,5 +109,4 @@ echo /etc/stellar.json > "$root/DEBIAN/conffiles"
 (cd "$root" && find lib usr -type f -exec md5sum {} +) > "$root/DEBIAN/md5sums"
 deb=stellar_${version}_$architecture.deb
 dpkg-deb --root-owner-group -Zgzip --build "$root" "$dist/$deb" > /dev/null
-
-(cd "$dist" && sha256sum "$deb" "$name.tar.gz" | tee SHA256SUMS)
+echo "$dist/$deb"

@@ -13,9 +13,9 @@ build="binutils ca-certificates git libc6-dev libjemalloc2 libncurses6 libstdc++
     libcurl4-openssl-dev libnghttp2-dev libseccomp-dev libsqlite3-dev libssl-dev libyaml-dev pkg-config zlib1g-dev"
 # Programs that unit tests start without checking that they are installed.
 unit="bubblewrap curl iproute2 openssl procps python3 restic rsync tzdata zstd"
-run="bubblewrap ca-certificates containerd containernetworking-plugins iproute2 iptables libyaml-0-2 nftables openssh-client procps restic rsync runc tini tzdata zstd"
+run="bubblewrap ca-certificates containerd containernetworking-plugins iproute2 iptables nftables openssh-client procps restic rsync runc tini tzdata zstd"
 demo="busybox-static caddy curl dnsutils docker-registry redis-server redis-tools"
-package="binutils dpkg-dev python3"
+package="binutils dpkg-dev libnghttp2-dev libyaml-dev openssh-client python3"
 servers="$demo apt-utils dnsmasq-base e2fsprogs iproute2 jq mmdebstrap nginx openssh-client openssl pebble procps python3 runc skopeo"
 test="$servers $package buildah chromium chromium-driver fish golang-github-hashicorp-memberlist-dev golang-go golang-golang-x-net-dev gunicorn jq knot knot-dnsutils ldnsutils libnss3-tools lintian musl-tools
     libprotobuf-dev protobuf-compiler protobuf-compiler-grpc nghttp2-client nginx openssh-client openssh-server openssl pebble postgresql prometheus python3 python3-croniter python3-flask python3-grpcio python3-grpc-tools python3-jsonschema python3-pip python3-pkg-resources python3-protobuf python3-psycopg2 serf sqlite3 systemd

@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
 # release.sh [PRODUCT...]: builds stripped release binaries in bin/, with the Swift libraries linked statically (`make`). The
-# products are stellar, sctl and stellar-simulator; the default is all three.
+# products are stellar, sctl and stellar-simulator; the default is the first two.
 #
-# The C libraries (OpenSSL, nghttp2, libcurl, SQLite, libseccomp, libyaml, zlib) are linked dynamically, so that they get the
+# The C libraries (OpenSSL, nghttp2, libcurl, SQLite, libseccomp, zlib) are linked dynamically, so that they get the
 # distribution's security updates.
 set -euo pipefail
 source "$(dirname "$0")/../lib.sh"
@@ -18,12 +18,14 @@ mkdir -p "$static"
 libstdcxx=$(printf '%s\n' /usr/lib/gcc/*/*/libstdc++.a | sort -V | tail -n 1)
 [ -e "$libstdcxx" ] || { echo "release: found no /usr/lib/gcc/*/*/libstdc++.a; install it with: scripts/build/packages.sh build" >&2; exit 1; }
 ln -sf "$libstdcxx" "$static/libstdc++.a"
+# Many laptops have no libyaml, and install.sh cannot add it without root.
+printf 'Name: yaml\nDescription: static\nVersion: 0.2\nLibs: -l:libyaml.a\nCflags:\n' > "$static/yaml-0.1.pc"
 # Export no symbols and merge identical functions, which makes the binaries smaller and faster to start. Packed relocations
 # (RELR) would need glibc 2.36, which Ubuntu 22.04 does not have.
 link=(
     -Xswiftc -use-ld=lld -Xlinker --icf=safe
     -Xlinker "--version-script=$PWD/scripts/build/exported-symbols.map"
-    -Xswiftc "-L$static" -Xswiftc -Xclang-linker -Xswiftc -static-libgcc
+    --pkg-config-path "$static" -Xswiftc "-L$static" -Xswiftc -Xclang-linker -Xswiftc -static-libgcc
     -Xswiftc -Xfrontend -Xswiftc -function-sections
 )
 # The dependencies need the workaround that Package.swift explains at `noTailCalls`, too.
@@ -43,7 +45,7 @@ add_symbols() {
     objcopy --add-section .stellar_symbols=.build-release/symbols.gz .build-release/stellar
 }
 
-[ $# -gt 0 ] || set -- stellar sctl stellar-simulator
+[ $# -gt 0 ] || set -- stellar sctl
 mkdir -p bin
 for product in "$@"; do
     build "$product"

@@ -36,8 +36,8 @@ case ${1:-} in
         [ -n "${STELLAR_PROGRAMS:-}" ] || scripts/build/release.sh stellar sctl 8>&-
         scripts/lab/servers.sh up "${2:-2}" 8>&-
         work=$(scripts/lab/servers.sh run pwd)
-        quietly scripts/build/package.sh "${STELLAR_PROGRAMS:-bin}" "$work/dist"
-        quietly scripts/lab/servers.sh run apt-get install -y --no-install-recommends "$work"/dist/*.deb buildah < /dev/null
+        release=$(scripts/lab/servers.sh release "${STELLAR_PROGRAMS:-bin}")
+        quietly scripts/lab/servers.sh run sh -ec "curl -fsSL $release/install.sh | sh; apt-get install -y --no-install-recommends buildah" < /dev/null
         cat << END
 
 The servers are running, without Stellar. To set up the first one:

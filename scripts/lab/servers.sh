@@ -8,6 +8,7 @@
 #   dns NAME N        points a DNS name to server N
 #   run [COMMAND...]  runs a command on the laptop, such as `ssh root@server1`, or opens a shell there
 #   router COMMAND... runs a command in the router's network namespace, such as `ip link set server2 down`
+#   release BINARIES  makes a signed release of the binaries, serves it from the router, and prints its URL
 #   cut N             cuts the power of server N, by killing all its processes
 #   boot N            starts or restarts server N, and waits for ssh
 #   shrink N MEMORY DISK  restarts server N with this much memory and disk space, in MiB. It works once for each server.
@@ -117,6 +118,7 @@ user root; pid nginx.pid; events {}
 http {
     access_log off; client_max_body_size 0; proxy_set_header Host $host;
     ssl_certificate tls.crt; ssl_certificate_key tls.key;
+    server { listen 8000; root /srv/release; }
     server { listen 443 ssl; location / { proxy_pass http://127.0.0.1:5000; } }
     server {
         listen 443 ssl; server_name *.letsencrypt.org;
@@ -315,6 +317,13 @@ case $command in
         ;;
     shrink) shrink "$@" ;;
     destroy) destroy "server$1" ;;
+    release)
+        rm -rf "$dir/router/release"
+        [ -e "$dir/signing-key" ] || ssh-keygen -q -t ed25519 -N '' -f "$dir/signing-key"
+        STELLAR_RELEASE_URL=http://$gateway:8000 STELLAR_SIGNING_KEY=$dir/signing-key \
+            quietly "$scripts/build/dist.sh" "$dir/router/release" "${1:?name a directory with stellar and sctl}"
+        echo "http://$gateway:8000"
+        ;;
     new-laptop)
         destroy laptop
         create_laptop

@@ -43,6 +43,9 @@ wc -l "${sources[@]}" | awk '$2 != "total" && $1 > 700 {print $2 ": " $1 " lines
 imports '[A-Z_][A-Za-z0-9_]*' -r Sources/StellarCore --include='*.swift' | grep -vE 'import FoundationEssentials$' |
     breach 'StellarCore imports nothing but the standard library and FoundationEssentials'
 
+imports 'Glibc|FoundationEssentials' -r Sources/Stellar{Client,Compose,RPC} Sources/Internal/Stellar{API,CLI,Limits,RPCProtobuf,VolumeSync} \
+    --include='*.swift' --exclude-dir=Generated | breach 'sctl also builds on macOS; import StellarPlatform'
+
 project_files 'Sources/Internal/StellarDaemon/Apps/*.swift' | xargs grep -nE 'isSelf|[a-z]\.id == *own\.id' |
     grep -v 'func node(_ view: NodeView)' | breach 'do not special-case the local node in Apps; use AppNode'
 

@@ -8,7 +8,7 @@ set -euo pipefail
 source "$(dirname "$0")/../lib.sh"
 help_if_requested "$@"
 cd "$(dirname "$0")/../.."
-quietly scripts/build/release.sh
+quietly scripts/build/release.sh stellar-simulator
 first=$(((RANDOM << 15) + RANDOM))
 ranges=${1:-$first-$((first + 63))}
 [[ $ranges =~ ^[0-9]+(-[0-9]+)?(,[0-9]+(-[0-9]+)?)*$ ]] || { echo "$0: '$ranges' is not a list of seeds such as 7,9,100-200" >&2; exit 1; }

@@ -11,7 +11,7 @@ on() { laptop ssh -o ConnectTimeout=10 -o ServerAliveInterval=5 "root@$host$1" "
 install_sctl() {
     cp "$bin"/{stellar,sctl} "$SERVERS_DIR/laptop/root/usr/bin"
     install -D -t "$SERVERS_DIR/laptop/root/usr/share/stellar" "$checkout/Packaging/node.sh"
-    quietly laptop apt-get install -y --no-install-recommends libyaml-0-2 libsqlite3-0 rsync zstd "$@"
+    quietly laptop apt-get install -y --no-install-recommends libsqlite3-0 rsync zstd "$@"
 }
 
 # write_other_binary: writes $work/other, which is the daemon in $bin with a different checksum.

@@ -10,7 +10,7 @@ cd "$(dirname "$0")/../.."
 [ "$(id -u)" = 0 ] || { echo "soak: needs root for network namespaces and containers; run: sudo make soak" >&2; exit 1; }
 [[ ${1:-10} =~ ^[1-9][0-9]*$ ]] || { echo "soak: SOAK must be a number of minutes, not '$1'" >&2; exit 1; }
 scripts/build/packages.sh build run test
-scripts/build/release.sh
+scripts/build/release.sh stellar sctl stellar-simulator
 export STELLAR_WORDPRESS=$PWD/.build/wordpress/unpacked
 rm -rf "$STELLAR_WORDPRESS"
 scripts/test/app-packages.sh "$STELLAR_WORDPRESS"

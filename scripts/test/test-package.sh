@@ -25,11 +25,11 @@ cp "$deb" "$work/root/run/stellar.deb"
 inside() { chroot "$work/root" env PATH=/usr/sbin:/usr/bin:/sbin:/bin sh -ec "$1"; }
 inside 'rm -rf /var/lib/stellar /etc/stellar.json /etc/systemd/system/*/stellar.service'
 
-check "has valid checksums" sh -c "cd $work/dist && sha256sum --check SHA256SUMS"
 check "passes lintian" lintian --fail-on error,warning "$deb"
 check "has a tarball with a checksum for the binary" \
-    sh -c "tar -xzf $work/dist/*.tar.gz -C $work && cd $work/stellar-*/bin && sha256sum --check stellar.sha256"
+    sh -c "tar -xzf $work/dist/stellar-*.tar.gz -C $work && cd $work/stellar-*/bin && sha256sum --check stellar.sha256"
 check "installs" inside 'dpkg --install /run/stellar.deb'
+check "creates the admin group" inside 'getent group stellar'
 commit=${STELLAR_COMMIT:-$(scripts/build/commit.sh)}
 [ -z "$commit" ] || check "reports its commit" has "($commit)" inside 'stellar --version'
 check "has a valid unit and configuration" \

@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
 # test-servers.sh JOURNEY [BINARIES]: installs Stellar over SSH on the bare servers of servers.sh, and uses it from the laptop.
-# It packages the release binaries in BINARIES (default: bin). The journeys are:
+# It makes a release of the binaries in BINARIES (default: bin), and serves it to the laptop over HTTP. The journeys are:
 #
-#   readme      the README's path to an HTTPS page, and a second server (`make test`)
+#   readme      damaged downloads, the README's path to an HTTPS page, a second server and a CI job (`make test`)
 #   installer   sudo, firewalls and a dropped connection (`make soak`)
 #   lifecycle   Docker on a node, upgrades under load, and removing a node (`make soak`)
 #
@@ -20,6 +20,8 @@ machines=$PWD/scripts/lab/servers.sh
 host=server
 work=$SERVERS_DIR/work
 source scripts/test/journey-lib.sh
+release=http://203.0.113.1:8000
+archive=stellar-$("$bin/stellar" --version | cut -d' ' -f3)-linux-$(dpkg --print-architecture).tar.gz
 trap 'if [ -z "${KEEP:-}" ]; then "$machines" down; else echo "kept: SERVERS_DIR=$SERVERS_DIR"; fi' EXIT
 
 sctl() { laptop sctl "$@"; }
@@ -40,9 +42,52 @@ sys.exit(os.waitstatus_to_exitcode(pty.spawn(sys.argv[2:], read)))' "$1" "$machi
 
 # Installs sctl and a builder on the laptop, and enters a project. $work/other is the daemon with a different checksum.
 prepare_laptop() {
-    quietly laptop apt-get install -y --no-install-recommends "$work"/dist/*.deb buildah
+    quietly laptop sh -c "curl -fsSL $release/install.sh | sh"
+    quietly laptop apt-get install -y --no-install-recommends buildah
     write_other_binary
     write_project
+}
+
+# Downloads
+
+# refuses_damaged FILE COMMAND...: the command must refuse each kind of damage to the release. FILE is the archive that it needs.
+refuses_damaged() (
+    local file=$1 saved=$SERVERS_DIR/saved
+    shift
+    cd "$SERVERS_DIR/router/release"
+    mkdir -p "$saved"
+    cp SHA256SUMS* "$file" "$saved"
+    truncate --size -100 "$file"
+    refused 'does not match its signed checksum' "$@"
+    sha256sum "$file" > SHA256SUMS
+    refused "not signed with the release's key" "$@"
+    rm SHA256SUMS.sig
+    refused SHA256SUMS.sig "$@"
+    ssh-keygen -q -Y sign -f "$SERVERS_DIR/key" -n stellar-release SHA256SUMS
+    refused "not signed with the release's key" "$@"
+    cp "$saved"/SHA256SUMS* .
+    rm "$file"
+    refused 404 "$@"
+    cp "$saved/$file" .
+)
+
+installs_sctl_without_root() {
+    local install=(laptop runuser -l bob -c "curl -fsSL $release/install.sh | sh")
+    refuses_damaged "sctl-${archive#stellar-}" "${install[@]}"
+    [ -z "$(laptop find /home/bob/.local -type f)" ]
+    has 'in /home/bob/.local/bin' "${install[@]}"
+    laptop test ! -e "/usr/lib/$(uname -m)-linux-gnu/libyaml-0.so.2"
+    has 'sctl version' laptop runuser -l bob -c 'sctl --version'
+}
+
+leaves_the_server_alone_if_the_download_is_damaged() {
+    refuses_damaged "$archive" laptop /home/bob/.local/bin/sctl cluster init root@server1
+}
+
+refuses_a_server_without_caddy() {
+    on 1 'mv /etc/apt/sources.list /root && touch /etc/apt/sources.list'
+    refused 'apt has no caddy' laptop /home/bob/.local/bin/sctl cluster init root@server1
+    on 1 'mv /root/sources.list /etc/apt && [ ! -L /etc/systemd/system/caddy.service ]'
 }
 
 # The README
@@ -55,8 +100,7 @@ page() { laptop curl -fsS -m 10 --connect-to "::server$1:" https://hello.example
 
 sets_up_a_bare_server() {
     on 1 '! command -v stellar && ! command -v containerd && ! command -v caddy'
-    # This answers apt's question.
-    has 'Created a cluster' "$machines" run sh -ec "$(readme_block sh)" <<< y
+    has 'Created a cluster' laptop env RELEASE=$release sh -ec "$(readme_block sh)"
 }
 
 serves_the_page_over_https() {
@@ -109,9 +153,21 @@ END
     has restored laptop sh -c 'sctl volumes backup site.pages | tar -xO'
     eventually has restored laptop curl -fsS -m 10 http://site.example.com
     refused 403 laptop curl -fsS -m 10 --connect-to ::server1: http://site.internal
-    laptop scp -O /usr/bin/sctl root@server1:
-    quietly on 1 'apt-get install -y libyaml-0-2'
-    has server2 on 1 './sctl --addr 203.0.113.7:9000 cluster nodes'
+    has server2 on 1 'sctl --addr 203.0.113.7:9000 cluster nodes'
+}
+
+# Runs the step of action.yml as a user who has neither sctl nor SSH access.
+deploys_from_ci() {
+    local login
+    login=$(sctl cluster access grant ci --role deploy --apps 'hello')
+    mkdir "$work/action"
+    tar -C "$checkout" -c Packaging Sources/Internal/StellarAPI/StellarVersion.swift | tar -C "$work/action" -x
+    readme_block yaml | sed s/hello.example/ci.example/ > "$SERVERS_DIR/laptop/root/home/alice/compose.yaml"
+    has https://ci.example.com laptop runuser -u alice -- env -C /home/alice HOME=/home/alice PATH=/usr/bin RUNNER_TEMP=/home/alice/job \
+        GITHUB_PATH=path LOGIN="$login" ARGUMENTS='--yes' RELEASE=$release PUBLIC_KEY="$(< "$SERVERS_DIR/signing-key.pub")" \
+        "$work/action/Packaging/action.sh"
+    eventually has 'Welcome to nginx' laptop curl -fsS -m 10 https://ci.example.com
+    refused 'No such file' laptop cat /home/alice/.config/stellar/login
 }
 
 logs_a_crash_and_restarts() {
@@ -129,11 +185,12 @@ comes_back_after_a_server_is_killed() {
     eventually has 'disk of server2' laptop curl -fsS -m 10 http://files2.example.com
 }
 
-never_crashed() { for number in 1 2; do on $number '! journalctl --unit stellar | grep -A 20 -F "*** Signal"'; done; }
+never_crashed() { for number in 1 2; do on $number '! journalctl --unit stellar | grep -A 20 -F -e "*** Signal" -e "thread priority"'; done; }
 
 readme() {
-    steps sets_up_a_bare_server serves_the_page_over_https adds_a_second_server mounts_each_servers_own_files \
-        restores_and_moves_a_volume comes_back_after_a_server_is_killed never_crashed logs_a_crash_and_restarts
+    steps installs_sctl_without_root leaves_the_server_alone_if_the_download_is_damaged refuses_a_server_without_caddy \
+        sets_up_a_bare_server serves_the_page_over_https adds_a_second_server mounts_each_servers_own_files \
+        restores_and_moves_a_volume comes_back_after_a_server_is_killed never_crashed logs_a_crash_and_restarts deploys_from_ci
 }
 
 # The installer
@@ -277,7 +334,7 @@ removes_a_node_with_its_volume() {
     sctl deploy
     has 'server1 uninstalled' sctl node remove server1 --uninstall
     eventually has first post 2 after-removal
-    on 1 '! { command -v stellar || pgrep -ax "stellar.*|caddy|containerd-shim.*" || ip link | grep stellar || nft list ruleset | grep -i stellar; }'
+    on 1 '! { command -v stellar || command -v sctl || pgrep -ax "stellar.*|caddy|containerd-shim.*" || ip link | grep stellar || nft list ruleset | grep -i stellar; }'
     on 1 'ls /var/lib/stellar/removed-*/stellar.db'
 }
 
@@ -297,5 +354,5 @@ lifecycle() {
 }
 
 "$machines" up 2
-quietly scripts/build/package.sh "$bin" "$work/dist"
+"$machines" release "$bin" > /dev/null
 $journey

@@ -60,6 +60,9 @@ def script(command, *arguments, minutes=20):
     return Job(command, command.split() + list(arguments), minutes)
 
 
+RELEASE = script("scripts/build/release.sh", "stellar", "sctl", "stellar-simulator", minutes=45)
+
+
 def low_priority(jobs):
     return [Job(job.name, LOW_PRIORITY + job.command, minutes=45) for job in jobs]
 
@@ -160,7 +163,7 @@ def everything(runner):
         # The release build often uses only one core. Fill the other with checks that do not depend on timing.
         others = build.suites(SIMULATIONS, skip=[BINARIES, SOAK])
         others += [script("scripts/test/test-checks.sh"), script("scripts/test/test-embedding.sh"), script("scripts/generate/docs.sh")]
-        runner.stage("release build and simulations", [script("scripts/build/release.sh", minutes=45)] + low_priority(others), workers=2)
+        runner.stage("release build and simulations", [RELEASE] + low_priority(others), workers=2)
 
         os.environ["STELLAR_PROGRAMS"] = str(Path("bin").resolve())
         jobs = [script("scripts/test/test-servers.sh readme")]
@@ -177,7 +180,7 @@ def everything(runner):
 
 def long(runner):
     require_everything()
-    runner.stage("release build", [script("scripts/build/release.sh", minutes=45)])
+    runner.stage("release build", [RELEASE])
     with tempfile.TemporaryDirectory() as newest:
         build = Build(runner, downloads=[script("scripts/test/newest-programs.sh", newest), script("scripts/test/fetch-s3.sh")])
         os.environ["STELLAR_PROGRAMS"] = str(Path("bin").resolve())

@@ -20,6 +20,20 @@ package enum FileBytes {
         return try readAll(descriptor, limit: limit)
     }
 
+    /// Reads a file that was found next to `trusted`, unless another user could have put it there, as in `/tmp`.
+    ///
+    /// - Returns: nil if the file cannot be read, or belongs to neither root nor the owner of `trusted`.
+    package static func read(_ path: String, beside trusted: String, limit: Int) -> [UInt8]? {
+        let descriptor = open(path, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC)
+        guard descriptor >= 0 else { return nil }
+        defer { close(descriptor) }
+        var (file, other) = (stat(), stat())
+        guard fstat(descriptor, &file) == 0, stat(trusted, &other) == 0, [0, other.st_uid].contains(file.st_uid),
+            file.st_mode & S_IWOTH == 0
+        else { return nil }
+        return try? readAll(descriptor, limit: limit)
+    }
+
     /// Reads a descriptor to its end.
     package static func readAll(_ descriptor: Int32, limit: Int) throws(ReadError) -> [UInt8] {
         var bytes: [UInt8] = []

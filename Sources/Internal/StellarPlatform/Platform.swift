@@ -91,6 +91,18 @@ package func makeSpawnActions() -> SpawnActions {
     return actions
 }
 
+/// The path of this program's binary, without symbolic links.
+package var ownBinaryPath: String? {
+    #if canImport(Darwin)
+    guard let link = Bundle.main.executablePath else { return nil }
+    #else
+    let link = "/proc/self/exe"
+    #endif
+    guard let path = realpath(link, nil) else { return nil }
+    defer { free(path) }
+    return String(cString: path)
+}
+
 /// The directory with sctl's logins, and then the one that is used when `XDG_CONFIG_HOME` is not set.
 package var clientConfigurationDirectories: [String] {
     [environmentVariable("XDG_CONFIG_HOME"), environmentVariable("HOME").map { "\($0)/.config" }].compactMap(\.self).map

@@ -51,6 +51,10 @@ enum TLSFiles {
         OpenSSLFailure.clear()
         switch roots {
         case .system:
+            #if os(macOS)
+            // OpenSSL's own default is a directory of Homebrew, which may not be installed.
+            if SSL_CTX_load_verify_file(context, "/etc/ssl/cert.pem") == 1 { return }
+            #endif
             guard SSL_CTX_set_default_verify_paths(context) == 1 else {
                 throw RPCTLSError(
                     .configuration,

@@ -1,3 +1,4 @@
+import ArgumentParser
 import StellarCore
 import StellarTestKit
 import Testing
@@ -89,12 +90,24 @@ struct InstallTests {
         #expect(new == NodeConfiguration(#"{"nodeid": "b", "Overlay": "vxlan", "Debug": true, "VXLANID": 7}"#))
     }
 
+    @Test(.requires(.root)) func ignoresAnSctlThatAnotherUserPutNextToTheBinary() async throws {
+        try await TemporaryDirectory.with { directory in
+            try await ChildProcess.check("sh", ["-ec", "cd $0; cp /bin/true stellar; cp /bin/true sctl", directory])
+            #expect(try NodeBinary(path: "\(directory)/stellar").client != nil)
+            try await ChildProcess.check("chown", ["65534", "\(directory)/sctl"])
+            #expect(try NodeBinary(path: "\(directory)/stellar").client == nil)
+        }
+    }
+
     @Test func verifiesBinaryChecksumAndArchitecture() async throws {
         try await TemporaryDirectory.with { directory in
             let path = "\(directory)/stellar"
             try await ChildProcess.check("sh", ["-ec", "cp /bin/true $0; sha256sum $0 > $0.sha256", path])
-            let binary = try NodeBinary(path: path)
-            #expect(throws: Failure.self) { try binary.checkRuns(on: host("machine=riscv64")) }
+            var binaries = try NodeBinaries(BinaryOption.parse(["--binary", path]))
+            let runsOn = ["x86_64", "aarch64", "riscv64"].filter {
+                (try? binaries.binary(for: host("machine=\($0)"))) != nil
+            }
+            #expect(runsOn == [BuildInformation.platform.hasSuffix("amd64") ? "x86_64" : "aarch64"])
             try await ChildProcess.check("sh", ["-c", "echo >> $0", path])
             let error = #expect(throws: Failure.self) { try NodeBinary(path: path) }
             #expect(error?.text.contains("does not match the checksum") == true)

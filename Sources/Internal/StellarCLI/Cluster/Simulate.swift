@@ -34,6 +34,10 @@ struct Simulate: Verb {
     var scenario: String
 
     func run() async throws {
-        try SiblingProgram.run("stellar-simulator", arguments: (svg.map { ["--svg", $0] } ?? []) + ["--", scenario])
+        try SiblingProgram.run(
+            "stellar-simulator",
+            arguments: (svg.map { ["--svg", $0] } ?? []) + ["--", scenario],
+            advice: "build it from Stellar's source with: make simulator"
+        )
     }
 }

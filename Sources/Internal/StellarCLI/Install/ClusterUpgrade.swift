@@ -8,14 +8,14 @@ struct ClusterUpgrade: Verb {
         abstract: "Upgrade Stellar on all nodes over SSH, one at a time.",
         usage: "sctl [global options] cluster upgrade [--binary <file>] [<node> ...]",
         discussion: """
-            Update Stellar on this machine first, because the command installs the stellar binary from the same \
-            directory as sctl. Containers keep running. If a node is not healthy within two minutes, it rolls back \
+            Update sctl on this machine first, because the command installs the same version on the nodes. \
+            Containers keep running. If a node is not healthy within two minutes, it rolls back \
             and the upgrade stops. Nodes that are up to date or offline are skipped. Run this command again when \
             the offline nodes are back.
 
             EXAMPLES:
               sctl cluster upgrade
-              sctl cluster upgrade --binary arm64/stellar pi-1 pi-2
+              sctl cluster upgrade --binary bin/stellar node-1 node-2
             """
     )
 
@@ -28,7 +28,8 @@ struct ClusterUpgrade: Verb {
     @OptionGroup(title: "Global options") var globals: GlobalOptions
 
     func run() async throws {
-        let (context, binary) = (try globals.managedContext(), try binary.load())
+        let context = try globals.managedContext()
+        var binaries = try NodeBinaries(binary)
         let hosts = try await ClusterHosts(self, context: context)
         let members = hosts.nodes
         if let unknown = nodes.first(where: { name in !members.contains { $0.id == name } }) {
@@ -37,7 +38,7 @@ struct ClusterUpgrade: Verb {
         let chosen = members.filter { nodes.isEmpty || nodes.contains($0.id) }.sorted { $0.id < $1.id }
         // Upgrade nodes that are down first, because the new version may fix them.
         let ordered = chosen.filter { $0.nodeStatus != .alive } + chosen.filter { $0.nodeStatus == .alive }
-        var outdated: [(node: ClusterNode, host: RemoteHost)] = []
+        var outdated: [(node: ClusterNode, host: RemoteHost, binary: NodeBinary)] = []
         var offline: [String] = []
         // Nodes that must be up before a working one restarts, because the new version may be why they are down.
         var awaited: [String] = []
@@ -49,11 +50,13 @@ struct ClusterUpgrade: Verb {
                 continue
             }
             let host = try hosts.connect(to: node.id)
-            if try isOutdated(node, on: host, binary: binary) { outdated.append((node, host)) }
+            if let binary = try newBinary(for: node, on: host, from: &binaries) {
+                outdated.append((node, host, binary))
+            }
             if !isUp { awaited.append(node.id) }
         }
         var count = 0
-        for (index, (node, host)) in outdated.enumerated() {
+        for (index, (node, host, binary)) in outdated.enumerated() {
             do {
                 if node.nodeStatus == .alive {
                     try await hosts.waitUntilUp(awaited)
@@ -99,7 +102,13 @@ struct ClusterUpgrade: Verb {
     }
 
     /// Checks a host, so that a problem stops the upgrade before it changes the first node.
-    private func isOutdated(_ node: ClusterNode, on host: RemoteHost, binary: NodeBinary) throws -> Bool {
+    ///
+    /// - Returns: nil if the host is up to date.
+    private func newBinary(
+        for node: ClusterNode,
+        on host: RemoteHost,
+        from binaries: inout NodeBinaries
+    ) throws -> NodeBinary? {
         let facts = try host.facts()
         guard !facts.isUpgrading else {
             throw Failure(
@@ -107,11 +116,11 @@ struct ClusterUpgrade: Verb {
                 status: .conflict
             )
         }
-        guard facts.checksum != binary.checksum else { return false }
+        let binary = try binaries.binary(for: facts)
+        guard facts.checksum != binary.checksum else { return nil }
         guard !facts.isPackaged else {
             throw Failure("\(host.name) has Stellar's Debian package; upgrade it there with apt", status: .conflict)
         }
-        try binary.checkRuns(on: facts)
-        return true
+        return binary
     }
 }

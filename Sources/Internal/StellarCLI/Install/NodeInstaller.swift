@@ -68,12 +68,12 @@ struct NodeInstaller {
         (configuration, installed) = (facts.configuration, facts.configuration)
         guard facts.obstacles.isEmpty else { throw Failure(facts.obstacles, status: .conflict) }
         let isNew = facts.cluster == nil
-        binary = isNew && !facts.isPackaged ? try options.binary.load() : nil
-        if binary == nil, options.binary.binary != nil, try options.binary.load().checksum != facts.checksum {
+        var binaries = try NodeBinaries(options.binary)
+        binary = isNew && !facts.isPackaged ? try binaries.binary(for: facts) : nil
+        if binary == nil, let chosen = binaries.chosen, chosen.checksum != facts.checksum {
             let advice = facts.isPackaged ? "upgrade its package with apt" : "use: sctl cluster upgrade --binary FILE"
             throw Failure("\(host.name) has another version of Stellar; to replace it, \(advice)", status: .conflict)
         }
-        try binary?.checkRuns(on: facts)
         guard isNew || options.name ?? facts.nodeName == facts.nodeName else {
             throw Failure(
                 "\(host.name) is already the node \(facts.nodeName), which cannot be renamed",

@@ -115,9 +115,11 @@ final class RemoteHost {
         try HostDescription(parsing: try run("facts", peer.map { ["\($0)"] } ?? []), host: name)
     }
 
-    /// Uploads the daemon and its systemd unit, for the commands `install` and `upgrade`.
+    /// Uploads the daemon, its systemd unit and `sctl`, for the commands `install` and `upgrade`.
     func upload(_ binary: NodeBinary) throws {
-        Console.current.note("Uploading \(binary.path) (\(HumanSize.format(UInt64(binary.bytes.count))))")
+        let size = binary.bytes.count + (binary.client?.count ?? 0)
+        Console.current.note("Uploading \(binary.name) (\(HumanSize.format(UInt64(size))))")
+        if let client = binary.client { try upload(client, as: "sctl") }
         try upload(binary.bytes, as: "stellar")
         try upload(Array(String(cString: stellar_service_unit()).utf8), as: "stellar.service")
     }

@@ -1,6 +1,6 @@
 import ArgumentParser
-import Glibc
 import StellarAPI
+import StellarPlatform
 
 struct NetworkList: Verb {
     static let configuration = CommandConfiguration.verb(

@@ -12,8 +12,14 @@ enum BuildInformation {
     private static let architecture = "unknown"
     #endif
 
+    #if os(macOS)
+    private static let system = "darwin"
+    #else
+    private static let system = "linux"
+    #endif
+
     /// The operating system and architecture, named as in Go and OCI images.
-    static let platform = "linux/\(architecture)"
+    static let platform = "\(system)/\(architecture)"
 
     /// The output of `sctl --version`.
     static var line: String { "sctl version \(StellarVersion.description) \(platform)" }

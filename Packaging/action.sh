@@ -1,0 +1,23 @@
+#!/usr/bin/env bash
+# The step of action.yml, which sets its variables. sctl stays installed for the job's later steps, but the login does not stay.
+set -euo pipefail
+fail() { echo "$1" >&2; exit 2; }
+[ -n "$LOGIN" ] || fail "The input 'login' is empty. Check the secret's name; pull requests from forks get no secrets."
+[ -z "$RELEASE" ] || [ -n "$PUBLIC_KEY" ] || fail "The input 'release-url' needs 'public-key', so that the mirror cannot change sctl."
+login=$LOGIN
+unset LOGIN
+
+source=$(dirname "$0")/..
+version=$(sed -n 's/.*static let current = "\(.*\)"/\1/p' "$source/Sources/Internal/StellarAPI/StellarVersion.swift")
+url=${RELEASE:-$REPOSITORY/releases/download/v$version}
+key=${PUBLIC_KEY:-$(curl -fsSL "$url/signing-key.pub")}
+export STELLAR_PREFIX=$RUNNER_TEMP/stellar
+export PATH=$STELLAR_PREFIX/bin:$PATH
+sed "s|@URL@|${url%/}|; s|@KEY@|$(cut -d' ' -f1,2 <<< "$key" | head -n 1)|; s|@VERSION@|$version|" "$source/Packaging/install.sh" | sh
+echo "$STELLAR_PREFIX/bin" >> "$GITHUB_PATH"
+
+sctl login - <<< "$login"
+trap 'sctl logout' EXIT
+set -f
+# shellcheck disable=SC2086 # The arguments are separate words.
+sctl deploy $ARGUMENTS

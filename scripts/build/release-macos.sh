@@ -1,0 +1,35 @@
+#!/usr/bin/env bash
+# release-macos.sh: builds bin/sctl on a Mac with Xcode and Homebrew. The binary needs neither of them to run.
+set -euo pipefail
+source "$(dirname "$0")/../lib.sh"
+help_if_requested "$@"
+cd "$(dirname "$0")/../.."
+brew install --quiet openssl@3 libnghttp2 libyaml pkgconf
+STELLAR_COMMIT=$(scripts/build/commit.sh)
+export STELLAR_COMMIT
+# Warnings are errors only with the compiler and the SDK that the project is developed with.
+unset STELLAR_STRICT
+
+# Link the C libraries statically, by describing a directory that has only their archives.
+static=$PWD/.build-release-static
+mkdir -p "$static" bin
+describe() { # describe PACKAGE FORMULA LIBRARY...
+    local prefix library flags=''
+    prefix=$(brew --prefix "$2")
+    for library in "${@:3}"; do
+        ln -sf "$prefix/lib/lib$library.a" "$static"
+        flags+=" -l$library"
+    done
+    printf 'Name: %s\nDescription: static\nVersion: 1\nCflags: -I%s/include\nLibs: -L%s%s\n' "$1" "$prefix" "$static" "$flags" > "$static/$1.pc"
+}
+describe openssl openssl@3 ssl crypto
+describe libnghttp2 libnghttp2 nghttp2
+describe yaml-0.1 libyaml yaml
+swift build -c release --pkg-config-path "$static" --scratch-path .build-release --product sctl
+cp .build-release/release/sctl bin/sctl
+strip bin/sctl
+codesign --force --sign - bin/sctl
+if otool -L bin/sctl | grep -F "$(brew --prefix)"; then
+    echo "release-macos: sctl needs the Homebrew libraries above" >&2
+    exit 1
+fi
