@@ -74,9 +74,10 @@ facts() {
 }
 
 # Checks for binaries, not packages, because installing Debian's containerd would remove Docker's containerd and Docker.
+# containerd uses unpigz if it is installed, which almost halves the time to unpack an image.
 missing_packages() {
     for pair in bwrap:bubblewrap caddy:caddy containerd:containerd iptables:iptables nft:nftables ping:iputils-ping rsync:rsync \
-        restic:restic runc:runc ssh:openssh-client tini:tini wg:wireguard-tools zstd:zstd; do
+        restic:restic runc:runc ssh:openssh-client tini:tini unpigz:pigz wg:wireguard-tools zstd:zstd; do
         has "${pair%:*}" || echo "${pair#*:}"
     done
     for pair in libcurl.so.4:libcurl4 libnghttp2.so.14:libnghttp2-14 libseccomp.so.2:libseccomp2 \

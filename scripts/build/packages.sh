@@ -13,7 +13,7 @@ build="binutils ca-certificates git libc6-dev libjemalloc2 libncurses6 libstdc++
     libcurl4-openssl-dev libnghttp2-dev libseccomp-dev libsqlite3-dev libssl-dev libyaml-dev pkg-config zlib1g-dev"
 # Programs that unit tests start without checking that they are installed.
 unit="bubblewrap curl iproute2 openssl procps python3 restic rsync tzdata zstd"
-run="bubblewrap ca-certificates containerd containernetworking-plugins iproute2 iptables nftables openssh-client procps restic rsync runc tini tzdata zstd"
+run="bubblewrap ca-certificates containerd containernetworking-plugins iproute2 iptables nftables openssh-client pigz procps restic rsync runc tini tzdata zstd"
 demo="busybox-static caddy curl dnsutils docker-registry redis-server redis-tools"
 package="binutils dpkg-dev libnghttp2-dev libyaml-dev openssh-client python3"
 servers="$demo apt-utils dnsmasq-base e2fsprogs iproute2 jq mmdebstrap nginx openssh-client openssl pebble procps python3 runc skopeo"

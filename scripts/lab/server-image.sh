@@ -19,7 +19,7 @@ fi
 root=$2
 # shellcheck disable=SC2206 # The package names are separate words.
 packages=(apparmor caddy ca-certificates containerd containernetworking-plugins curl iptables iputils-ping nftables libcurl4 libnghttp2-14
-    libsqlite3-0 libyaml-0-2 bubblewrap openssh-client restic rsync runc tini tzdata ufw wireguard-tools zstd ${MORE_PACKAGES:-})
+    libsqlite3-0 libyaml-0-2 bubblewrap openssh-client pigz restic rsync runc tini tzdata ufw wireguard-tools zstd ${MORE_PACKAGES:-})
 mkdir -p "$root/srv/packages/partial" "$root/var/log/journal"
 APT_CONFIG=$MMDEBSTRAP_APT_CONFIG apt-get install --yes --download-only --no-install-recommends \
     -o "Dir::Cache::archives=$root/srv/packages" -o APT::Sandbox::User=root "${packages[@]}"
