@@ -205,4 +205,10 @@ public struct PlacementInput: Sendable, Hashable {
         self.load = load
         self.platforms = platforms
     }
+
+    /// Whether the services' images all support a node's platform. An unknown platform counts as supported.
+    package func canRun(imagesOf services: [Service], on node: Node) -> Bool {
+        guard let own = node.capacity?.platform else { return true }
+        return services.allSatisfy { platforms[$0.image]?.contains(own) ?? true }
+    }
 }

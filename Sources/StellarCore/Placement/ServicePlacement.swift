@@ -41,11 +41,7 @@ struct ServicePlacement {
         self.input = input
         self.load = load
         allowed = permitted(input.nodes)
-        let platforms = input.platforms[service.image]
-        candidates = allowed.filter { node in
-            guard let platforms, let own = node.capacity?.platform else { return true }
-            return platforms.contains(own)
-        }
+        candidates = allowed.filter { input.canRun(imagesOf: services, on: $0) }
         keeping = Set((candidates + permitted(input.unavailable)).map(\.id))
         domains = (service.placementPreference?.spread ?? []).map { _ in [:] }
     }
@@ -237,8 +233,12 @@ struct ServicePlacement {
     /// - Parameter slot: The first replica that does not fit, or `nil` if no node is eligible.
     private func error(_ slot: ContainerID?) -> PlacementError {
         guard let slot else {
-            if !allowed.isEmpty, let platforms = input.platforms[service.image] {
-                return PlacementError(app: app, service: service, platforms: platforms, nodes: allowed)
+            var remaining = allowed
+            for member in [service] + group where !remaining.isEmpty {
+                let eligible = remaining
+                remaining.removeAll { !input.canRun(imagesOf: [member], on: $0) }
+                guard remaining.isEmpty, let platforms = input.platforms[member.image] else { continue }
+                return PlacementError(app: app, service: member, platforms: platforms, nodes: eligible)
             }
             let reasonsOfPaths = keeping.sorted().compactMap { input.reasons[$0] }
             if !limits.isEmpty, service.node == nil || keeping.isEmpty {

@@ -118,6 +118,21 @@ import Testing
         #expect(load == NodeLoad(slots: 1))
     }
 
+    @Test(arguments: ["amd64", "arm64"]) func servicesThatShareAVolumeNeedACommonPlatform(cpu: String) throws {
+        let app = try AppFile.parse(
+            """
+            {"name": "x", "services": [
+              {"name": "a", "image": "any", "volumes": ["data:/d"]}, {"name": "b", "image": "one", "volumes": ["data:/d"]}]}
+            """
+        )
+        let nodes = ["amd64", "arm64"].map { Self.node($0, platform: "linux/\($0)") }
+        var input = PlacementInput(nodes: nodes, platforms: [app.services[1].image: ["linux/\(cpu)"]])
+        #expect(try Placement.assign(app, to: input).entries.map(\.node) == [cpu, cpu])
+        input.nodes.removeAll { $0.id == cpu }
+        let failure = #expect(throws: PlacementErrors.self) { try Placement.assign(app, to: input) }
+        #expect(failure?.errors.allSatisfy { $0.reason == .platformMismatch && $0.service == "b" } == true)
+    }
+
     @Test func requiresNodeWithImagePlatform() throws {
         let nodes = [Self.node("x"), Self.node("arm", platform: "linux/arm64")]
         let input = PlacementInput(nodes: nodes, platforms: ["i": ["linux/arm64"]])

@@ -34,7 +34,8 @@ import Testing
         _ desired: DesiredApp,
         as name: String = "shop",
         finished: Set<String> = [],
-        isRehearsal: Bool = false
+        isRehearsal: Bool = false,
+        on nodes: [Node] = [Node(id: "new")]
     ) throws -> RestorePlan {
         let backup = BackupPlan(of: desired, volumes: desired.volumes)
         var saved = SavedApp(desired: desired, finished: finished)
@@ -44,11 +45,24 @@ import Testing
         saved.dumps = backup.dumps.map {
             SavedDump(replica: $0.replica, snapshot: "", size: 0, commands: .init(dump: [], restore: []), ports: [])
         }
-        var input = PlacementInput(nodes: [Node(id: "new")])
+        var input = PlacementInput(nodes: nodes)
         input.hostPaths.contents = ["new": [:]]
         var plan = RestorePlan(for: name, attempt: 1, input: input)
         try plan.add(saved, replacing: nil, intact: [], isRehearsal: isRehearsal)
         return plan
+    }
+
+    @Test func restoresOnANodeThatCanRunTheImage() throws {
+        var desired = try shop(#""volumes": ["data:/data"]"#)
+        let nodes = [("a", "linux/arm64"), ("b", "linux/amd64")].map {
+            Node(id: $0, capacity: NodeCapacity(platform: $1, cpuMillis: 1000, memory: 1 << 30))
+        }
+        for (node, platform) in [("a", "linux/arm64"), ("b", "linux/amd64")] {
+            desired.imagePlatforms = [desired.app.services[0].image: [platform]]
+            #expect(try Array(restore(desired, on: nodes).parts.keys) == [node])
+        }
+        let mismatch = try restore(desired, on: [nodes[0]])
+        #expect(mismatch.volumes.count == 1 && mismatch.warnings.contains { $0.contains("CPU") })
     }
 
     @Test func theSettingIsStoredAndRestartsNothing() throws {

@@ -1,4 +1,5 @@
 import StellarCore
+import StellarOrchestrator
 import StellarState
 
 /// Decides what a restore puts on which node, and adapts the app to the nodes that the cluster has now.
@@ -6,7 +7,7 @@ struct RestorePlan: Sendable {
     /// The app that gets the data.
     let name: String
     let attempt: UInt64
-    private let input: PlacementInput
+    private var input: PlacementInput
     /// The app's state after the restore; nil if only volumes are restored.
     private(set) var definition: DesiredApp?
     /// The work of each node.
@@ -183,8 +184,15 @@ struct RestorePlan: Sendable {
 
     private mutating func place(_ desired: inout DesiredApp) throws {
         let nodes = input.nodes + input.unavailable
+        input = desired.withPlatforms(input)
         for (index, service) in desired.app.services.enumerated() {
-            if Placement.candidates(for: service, among: nodes).isEmpty {
+            // The data must be restored even if the new servers have another CPU.
+            if !input.nodes.contains(where: { input.canRun(imagesOf: [service], on: $0) }) {
+                input.platforms[service.image] = nil
+                warnings.append("\(name).\(service.name) cannot start until you deploy an image for the nodes' CPU")
+            }
+            let compatible = nodes.filter { input.canRun(imagesOf: [service], on: $0) }
+            if Placement.candidates(for: service, among: compatible).isEmpty {
                 drop([.constraints], from: &desired.app.services[index], because: "no available node matches them")
             }
             if let copies = service.standby?.copies, copies >= nodes.count {

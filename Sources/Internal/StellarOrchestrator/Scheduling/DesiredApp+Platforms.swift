@@ -1,15 +1,18 @@
-import StellarCore
-import StellarState
+package import StellarCore
+package import StellarState
 
 // In a cluster with several CPU architectures, a replica must never be placed on a node that cannot run its image. A deploy finds
 // that out by pulling. Later batches, rescheduling and rebalancing do not pull first, so the app remembers the result.
 extension DesiredApp {
     /// Adds the platforms of the app's images to a placement's input.
-    func withPlatforms(_ input: PlacementInput) -> PlacementInput {
+    package func withPlatforms(_ input: PlacementInput) -> PlacementInput {
         var input = input
         for (service, pinned) in zip(app.services, pinned.services) {
             guard let platforms = imagePlatforms?[pinned.image] else { continue }
-            for name in [service.image, pinned.image] { input.platforms[name] = Set(platforms) }
+            for name in [service.image, pinned.image] {
+                // The input may already exclude a platform whose variant could not be pulled.
+                input.platforms[name] = input.platforms[name]?.intersection(platforms) ?? Set(platforms)
+            }
         }
         return input
     }

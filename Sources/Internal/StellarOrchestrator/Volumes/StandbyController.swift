@@ -58,7 +58,7 @@ actor StandbyController {
                 let group = reports.filter { tied.contains($0.volume) }
                 done.formUnion(tied)
                 var missing = policy.copies
-                for node in targets(for: group, among: nodes) where missing > 0 {
+                for node in targets(for: group, of: desired, among: nodes) where missing > 0 {
                     let copy = Copy(volume: report.volume, node: node)
                     wanted.insert(copy)
                     await update(copy, of: group.map(\.volume), every: policy.every)
@@ -74,14 +74,18 @@ actor StandbyController {
 
     /// The nodes that can keep standby copies of the volumes in `group`. Nodes with the newest copies come
     /// first, and other nodes follow in a stable order.
-    private func targets(for group: [VolumeReport], among nodes: [NodeView]) -> [String] {
+    private func targets(for group: [VolumeReport], of desired: DesiredApp, among nodes: [NodeView]) -> [String] {
         let diverged = group.flatMap { report in
             report.others.filter { !report.copies.contains($0) }.map {
                 (node: $0.node, isReplaceable: report.primary?.passedOver($0.status) == true)
             }
         }
         let blocked = Set(diverged.filter { !$0.isReplaceable }.map(\.node))
-        let lastResort = Set(diverged.map(\.node))
+        let input = desired.withPlatforms(context.scheduler.input(for: desired.app.name, nodes: nodes))
+        let users = group.flatMap { desired.app.services(using: $0.volume) }
+        // A copy on a node with another CPU protects the data, but the service could not start there.
+        let incompatible = input.nodes.filter { !input.canRun(imagesOf: users, on: $0) }
+        let lastResort = Set(diverged.map(\.node) + incompatible.map(\.id))
         let candidates = AppLeaders.ranking(for: "\(group[0].volume)", among: nodes, preferring: nil).filter {
             $0 != context.node.id && !blocked.contains($0) && context.store.reasonAgainst($0) == nil
         }
