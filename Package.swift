@@ -23,19 +23,24 @@ let swiftSettings: [SwiftSetting] =
         .unsafeFlags(noTailCalls, .when(configuration: .release)),
     ] + (isStrict ? [.treatAllWarnings(as: .error)] : [])
 
+/// A release uses exactly the version that was tested. Packages that embed Stellar can use any compatible one.
+func versions(from tested: Version) -> Range<Version> {
+    commit.isEmpty ? .upToNextMajor(from: tested) : tested..<Version(tested.major, tested.minor, tested.patch + 1)
+}
+
 // Traits that would link the full Foundation (46 MB of ICU) are disabled.
 let dependencies: [Package.Dependency] = [
-    .package(url: "https://github.com/apple/swift-argument-parser", from: "1.8.2"),
-    .package(url: "https://github.com/apple/swift-async-algorithms", from: "1.1.4"),
-    .package(url: "https://github.com/apple/swift-collections", from: "1.6.0"),
-    .package(url: "https://github.com/apple/swift-http-types", from: "1.8.0", traits: []),
-    .package(url: "https://github.com/apple/swift-log", from: "1.16.2"),
-    .package(url: "https://github.com/apple/swift-nio", from: "2.101.2"),
-    .package(url: "https://github.com/apple/swift-protobuf", from: "1.39.0", traits: []),
-    .package(url: "https://github.com/apple/swift-system", from: "1.8.1"),
-    .package(url: "https://github.com/hummingbird-project/hummingbird", from: "2.28.1", traits: []),
-    .package(url: "https://github.com/swift-server/swift-service-lifecycle", from: "2.13.0"),
-    .package(url: "https://github.com/swiftlang/swift-subprocess", from: "1.0.2", traits: []),
+    .package(url: "https://github.com/apple/swift-argument-parser", versions(from: "1.8.2")),
+    .package(url: "https://github.com/apple/swift-async-algorithms", versions(from: "1.1.4")),
+    .package(url: "https://github.com/apple/swift-collections", versions(from: "1.6.0")),
+    .package(url: "https://github.com/apple/swift-http-types", versions(from: "1.8.0"), traits: []),
+    .package(url: "https://github.com/apple/swift-log", versions(from: "1.16.2")),
+    .package(url: "https://github.com/apple/swift-nio", versions(from: "2.101.2")),
+    .package(url: "https://github.com/apple/swift-protobuf", versions(from: "1.39.0"), traits: []),
+    .package(url: "https://github.com/apple/swift-system", versions(from: "1.8.1")),
+    .package(url: "https://github.com/hummingbird-project/hummingbird", versions(from: "2.28.1"), traits: []),
+    .package(url: "https://github.com/swift-server/swift-service-lifecycle", versions(from: "2.13.0")),
+    .package(url: "https://github.com/swiftlang/swift-subprocess", versions(from: "1.0.2"), traits: []),
 ]
 
 let argumentParser = Target.Dependency.product(name: "ArgumentParser", package: "swift-argument-parser")
@@ -248,7 +253,7 @@ let internalLibraries = [
     ),
     library("StellarRPCProtobuf", in: internals, ["StellarRPC", nioCore, protobuf]),
     library("StellarSystem", in: internals, ["COpenSSL", "CStellarLinux", "StellarCore", subprocess, swiftSystem]),
-    library("StellarPlatform", in: internals, [swiftSystem]),
+    library("StellarPlatform", in: internals, ["CShellPipe", swiftSystem]),
     library("StellarVolumeSync", in: internals, ["COpenSSL", "StellarPlatform"]),
     library("StellarLimits", in: internals, [nioCore]),
     // A logger process runs for each container, so this target has no dependencies.
@@ -272,6 +277,7 @@ let cTargets = [
     system("CSQLite", "sqlite3", apt: "libsqlite3-dev"),
     system("CYAML", "yaml-0.1", apt: "libyaml-dev"),
     system("CZlib", "zlib", apt: "zlib1g-dev"),
+    .systemLibrary(name: "CShellPipe", path: "Sources/C/CShellPipe"),
     shim("CCurl"),
     shim("CStellarLinux"),
     shim(

@@ -3,6 +3,9 @@
 # Treat compiler warnings as errors (see Package.swift).
 export STELLAR_STRICT=1
 
+# In a release, the dependencies need the workaround that Package.swift explains at `noTailCalls`, too.
+no_tail_calls=(-Xcc -Xclang -Xcc -default-function-attr -Xcc -Xclang -Xcc disable-tail-calls=true)
+
 # swift_build ARGUMENT...: runs `swift build`. With jemalloc and transparent huge pages, the compiler is a tenth faster.
 # Debug information is slow to build, and backtraces have function names without it.
 swift_build() {

@@ -25,11 +25,11 @@ describe() { # describe PACKAGE FORMULA LIBRARY...
 describe openssl openssl@3 ssl crypto
 describe libnghttp2 libnghttp2 nghttp2
 describe yaml-0.1 libyaml yaml
-swift build -c release --pkg-config-path "$static" --scratch-path .build-release --product sctl
+swift build -c release "${no_tail_calls[@]}" --pkg-config-path "$static" --scratch-path .build-release --product sctl
 cp .build-release/release/sctl bin/sctl
 strip bin/sctl
 codesign --force --sign - bin/sctl
-if otool -L bin/sctl | grep -F "$(brew --prefix)"; then
-    echo "release-macos: sctl needs the Homebrew libraries above" >&2
+if otool -L bin/sctl | grep -v weak | grep -F -e "$(brew --prefix)" -e @rpath; then
+    echo "release-macos: sctl needs the libraries above, which are not part of macOS" >&2
     exit 1
 fi

@@ -28,8 +28,6 @@ link=(
     --pkg-config-path "$static" -Xswiftc "-L$static" -Xswiftc -Xclang-linker -Xswiftc -static-libgcc
     -Xswiftc -Xfrontend -Xswiftc -function-sections
 )
-# The dependencies need the workaround that Package.swift explains at `noTailCalls`, too.
-no_tail_calls=(-Xcc -Xclang -Xcc -default-function-attr -Xcc -Xclang -Xcc disable-tail-calls=true)
 
 # build PRODUCT: leaves a stripped copy in .build-release/PRODUCT. -Osize also compiles faster than -O.
 build() {

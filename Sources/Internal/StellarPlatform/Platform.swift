@@ -1,6 +1,8 @@
 // The C library and the Foundation of the system, for `sctl` and the libraries that other programs use. Differences between systems
 // belong in this file. The daemon and its engines need Linux anyway.
 
+import CShellPipe
+
 #if canImport(Glibc)
 @_exported public import Glibc
 #elseif canImport(Musl)
@@ -90,6 +92,15 @@ package func makeSpawnActions() -> SpawnActions {
     posix_spawn_file_actions_init(&actions)
     return actions
 }
+
+/// Starts a shell command, and returns a pipe to its input (mode `w`) or from its output (mode `r`). See popen(3).
+package func openShellPipe(_ command: String, mode: String) -> UnsafeMutablePointer<FILE>? {
+    CStellar_popen(command, mode)
+}
+
+/// Closes the pipe, waits for its command, and returns the status in the format of wait(2).
+@discardableResult
+package func closeShellPipe(_ stream: UnsafeMutablePointer<FILE>) -> CInt { CStellar_pclose(stream) }
 
 /// The path of this program's binary, without symbolic links.
 package var ownBinaryPath: String? {

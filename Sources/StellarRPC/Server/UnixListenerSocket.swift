@@ -17,7 +17,7 @@ enum UnixListenerSocket {
         let socket = makeUnixSocket()
         guard socket >= 0 else { throw error("cannot create a socket for \(path)") }
         let bound = withSocketAddress(address) { StellarPlatform.bind(socket, $0, $1) }
-        guard bound == 0, chmod(path, mode) == 0 else {
+        guard bound == 0, chmod(path, mode_t(mode)) == 0 else {
             let failure = error("cannot listen on \(path)")
             close(socket)
             throw failure

@@ -155,7 +155,7 @@ struct TLSFileStamp: Hashable {
     init(path: String) {
         var status = stat()
         guard stat(path, &status) == 0 else { return }
-        device = UInt(status.st_dev)
+        device = UInt(truncatingIfNeeded: status.st_dev)
         inode = UInt(status.st_ino)
         size = Int(status.st_size)
         seconds = status.modificationTime.tv_sec

@@ -118,7 +118,7 @@ package final class SSHTunnel: @unchecked Sendable {  // why: the FILE is only p
         let errors = mayPrompt ? "2>&3" : "2> \(folder)/log"
         let start = "echo $$ > \(folder)/pid; exec \(command) > \(folder)/ready \(errors) 3>&-"
         let script = "trap : INT TERM HUP; exec 3>&2 2> /dev/null; /bin/sh -c \(start.shellQuoted); rm -rf '\(folder)'"
-        guard let input = popen(script, "w") else {
+        guard let input = openShellPipe(script, mode: "w") else {
             unlink("\(folder)/log")
             rmdir(folder)
             throw StellarError(.invalidArgument, "cannot start ssh: \(Errno(rawValue: errno))")
@@ -137,10 +137,10 @@ package final class SSHTunnel: @unchecked Sendable {  // why: the FILE is only p
         return tunnel
     }
 
-    /// The pipe has no reader once ssh has exited.
+    /// The pipe has no reader once ssh has exited. Linux reports that as an error, and macOS as a hangup.
     private var hasExited: Bool {
         var state = pollfd(fd: fileno(input), events: Int16(POLLOUT), revents: 0)
-        return poll(&state, 1, 0) == 1 && state.revents & Int16(POLLERR) != 0
+        return poll(&state, 1, 0) == 1 && state.revents & Int16(POLLERR | POLLHUP) != 0
     }
 
     /// Stops an ssh that is still connecting, and therefore does not notice that its input closes.
@@ -175,6 +175,6 @@ package final class SSHTunnel: @unchecked Sendable {  // why: the FILE is only p
 
     /// Closes the tunnel, unless it is kept open for later connections.
     func close() {
-        if Self.shared.withLock({ $0?["\(host)"] !== self }) { pclose(input) }
+        if Self.shared.withLock({ $0?["\(host)"] !== self }) { closeShellPipe(input) }
     }
 }

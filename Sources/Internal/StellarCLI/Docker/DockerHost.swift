@@ -47,6 +47,11 @@ struct DockerHost {
     private let remote: RemoteHost?
 
     init(_ address: String) throws {
+        guard address != "localhost" || BuildInformation.system == "linux" else {
+            throw Failure(
+                "Docker on macOS keeps its volumes in a virtual machine; use docker cp and sctl volumes restore instead"
+            )
+        }
         remote =
             address == "localhost" ? nil : try RemoteHost.connect(to: SSHHost(argument: address), compressed: false)
         _ = try run(

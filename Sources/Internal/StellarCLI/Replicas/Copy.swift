@@ -93,8 +93,9 @@ struct Copy: Verb {
         return name.isEmpty || name == "." || name == ".." ? (String(path), ".") : (folder, String(name))
     }
 
-    /// A shell script that writes `$1` in the directory `$0` to stdout as a tar archive.
-    private static let pack = #"exec tar -cf - -C "$0" -- "$1""#
+    /// A shell script that writes `$1` in the directory `$0` to stdout as a tar archive. Without the variable, the
+    /// tar of macOS would add `._*` files. Without `./`, it would read a name that starts with `@` as another archive.
+    private static let pack = #"export COPYFILE_DISABLE=1; exec tar -cf - -C "$0" "./$1""#
     /// A shell script that extracts a tar archive from stdin to `$0`. Unless it is copying into a directory, it
     /// extracts to a temporary directory and renames, so that a failure leaves no partial copy. If the archive is empty
     /// it fails silently, because the sender reports the error.
@@ -112,19 +113,18 @@ struct Copy: Verb {
     /// Like `unpack`, but for an untrusted archive from a container. It applies the umask to file modes and keeps only
     /// the requested name.
     static let unpackHere =
-        #"""
-        export TAR_OPTIONS=--no-same-permissions
-        if [ -d "$0" ] && [ "$1" != . ]; then
-            new=$0/.sctl.$$.new
-            trap 'rm -rf "$new"; exit 130' INT TERM HUP
-            mkdir "$new" && tar -xof - -C "$new" && { [ -e "$new/$1" ] || [ -L "$new/$1" ]; } &&
-                if [ -d "$0/$1" ]; then tar -cf - -C "$new" -- "$1" | tar -xof - -C "$0"; else mv "$new/$1" "$0/"; fi
-            status=$?
-            rm -rf "$new"
-            exit $status
-        fi
+        (#"""
+    if [ -d "$0" ] && [ "$1" != . ]; then
+        new=$0/.sctl.$$.new
+        trap 'rm -rf "$new"; exit 130' INT TERM HUP
+        mkdir "$new" && tar -xof - -C "$new" && { [ -e "$new/$1" ] || [ -L "$new/$1" ]; } &&
+            if [ -d "$0/$1" ]; then tar -cf - -C "$new" "./$1" | tar -xof - -C "$0"; else mv "$new/$1" "$0/"; fi
+        status=$?
+        rm -rf "$new"
+        exit $status
+    fi
 
-        """# + unpack
+    """# + unpack).replacing("tar -x", with: "tar --no-same-permissions -x")
 
     // MARK: Streams
 
@@ -148,7 +148,7 @@ struct Copy: Verb {
     /// Starts a local shell script, and returns a pipe to its stdin (mode `w`) or from its stdout (mode `r`).
     private func local(_ script: String, _ arguments: [String], mode: String) throws -> UnsafeMutablePointer<FILE> {
         let words = (["sh", "-c", script] + arguments).map(\.shellQuoted)
-        guard let stream = popen("exec " + words.joined(separator: " "), mode) else {
+        guard let stream = openShellPipe("exec " + words.joined(separator: " "), mode: mode) else {
             throw Failure("cannot start sh: \(Errno(rawValue: errno))")
         }
         return stream
@@ -164,10 +164,10 @@ struct Copy: Verb {
         do {
             status = try await body()
         } catch {
-            pclose(stream)
+            closeShellPipe(stream)
             throw error
         }
-        let end = pclose(stream)
+        let end = closeShellPipe(stream)
         guard status == 0 else { throw Failure("the copy failed in the container (exit code \(status))") }
         guard end == 0 else { throw Failure("the copy failed on this machine (exit code \(end >> 8))") }
     }

@@ -13,9 +13,9 @@ enum BuildInformation {
     #endif
 
     #if os(macOS)
-    private static let system = "darwin"
+    static let system = "darwin"
     #else
-    private static let system = "linux"
+    static let system = "linux"
     #endif
 
     /// The operating system and architecture, named as in Go and OCI images.

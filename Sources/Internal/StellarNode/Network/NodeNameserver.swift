@@ -108,7 +108,9 @@ package actor NodeNameserver {
 
     private func killIfSilent() async throws {
         var status = stat()
-        guard let process = files.process, process.isRunning, stat(files.status, &status) == 0 else { return }
+        guard let process = files.process, process.isRunning else { return }
+        // On a full disk, a working process may be unable to create the status file.
+        guard stat(files.status, &status) == 0 else { return }
         let time = status.st_mtim.tv_sec
         heartbeat = (time, time == heartbeat.time ? heartbeat.silentChecks + 1 : 0)
         guard heartbeat.silentChecks >= Self.maximumSilentChecks else { return }
