@@ -31,6 +31,12 @@ struct ProxyTests {
                 try await node.sctl("proxy", "reload")
             }
 
+            // Requests wait while the daemon restarts the nameserver. Caddy's cached replicas expire during the pause.
+            let nameserver = try String(contentsOfFile: "\(first.stateDirectory)/nameserver/pid", encoding: .utf8)
+            try await ChildProcess.check("kill", ["-KILL", String(nameserver.prefix { $0 != " " })])
+            try await Task.sleep(for: .milliseconds(150))
+            #expect(try await first.visit("http://plain.test/").status == 200)
+
             // A host belongs to one app.
             let thief = try second.file("thief.json", Self.app("thief", image, host: "plain.test"))
             let refused = try await second.run("apps", "create", "-f", thief)

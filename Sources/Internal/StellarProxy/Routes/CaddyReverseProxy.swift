@@ -134,8 +134,8 @@ struct CaddyReverseProxy {
         let usesClientAddress = options.policy == .clientHash && configuration.version.resolvesClientAddress
         let policy = usesClientAddress ? "client_ip_hash" : options.policy.rawValue
         // Caddy always retries a failed dial. By default it also repeats any failed GET; this limits it to requests for which no
-        // replica was found.
-        let foundNoReplica = JSONNode.variable("{http.reverse_proxy.upstream.address}", is: "")
+        // replica was found, as when the nameserver restarts. Caddy 2.6 formats the missing address as `<nil>`.
+        let foundNoReplica = JSONNode.variable("{http.reverse_proxy.upstream.address}", is: "", "<nil>")
         var selection: [(String, JSONNode)] = [("policy", .text(policy))]
         if options.policy == .cookie { selection.append(("name", .text(cookie))) }
         return .dictionary([
