@@ -171,6 +171,27 @@ struct AppsOnNodesTests {
             #expect(try await first.sctl("apps", "inspect", "demo", "--format", "file").contains("sleep 1001"))
             try await first.sctl("secrets", "set", "demo.key", "--file", first.file("key", "value"))
             try await last.sctl("secrets", "delete", "demo.key")
+
+            // A node whose calls are suddenly slow must wait for its witnesses, instead of using its own outdated records.
+            func changeBlock(_ action: String) async throws {
+                for port in ["--sport", "--dport"] {
+                    let done = try await last.inside([
+                        "iptables", action, "INPUT", "-p", "tcp", port, "9000", "-j", "DROP",
+                    ])
+                    try #require(done.status == 0, "\(done)")
+                }
+            }
+            try await changeBlock("-I")
+            let late = Self.app(image, replicas: 0).replacing("demo", with: "late")
+            try await first.sctl("apps", "create", "-f", first.file("late.json", late))
+            async let scaled = ChildProcess.run(
+                BuiltProduct.path("sctl"),
+                ["--addr", last.socket, "scale", "late", "1"]
+            )
+            try await Task.sleep(for: .seconds(4))
+            try await changeBlock("-D")
+            let result = try await scaled
+            #expect(result.status == 0, "\(result)")
         }
     }
 

@@ -55,6 +55,16 @@ import Testing
         }
     }
 
+    @Test func aNodeThatReturnsAndHangsDoesNotBlockCommands() async throws {
+        try await withCluster { nodes, _, others in
+            try await deploy(on: others[0], nodes)
+            nodes.bringBack(others[2])
+            nodes.state.withLock { $0.hanging = [others[2]] }
+            let seen = try await replicas(seenBy: others[1], nodes)
+            #expect(seen == 1)
+        }
+    }
+
     @Test func allNodesAreAskedIfMostWitnessesFail() async throws {
         try await withCluster { nodes, witnesses, others in
             for node in witnesses { nodes.takeDown(node, isSeen: false) }

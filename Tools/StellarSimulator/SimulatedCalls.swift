@@ -131,13 +131,15 @@ struct SimulatedRemoteNode: AppNode {
     }
 
     func records(of app: String, newerThan known: AppVersion?) async throws -> AppRecords? {
-        try await cluster.call(index, from: life, limit: PeerTimeout.quick) {
+        try await cluster.call(index, from: life, silence: PeerTimeout.witness, limit: PeerTimeout.witness) {
             $0.node.records(of: app, newerThan: known)
         }
     }
 
     func store(_ records: AppRecords) async throws {
-        try await cluster.call(index, from: life, limit: PeerTimeout.quick) { try await $0.node.store(records) }
+        try await cluster.call(index, from: life, silence: PeerTimeout.witness, limit: PeerTimeout.witness) {
+            try await $0.node.store(records)
+        }
     }
 
     func resolve(_ image: String, _ policy: PullPolicy?) async throws -> ResolvedImage {

@@ -1,3 +1,4 @@
+import Logging
 import StellarCore
 import StellarState
 import StellarStore
@@ -12,6 +13,15 @@ struct Witnesses {
     private static let count = 3
     /// How long to wait for the last witness once enough have responded. It has no effect unless that node is slow.
     private static let grace = Duration.milliseconds(100)
+    /// How long to wait for a nearby node that the quorum does not need.
+    private static let optionalLimit = Duration.seconds(2)
+
+    private enum Event<Result: Sendable> {
+        /// The result is nil if the call failed.
+        case response(node: String, result: Result?)
+        case optionalLimitReached
+        case graceEnded
+    }
 
     let context: OrchestratorContext
 
@@ -30,6 +40,10 @@ struct Witnesses {
         let majority = witnesses.count / 2 + 1
         var (found, hasQuorum) = await call(witnesses, needing: majority, andAllOf: returned, read)
         if !hasQuorum {
+            context.logger.warning(
+                "witnesses did not respond; the app's records may be outdated",
+                metadata: ["app": "\(app)"]
+            )
             let asked = Set((witnesses + returned).map(\.id))
             found += await call([], needing: 0, andAllOf: nodes.filter { !asked.contains($0.id) }, read).results
         }
@@ -68,8 +82,8 @@ struct Witnesses {
 
     static func of(_ app: String, among nodes: [NodeView]) -> [NodeView] { Array(nodes.ranked(for: app).prefix(count)) }
 
-    /// Calls nodes in parallel, until `quorum` of the witnesses have succeeded and each of `others` has succeeded or failed.
-    /// This node counts without a call.
+    /// Calls nodes in parallel, until `quorum` of the witnesses have succeeded and each of `others` has succeeded, failed or
+    /// taken too long. This node counts without a call.
     private func call<Result: Sendable>(
         _ witnesses: [NodeView],
         needing quorum: Int,
@@ -81,23 +95,37 @@ struct Witnesses {
         var awaited = Set(others.filter(\.isReachable).map(\.id))
         var missing = quorum - witnesses.count(where: \.isSelf)
         var results: [Result] = []
-        await withTaskGroup(of: (node: String, result: Result?)?.self) { [context] group in
-            for peer in peers { group.addTask { (peer.id, try? await body(context.agent(of: peer))) } }
-            defer { group.cancelAll() }
-            var isInGrace = false
-            for _ in peers {
-                if missing <= 0, awaited.isEmpty, !isInGrace {
-                    isInGrace = true
-                    group.addTask {
-                        try? await context.clock.sleep(for: Self.grace)
-                        return nil
-                    }
+        await withTaskGroup(of: Event<Result>.self) { [context] group in
+            func schedule(_ event: Event<Result>, after delay: Duration) {
+                group.addTask {
+                    try? await context.clock.sleep(for: delay)
+                    return event
                 }
-                guard case let response?? = await group.next() else { return }
-                awaited.remove(response.node)
-                guard let result = response.result else { continue }
-                results.append(result)
-                if witnessIDs.contains(response.node) { missing -= 1 }
+            }
+            defer { group.cancelAll() }
+            for peer in peers {
+                group.addTask { .response(node: peer.id, result: try? await body(context.agent(of: peer))) }
+            }
+            if let limit = others.filter(\.isReachable).map({ $0.distance.timeout(Self.optionalLimit) }).max() {
+                schedule(.optionalLimitReached, after: limit)
+            }
+            var pending = Set(peers.map(\.id))
+            var isInGrace = false
+            while !pending.isEmpty {
+                if missing <= 0 || pending.isDisjoint(with: witnessIDs), awaited.isEmpty, !isInGrace {
+                    isInGrace = true
+                    schedule(.graceEnded, after: Self.grace)
+                }
+                switch await group.next() {
+                case nil, .graceEnded: return
+                case .optionalLimitReached: awaited = []
+                case .response(let node, let result):
+                    pending.remove(node)
+                    awaited.remove(node)
+                    guard let result else { continue }
+                    results.append(result)
+                    if witnessIDs.contains(node) { missing -= 1 }
+                }
             }
         }
         return (results, missing <= 0)

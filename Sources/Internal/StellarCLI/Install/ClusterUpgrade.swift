@@ -112,7 +112,7 @@ struct ClusterUpgrade: Verb {
         let facts = try host.facts()
         guard !facts.isUpgrading else {
             throw Failure(
-                "\(node.id) is still checking an earlier upgrade; try again in two minutes",
+                "\(node.id) is still checking an earlier upgrade, for up to two minutes; try again shortly",
                 status: .conflict
             )
         }

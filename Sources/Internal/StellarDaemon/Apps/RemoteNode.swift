@@ -25,13 +25,13 @@ struct RemoteNode: AppNode {
             request.app = app
             if let known { request.known = known.message }
         }
-        let records = AppRecords(try await call(limit: PeerTimeout.quick) { try await $0.newest(request) }.records)
+        let records = AppRecords(try await call(limit: PeerTimeout.witness) { try await $0.newest(request) }.records)
         return records?.app == app ? records : nil
     }
 
     func store(_ records: AppRecords) async throws {
         let request = PeerAppApplyRequest.with { $0.records = records.messages }
-        try await call(limit: PeerTimeout.quick) { try await $0.store(request) }
+        try await call(limit: PeerTimeout.witness) { try await $0.store(request) }
     }
 
     func resolve(_ image: String, _ policy: PullPolicy?) async throws -> ResolvedImage {
@@ -225,4 +225,7 @@ package enum PeerTimeout {
     package static let registry = Duration.seconds(4)
     /// The timeout for a request that the node answers from memory.
     package static let quick = Duration.seconds(1)
+    /// The timeout for reading or storing an app's records. It is long, because a command that gives up on its witnesses can undo
+    /// the previous one. The caller stops waiting once enough nodes have responded.
+    package static let witness = Duration.seconds(15)
 }
