@@ -1,6 +1,7 @@
 import StellarCore
 import StellarStore
 import StellarTestKit
+import Synchronization
 import Testing
 
 @testable import StellarAgent
@@ -14,7 +15,13 @@ struct WrongClockTests {
 
     private static func scale(_ cluster: ClusterSimulation, to replicas: Int, on node: Int) {
         guard let life = cluster.lives[node], let daemon = life.daemon else { return }
-        cluster.task(life) { _ = try? await daemon.apps.scale("shop", to: replicas) { _ in } }
+        let hasReturned = Atomic(false)
+        cluster.task(life) {
+            _ = try? await daemon.apps.scale("shop", to: replicas) { _ in }
+            hasReturned.store(true, ordering: .relaxed)
+        }
+        // Just after a partition, a command waits for its witnesses. The next one is "later" only if this one has returned.
+        _ = cluster.run(within: .seconds(60)) { hasReturned.load(ordering: .relaxed) }
         cluster.run(for: .seconds(2))
     }
 
