@@ -31,12 +31,6 @@ struct ProxyTests {
                 try await node.sctl("proxy", "reload")
             }
 
-            // Requests wait while the daemon restarts the nameserver. Caddy's cached replicas expire during the pause.
-            let nameserver = try String(contentsOfFile: "\(first.stateDirectory)/nameserver/pid", encoding: .utf8)
-            try await ChildProcess.check("kill", ["-KILL", String(nameserver.prefix { $0 != " " })])
-            try await Task.sleep(for: .milliseconds(150))
-            #expect(try await first.visit("http://plain.test/").status == 200)
-
             // A host belongs to one app.
             let thief = try second.file("thief.json", Self.app("thief", image, host: "plain.test"))
             let refused = try await second.run("apps", "create", "-f", thief)
@@ -245,6 +239,15 @@ struct ProxyTests {
                     try await node.run("proxy", "reload").status == 0 ? true : nil
                 }
             }
+
+            // Requests wait while the nameserver restarts. Caddy's cached replicas expire during the pause.
+            let patient = Self.app("patient", image, host: "patient.test")
+                .replacing(#""tls": false"#, with: #""proxy_try_duration": "20s""#)
+            try await node.sctl("apps", "create", "-f", try node.file("patient.json", patient))
+            let nameserver = try #require(try await node.proxyProcess("stellar"))
+            try await ChildProcess.check("kill", ["-KILL", "\(nameserver)"])
+            try await Task.sleep(for: .milliseconds(150))
+            #expect(try await node.visit("http://patient.test/").status == 200)
         }
     }
 
@@ -358,8 +361,8 @@ extension StellarCluster.Node {
 
     /// The PID of one of this node's proxy processes.
     fileprivate func proxyProcess(_ program: String) async throws -> Int32? {
-        let file = program == "caddy" ? "caddy" : "names"
-        let text = FileManager.default.contents(atPath: "\(stateDirectory)/proxy/\(file).pid") ?? Data()
+        let file = program == "caddy" ? "proxy/caddy.pid" : "nameserver/pid"
+        let text = FileManager.default.contents(atPath: "\(stateDirectory)/\(file)") ?? Data()
         return String(decoding: text, as: UTF8.self).split(separator: " ").first.flatMap { Int32($0) }
     }
 }
