@@ -110,7 +110,11 @@ done
 if [[ " ${tools[*]} " = *" swarm "* ]]; then
     printf 'five_%s\n' "${services[@]}" > "$work/services"
     quietly within 60 "${docker[@]}" swarm init --advertise-addr 127.0.0.1
-    for ((round = 1; round <= rounds; round++)); do measure swarm $round; done
+    for ((round = 1; round <= rounds; round++)); do
+        # Swarm removes the previous round's network in the background.
+        wait_for 60 dockerd refused 'not found' "${docker[@]}" network inspect five_default
+        measure swarm $round
+    done
 fi
 
 # shellcheck disable=SC2086
