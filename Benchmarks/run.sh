@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# run.sh: runs all benchmarks (`make bench`). Results are recorded in Docs/Internals/Benchmarks.md.
+# run.sh: runs all benchmarks (`make bench`). The main results are recorded in Docs/Internals/Benchmarks.md.
 set -euo pipefail
 source "$(dirname "$0")/lib.sh"
 help_if_requested "$@"
