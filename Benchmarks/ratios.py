@@ -39,9 +39,10 @@ def chart(rows):
     ]
     for index, row in enumerate(rows):
         y, value = top + step * index, cost(row, row["ratio"])
+        name = row["name"] + (" (inverse)" if row["better"] == "higher" else "")
         width = round(min(value, 1.7) * unit)
         parts += [
-            f'<text x="{left - 8}" y="{y + 13}" text-anchor="end">{row["name"]}</text>',
+            f'<text x="{left - 8}" y="{y + 13}" text-anchor="end">{name}</text>',
             f'<rect x="{left}" y="{y}" width="{width}" height="17" fill="{"#3572b0" if value <= 1 else "#d9822b"}"/>',
             f'<text x="794" y="{y + 13}" text-anchor="end">{value:.2f}</text>',
         ]
