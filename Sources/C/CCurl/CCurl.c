@@ -80,7 +80,7 @@ CURLcode (curl_easy_setopt)(CURL *handle, CURLoption option, ...) {
     va_start(arguments, option);
     void *value = va_arg(arguments, void *);
     va_end(arguments);
-    return libcurl.curl_easy_setopt(handle, option, value);
+    return (libcurl.curl_easy_setopt)(handle, option, value);
 }
 
 CURLcode (curl_easy_getinfo)(CURL *handle, CURLINFO info, ...) {
@@ -88,7 +88,7 @@ CURLcode (curl_easy_getinfo)(CURL *handle, CURLINFO info, ...) {
     va_start(arguments, info);
     void *result = va_arg(arguments, void *);
     va_end(arguments);
-    return libcurl.curl_easy_getinfo(handle, info, result);
+    return (libcurl.curl_easy_getinfo)(handle, info, result);
 }
 
 void curl_slist_free_all(struct curl_slist *list) {
