@@ -22,8 +22,10 @@ final class DatabaseCluster: @unchecked Sendable {  // why: one thread runs a si
     /// Runs `body` on three nodes. No acknowledged write may be lost meanwhile.
     ///
     /// - Parameter app: deployed first. By default, the database runs on n0.
+    /// - Parameter armNodes: the numbers of the nodes with an arm64 CPU.
     static func with(
         _ app: App = shop(),
+        armNodes: Set<Int> = [],
         sourceLocation: SourceLocation = #_sourceLocation,
         _ body: @escaping @Sendable (DatabaseCluster) -> Void
     ) async throws {
@@ -31,7 +33,11 @@ final class DatabaseCluster: @unchecked Sendable {  // why: one thread runs a si
             let test = try await ClusterSimulation.inOwnThread { directory in
                 let test = DatabaseCluster(ClusterSimulation(seed: seed, directory: directory))
                 defer { test.cluster.end() }
-                for _ in 0..<3 { test.cluster.add() }
+                for number in 0..<3 {
+                    var node = Node(id: "n\(number)", capacity: SimulatedDaemon.largeMachine)
+                    if armNodes.contains(number) { node.capacity?.platform = "linux/arm64" }
+                    test.cluster.add(node)
+                }
                 test.wait(10)
                 test.run(on: 0, sourceLocation: sourceLocation) { try await $0.create(app) { _ in } }
                 test.wait(5)

@@ -11,6 +11,21 @@ struct StandbyTests {
         DatabaseCluster.shop { $0.standby = StandbyPolicy(copies: copies, every: .seconds(10)) }
     }
 
+    @Test(arguments: [1, 2]) func dataGoesToANodeThatCanRunTheImage(armNode: Int) async throws {
+        var app = Self.shop(copies: 1)
+        app.services[0].image = "docker.io/library/arm:latest"
+        try await DatabaseCluster.with(app, armNodes: [0, armNode]) { test in
+            let other = 3 - armNode
+            test.wait(60)
+            test.expect([test.roles[armNode], test.roles[other]], ["copy", "none"])
+            test.move(to: "n\(other)", refusal: "no image for the CPU of n\(other)")
+            test.run(AppCommand.stop("shop"))
+            test.move(to: "n\(other)", refusal: "no image for the CPU of n\(other)")
+            test.move(to: nil)
+            test.expect(test.roles[armNode], "primary")
+        }
+    }
+
     @Test func anOldPrimaryThatBootsAloneTakesNoWrites() async throws {
         try await DatabaseCluster.with { test in
             test.run(.copy("shop.data", to: "n1"))

@@ -63,6 +63,13 @@ import Testing
         }
         let mismatch = try restore(desired, on: [nodes[0]])
         #expect(mismatch.volumes.count == 1 && mismatch.warnings.contains { $0.contains("CPU") })
+
+        desired.app.services.append(Service(name: "worker", image: desired.app.services[0].image))
+        #expect(try restore(desired, on: [nodes[0]]).warnings.count { $0.contains("CPU") } == 2)
+
+        desired.app.services[0].replicas = 0
+        desired.assignment = Assignment()
+        #expect(try restore(desired, on: nodes).parts["b"]?.volumes.count == 1)
     }
 
     @Test func theSettingIsStoredAndRestartsNothing() throws {

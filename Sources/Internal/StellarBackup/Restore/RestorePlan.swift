@@ -48,7 +48,9 @@ struct RestorePlan: Sendable {
         let replica = id.replica ?? ContainerID(app: name, service: users.first?.name ?? "", replica: 0)
         let assigned = definition?.assignment.entries.first { app.isVolume(id, tiedTo: $0.slot) }?.node
         let home = input.homes[id] ?? input.homes.filter { app.isVolume($0.key, tiedTo: replica) }.values.min()
-        let allowed = (users + users.flatMap(app.servicesSharingNode)).reduce(input.nodes) {
+        let compatible = input.nodes.filter { desired?.canRun(servicesUsing: [id], on: $0) ?? true }
+        let nodes = compatible.isEmpty ? input.nodes : compatible
+        let allowed = (users + users.flatMap(app.servicesSharingNode)).reduce(nodes) {
             Placement.candidates(for: $1, among: $0)
         }.map(\.id)
         let former = allowed.first { $0 == saved.status.claim.node }
@@ -185,12 +187,15 @@ struct RestorePlan: Sendable {
     private mutating func place(_ desired: inout DesiredApp) throws {
         let nodes = input.nodes + input.unavailable
         input = desired.withPlatforms(input)
+        // The data must be restored even if the new servers have another CPU.
+        let incompatible = desired.app.services.filter { service in
+            !input.nodes.contains { input.canRun(imagesOf: [service], on: $0) }
+        }
+        for service in incompatible {
+            input.platforms[service.image] = nil
+            warnings.append("\(name).\(service.name) cannot start until you deploy an image for the nodes' CPU")
+        }
         for (index, service) in desired.app.services.enumerated() {
-            // The data must be restored even if the new servers have another CPU.
-            if !input.nodes.contains(where: { input.canRun(imagesOf: [service], on: $0) }) {
-                input.platforms[service.image] = nil
-                warnings.append("\(name).\(service.name) cannot start until you deploy an image for the nodes' CPU")
-            }
             let compatible = nodes.filter { input.canRun(imagesOf: [service], on: $0) }
             if Placement.candidates(for: service, among: compatible).isEmpty {
                 drop([.constraints], from: &desired.app.services[index], because: "no available node matches them")

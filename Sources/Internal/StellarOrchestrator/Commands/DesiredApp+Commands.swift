@@ -16,11 +16,7 @@ extension DesiredApp {
         imageVolumes = previous?.imageVolumes ?? [:]
         addImageVolumes(inputs.placement.imageVolumes, previous: previous?.app)
         imagePlatforms = previous?.platformsInUse
-        assignment = try Placement.assign(
-            self.app,
-            to: withPlatforms(inputs.placement),
-            keeping: previous?.assignment ?? Assignment()
-        )
+        assignment = try place(self.app, inputs.placement, keeping: previous?.assignment ?? Assignment())
         if let previous {
             moves = previous.moves.filter { id, _ in assignment[id] != nil && assignment[id] == previous.assignment[id]
             }
@@ -65,7 +61,7 @@ extension DesiredApp {
         // If the service is being rolled out, do not place replicas here: the remaining batches will reach the new replica
         // count.
         guard rollout?.isChanging(service) != true else { return }
-        let placed = try Placement.assign(app, to: withPlatforms(input), keeping: assignment)
+        let placed = try place(app, input, keeping: assignment)
         for (id, _) in assignment.entries where id.service == service { assignment[id] = nil }
         for (id, node) in placed.entries where id.service == service { assignment[id] = node }
     }

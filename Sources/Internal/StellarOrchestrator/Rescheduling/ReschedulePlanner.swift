@@ -247,12 +247,12 @@ package struct ReschedulePlanner {
 
     /// Adds replicas of global services to new nodes, and removes those of forgotten nodes.
     private func placeGlobalServices(_ app: inout DesiredApp) {
-        var input = app.withPlatforms(input)
+        var input = input
         input.skipsFullNodes = true
         for service in app.app.services where service.isGlobal {
             var single = App(name: app.app.name, services: [service])
             single.labels = app.app.labels
-            guard let placed = try? Placement.assign(single, to: input, keeping: app.assignment) else { continue }
+            guard let placed = try? app.place(single, input, keeping: app.assignment) else { continue }
             for (id, _) in app.assignment.entries where id.service == service.name { app.assignment[id] = placed[id] }
             for (id, node) in placed.entries { app.assignment[id] = node }
         }
@@ -275,7 +275,7 @@ extension DesiredApp {
         _ input: PlacementInput
     ) -> [ContainerID: String] {
         guard !ids.isEmpty else { return [:] }
-        var input = withPlatforms(input)
+        var input = input
         var kept = Assignment()
         var chosen: [ContainerID: String] = [:]
         for (id, node) in assignment.entries where !ids.contains(id) {
@@ -291,7 +291,7 @@ extension DesiredApp {
         for id in ids.sorted() {
             let numbers = (kept.entries.map(\.slot.replica) + [id.replica]).sorted()
             guard
-                let placed = try? Placement.assign(single, to: input, keeping: kept, replicas: [service.name: numbers]),
+                let placed = try? place(single, input, keeping: kept, replicas: [service.name: numbers]),
                 let node = placed[id]
             else { break }
             kept[id] = node

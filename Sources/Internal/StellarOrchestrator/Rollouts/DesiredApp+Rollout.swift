@@ -245,12 +245,12 @@ extension DesiredApp {
             guard let count = numbers[service.name]?.count else { return nil }
             return count > service.replicas ? keepingNodes(of: service, input) : service
         }
-        var input = withPlatforms(input)
+        var input = input
         input.before = rollout?.former.first?.app
         for (slot, node) in assignment.entries where numbers[slot.service] == nil {
             if let service = app.service(named: slot.service) { input.load?[node, default: NodeLoad()].add(service) }
         }
-        let placed = try Placement.assign(changing, to: input, keeping: assignment, replicas: numbers, partOf: app)
+        let placed = try place(changing, input, keeping: assignment, replicas: numbers, partOf: app)
         let former = rollout?.slots ?? []
         var result = placed
         for (slot, node) in assignment.entries where numbers[slot.service] == nil || former.contains(slot) {
@@ -286,7 +286,7 @@ extension DesiredApp {
         target.images = good.images
         target.rollout = nil
         target.rollbackReason = reason
-        target.assignment = try Placement.assign(good.app, to: target.withPlatforms(input), keeping: assignment)
+        target.assignment = try target.place(good.app, input, keeping: assignment)
         let started = target.rollout(from: self)
         return started.outdatedReplicas.isEmpty ? started : try started.nextBatch(input, broken: broken)
     }

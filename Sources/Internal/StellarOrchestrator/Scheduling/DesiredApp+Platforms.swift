@@ -4,6 +4,22 @@ package import StellarState
 // In a cluster with several CPU architectures, a replica must never be placed on a node that cannot run its image. A deploy finds
 // that out by pulling. Later batches, rescheduling and rebalancing do not pull first, so the app remembers the result.
 extension DesiredApp {
+    /// Places some or all of the app's services on nodes that can run their images. See `Placement.assign`.
+    func place(
+        _ part: App,
+        _ input: PlacementInput,
+        keeping previous: Assignment,
+        replicas: [String: [Int]] = [:],
+        partOf whole: App? = nil
+    ) throws(PlacementErrors) -> Assignment {
+        try Placement.assign(part, to: withPlatforms(input), keeping: previous, replicas: replicas, partOf: whole)
+    }
+
+    /// Whether a node's CPU can run every service that mounts one of the volumes, including stopped services.
+    package func canRun(servicesUsing volumes: [VolumeID], on node: Node) -> Bool {
+        withPlatforms(PlacementInput(nodes: [])).canRun(imagesOf: volumes.flatMap(app.services(using:)), on: node)
+    }
+
     /// Adds the platforms of the app's images to a placement's input.
     package func withPlatforms(_ input: PlacementInput) -> PlacementInput {
         var input = input

@@ -81,10 +81,9 @@ actor StandbyController {
             }
         }
         let blocked = Set(diverged.filter { !$0.isReplaceable }.map(\.node))
-        let input = desired.withPlatforms(context.scheduler.input(for: desired.app.name, nodes: nodes))
-        let users = group.flatMap { desired.app.services(using: $0.volume) }
         // A copy on a node with another CPU protects the data, but the service could not start there.
-        let incompatible = input.nodes.filter { !input.canRun(imagesOf: users, on: $0) }
+        let incompatible = nodes.map { Node(id: $0.id, capacity: context.store.capacity(of: $0.id)) }
+            .filter { !desired.canRun(servicesUsing: group.map(\.volume), on: $0) }
         let lastResort = Set(diverged.map(\.node) + incompatible.map(\.id))
         let candidates = AppLeaders.ranking(for: "\(group[0].volume)", among: nodes, preferring: nil).filter {
             $0 != context.node.id && !blocked.contains($0) && context.store.reasonAgainst($0) == nil

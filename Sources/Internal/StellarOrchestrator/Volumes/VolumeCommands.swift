@@ -132,6 +132,11 @@ package struct VolumeCommands: Sendable {
         if let requested { _ = try await availableNode(requested) }
         let nodes = await context.nodes()
         var input = context.scheduler.input(for: desired?.app.name ?? "", nodes: nodes)
+        for node in input.nodes where desired?.canRun(servicesUsing: volumes, on: node) == false {
+            input.reasons[node.id] =
+                "the services that use volume \(volumes[0]) have no image for the CPU of \(node.id)"
+            input.markUnavailable { $0.id == node.id }
+        }
         let reason = requested.flatMap { input.reasons[$0] }
         input.markUnavailable { node in requested.map { $0 != node.id } ?? leaving.contains(node.id) }
         // A stopped service has no slots, but must be able to start on the new node.
