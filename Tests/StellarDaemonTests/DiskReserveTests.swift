@@ -13,6 +13,11 @@ struct DiskReserveTests {
                 reserve.fill()
                 try disk.fill()
                 try await reserve.spending { try TemporaryDirectory.write("data".utf8, to: "\(disk.path)/file") }
+                // A writer that was no longer paused has taken the released space.
+                try await reserve.spending {
+                    try disk.fill()
+                    try await reserve.retryingIfFull { try Disk.replace("\(disk.path)/other", with: "data") }
+                }
             }
         }
     }

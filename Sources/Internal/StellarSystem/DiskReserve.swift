@@ -84,6 +84,25 @@ package final class DiskReserve: Sendable {
         }
     }
 
+    /// Runs an idempotent operation that frees space. If it fails with ENOSPC, it runs once more with space from the reserve.
+    ///
+    /// This also works inside ``spending(isolation:_:)``, after the pause has ended and the writers have refilled the disk.
+    package func retryingIfFull(
+        isolation: isolated (any Actor)? = #isolation,
+        _ body: () async throws -> Void
+    ) async throws {
+        do {
+            try await body()
+        } catch {
+            // containerd reports the error number only as text.
+            guard "\(error)".lowercased().contains("no space left") else { throw error }
+            try await spending {
+                _ = releasePortion()
+                try await body()
+            }
+        }
+    }
+
     private func endSpending(_ resume: (@Sendable () async -> Void)?) async {
         spenders.withLock { $0 -= 1 }
         fill()
@@ -94,7 +113,8 @@ package final class DiskReserve: Sendable {
     package func releasePortion() -> Bool {
         spenders.withLock { count in
             guard count > 0 else { return false }
-            return shrink { max(0, $0 - Self.portion) }
+            let shrunk = [self, secondReserve].map { $0?.shrink { max(0, $0 - Self.portion) } }
+            return shrunk.contains(true)
         }
     }
 

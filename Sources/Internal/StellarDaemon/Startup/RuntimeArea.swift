@@ -153,6 +153,7 @@ struct RuntimeArea: Sendable {
             stateDirectory: configuration.stateDirectory,
             volumes: volumes.folders.directory,
             helpers: context.helperPrograms,
+            reserve: context.reserve,
             store: store,
             clock: context.clock
         )

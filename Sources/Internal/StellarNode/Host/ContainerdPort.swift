@@ -31,6 +31,7 @@ package struct ContainerdPort: RuntimePort {
     /// The directory with this node's volumes.
     package var volumes: String
     var helpers: HelperBinaries
+    var reserve: DiskReserve
     /// The store that holds the contents of the services' files.
     package var store: any StorePort
     package var clock: HostClock
@@ -44,6 +45,7 @@ package struct ContainerdPort: RuntimePort {
         stateDirectory: String,
         volumes: String,
         helpers: HelperBinaries,
+        reserve: DiskReserve,
         store: any StorePort,
         clock: HostClock
     ) {
@@ -54,6 +56,7 @@ package struct ContainerdPort: RuntimePort {
         self.stateDirectory = stateDirectory
         self.volumes = volumes
         self.helpers = helpers
+        self.reserve = reserve
         self.store = store
         self.clock = clock
     }
@@ -203,7 +206,7 @@ package struct ContainerdPort: RuntimePort {
     }
 
     package func delete(_ id: String) async throws {
-        try await runtime.delete(id)
+        try await reserve.retryingIfFull { try await runtime.delete(id) }
         try await runtime.secrets?.remove(id)
     }
 

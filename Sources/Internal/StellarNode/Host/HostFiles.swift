@@ -34,8 +34,9 @@ package struct HostFiles: FilesPort {
     func setNameserver(_ gateway: IPv4Address) async throws {
         let path = "\(dataDirectory)/resolv.conf"
         try await NIOThreadPool.singleton.runIfActive {
-            let domains = HostResolvers().current().domains
-            try Disk.replace(path, with: Self.resolvConf(gateway: gateway, domains: domains))
+            let text = Self.resolvConf(gateway: gateway, domains: HostResolvers().current().domains)
+            // A needless write would keep the daemon from starting on a full disk.
+            if ProcFile.read(path) != text { try Disk.replace(path, with: text) }
         }
     }
 
