@@ -15,19 +15,19 @@ import Testing
 
     private func withCaddy(_ body: (CaddyBinary, CaddyConfiguration, CaddyProcess) async throws -> Void) async throws {
         try await TemporaryDirectory.with { directory in
-            let parts = CaddyProcess(
+            let process = CaddyProcess(
                 stateDirectory: "\(directory)/state",
                 dataDirectory: "\(directory)/data"
             )
-            try parts.prepare()
-            let caddy = try await CaddyBinary(path: try #require(parts.caddyPath()), user: parts.user)
+            try process.prepare()
+            let caddy = try await CaddyBinary(path: try #require(process.caddyPath()), user: process.user)
             let base = CaddyConfiguration(
                 version: caddy.version,
                 httpPort: 80,
                 httpsPort: 443,
                 ports: .init(names: 5, pages: 6)
             )
-            try await body(caddy, base, parts)
+            try await body(caddy, base, process)
         }
     }
 
@@ -86,8 +86,8 @@ import Testing
     }
 
     @Test func caddyAcceptsAnotherCAAndNoKeyIsShown() async throws {
-        try await withCaddy { caddy, base, parts in
-            let directory = parts.stateDirectory
+        try await withCaddy { caddy, base, process in
+            let directory = process.stateDirectory
             let authority = try await TestAuthority(directory: directory)
             let issued = try await authority.issue("own", names: ["DNS:own.org"], for: .server)
             try TemporaryDirectory.write("id:\nc2VjcmV0\n".utf8, to: "\(directory)/account")
@@ -98,7 +98,7 @@ import Testing
                 email: "me@example.org",
                 account: "\(directory)/account"
             )
-            try configuration.authority.copyRoots(to: parts.dataDirectory)
+            try configuration.authority.copyRoots(to: process.dataDirectory)
             let apps = ["own": issued.key, "missing": "\(directory)/missing.key"].compactMap { name, key in
                 app(
                     name,
@@ -111,7 +111,7 @@ import Testing
                 routes,
                 base: configuration,
                 caddy: caddy,
-                storage: parts.storage
+                storage: process.storage
             )
             #expect(checked.apps.certificates.count == 1 && checked.apps.internalHosts == ["missing.org"])
             #expect(checked.problems(of: routes).map { $0.contains("missing.key") } == [true])
@@ -124,15 +124,15 @@ import Testing
     }
 
     @Test func linksInCaddysStorageDoNotLeadToRootsFiles() async throws {
-        try await withCaddy { _, _, parts in
-            let secret = "\(parts.stateDirectory)/secret"
+        try await withCaddy { _, _, process in
+            let secret = "\(process.stateDirectory)/secret"
             try TemporaryDirectory.write("secret".utf8, to: secret)
-            let storage = parts.storage
+            let storage = process.storage
             symlink(secret, "\(storage.directory)/key")
-            symlink(parts.stateDirectory, "\(storage.directory)/added")
+            symlink(process.stateDirectory, "\(storage.directory)/added")
             #expect(storage.readAnyFile("\(storage.directory)/key") == nil && storage.readAnyFile(secret) == "secret")
             #expect(throws: StellarError.self) { try UploadedCertificates(storage: storage).set("text", for: "x.org") }
-            #expect(!FileManager.default.fileExists(atPath: "\(parts.stateDirectory)/x.org"))
+            #expect(!FileManager.default.fileExists(atPath: "\(process.stateDirectory)/x.org"))
         }
     }
 }

@@ -36,7 +36,7 @@ package actor NodeMeter {
         self.namespace = namespace
         self.clock = clock
         outOfMemory = OutOfMemoryWatch(agent: agent, namespace: namespace, clock: clock)
-        log = AccessLog(directory: proxy.parts.logDirectory)
+        log = AccessLog(directory: proxy.process.logDirectory)
         log.skipToEnd()
     }
 

@@ -52,7 +52,7 @@ package actor NodeProxy {
     private static let lookupPeriod = Duration.seconds(60)
 
     package nonisolated let settings: Settings
-    package nonisolated let parts: CaddyProcess
+    package nonisolated let process: CaddyProcess
     private let cache: LiveAppCache
     private let directory: ServiceDirectory
     private let certificates: ProxyCertificates
@@ -90,7 +90,7 @@ package actor NodeProxy {
 
     package init(
         _ settings: Settings,
-        parts: CaddyProcess,
+        process: CaddyProcess,
         cache: LiveAppCache,
         directory: ServiceDirectory,
         certificates: SharedCertificates,
@@ -98,13 +98,13 @@ package actor NodeProxy {
         logger: Logger
     ) {
         self.settings = settings
-        self.parts = parts
+        self.process = process
         self.cache = cache
         self.directory = directory
         self.logger = logger
-        self.certificates = ProxyCertificates(shared: certificates, settings: settings, parts: parts)
-        runner = CaddyRunner(settings: settings, parts: parts, clock: clock)
-        inFlight = ProxyRequests(parts: parts, clock: clock)
+        self.certificates = ProxyCertificates(shared: certificates, settings: settings, process: process)
+        runner = CaddyRunner(settings: settings, process: process, clock: clock)
+        inFlight = ProxyRequests(process: process, clock: clock)
         self.clock = clock
         supervisor = Controller(
             failure: "cannot check the proxy",
@@ -113,8 +113,8 @@ package actor NodeProxy {
             logger: logger
         )
         lookups = Controller(failure: "cannot resolve the proxy's host names", clock: clock, logger: logger)
-        table = RouteTable(parts: parts, logger: logger)
-        log = CaddyLog(directory: parts.logDirectory)
+        table = RouteTable(process: process, logger: logger)
+        log = CaddyLog(directory: process.logDirectory)
     }
 
     /// Describes everything that is wrong with the proxy, one line each.
@@ -127,7 +127,7 @@ package actor NodeProxy {
             state.backoff.crashLoop.map { "the proxy keeps restarting: \($0)" },
             state.refusal, table.problem, settings.authority.problem,
         ]
-        let certificate = HostCertificate.problem(routes, in: parts.dataDirectory)
+        let certificate = HostCertificate.problem(routes, in: process.dataDirectory)
         return general.compactMap { $0 } + table.checked.problems(of: routes) + [certificate].compactMap { $0 }
     }
 
@@ -148,7 +148,7 @@ package actor NodeProxy {
     }
 
     /// The version of the running Caddy.
-    package var version: CaddyVersion? { state.loaded == nil ? nil : parts.startedVersion }
+    package var version: CaddyVersion? { state.loaded == nil ? nil : process.startedVersion }
 
     /// Waits until the proxy serves the apps that this node knows or has failed to. `limit` does not apply while Caddy is starting.
     package func waitUntilCurrent(limit: Duration) async throws {
@@ -173,7 +173,7 @@ package actor NodeProxy {
         // In a task of its own, so that the caller's deadline cannot interrupt a reload.
         await Task { await follow() }.value
         if let problem = table.problem ?? state.refusal { throw StellarError(.failedPrecondition, problem) }
-        guard state.loaded == table.checked.apps, await parts.admin.isConfigured() else {
+        guard state.loaded == table.checked.apps, await process.admin.isConfigured() else {
             throw StellarError(.unavailable, "the proxy does not respond")
         }
     }
@@ -186,7 +186,7 @@ package actor NodeProxy {
     /// Follows apps and replicas until cancelled. The proxy keeps running afterwards.
     package func run() async {
         // The storage must belong to Caddy's user before certificates are written to it. Starting Caddy reports any error.
-        try? parts.user.prepare()
+        try? process.user.prepare()
         // Separate controllers, so that a slow start or reload of Caddy does not delay changes to the replica lists.
         let feeds: [any AsyncSequence & Sendable] = [cache.changes(), directory.news()]
         await withDiscardingTaskGroup { group in
@@ -331,16 +331,16 @@ package actor NodeProxy {
     private func check(_ routes: ProxyRoutes, newest: String? = nil) async throws -> CheckedSettings {
         let caddy = try await runner.installedCaddy()
         table.checkedVersion = caddy.version
-        try settings.authority.copyRoots(to: parts.dataDirectory)
+        try settings.authority.copyRoots(to: process.dataDirectory)
         // Validation opens no ports.
         let base = configuration(version: caddy.version, ports: .init(names: 1, pages: 1))
-        return await table.checked.checking(routes, base: base, caddy: caddy, storage: parts.storage, newest: newest)
+        return await table.checked.checking(routes, base: base, caddy: caddy, storage: process.storage, newest: newest)
     }
 
     // MARK: Shared certificates
 
     private func shareCertificates() async {
-        guard !routes.routes.isEmpty, await certificates.shared.synchronize(), let caddy = parts.running else {
+        guard !routes.routes.isEmpty, await certificates.shared.synchronize(), let caddy = process.running else {
             return
         }
         // Caddy reads its CA only at startup.
@@ -382,7 +382,7 @@ package actor NodeProxy {
     /// Returns the number of in-flight requests for each replica; empty if the proxy does not respond.
     package func requests() async -> [ProxyTarget: Int] {
         guard state.isRunning else { return [:] }
-        return (try? await parts.admin.requests()) ?? [:]
+        return (try? await process.admin.requests()) ?? [:]
     }
 
     // MARK: Processes
@@ -392,9 +392,9 @@ package actor NodeProxy {
 
     /// Terminates Caddy if it hangs or its admin socket is gone. The next pass starts a new process.
     private func endSilent() async {
-        guard state.isRunning, let caddy = parts.running else { return }
-        let hasAnswered = (try? await parts.admin.requests()) != nil
-        switch state.checked(hasAnswered: hasAnswered, hasSocket: access(parts.adminSocket, F_OK) == 0) {
+        guard state.isRunning, let caddy = process.running else { return }
+        let hasAnswered = (try? await process.admin.requests()) != nil
+        switch state.checked(hasAnswered: hasAnswered, hasSocket: access(process.adminSocket, F_OK) == 0) {
         case .terminate:
             logger.error("caddy is not responding; terminating it", metadata: ["pid": "\(caddy.pid)"])
             caddy.signal(SIGTERM)
@@ -408,19 +408,19 @@ package actor NodeProxy {
         guard !isStarting else { return }
         guard !routes.routes.isEmpty else {
             if !isStopped {
-                exiting = parts.running ?? exiting
-                parts.stop()
+                exiting = process.running ?? exiting
+                process.stop()
             }
             isStopped = true
-            table.files = ProxyFiles(parts: parts)
+            table.files = ProxyFiles(process: process)
             state = CaddyState()
             return
         }
         isStopped = false
         isStarting = true
         defer { isStarting = false }
-        if let caddy = parts.running {
-            if let version = try? await runner.installedCaddy().version, version != parts.startedVersion {
+        if let caddy = process.running {
+            if let version = try? await runner.installedCaddy().version, version != process.startedVersion {
                 await stop(caddy, reason: "it is restarting with caddy \(version)")
             }
         } else if state.isRunning {
@@ -439,8 +439,8 @@ package actor NodeProxy {
     }
 
     private func start() async throws {
-        try parts.prepare()
-        let isNew = parts.running == nil
+        try process.prepare()
+        let isNew = process.running == nil
         if isNew {
             let caddy = try await runner.installedCaddy()
             try await runner.prepareStart(after: exiting)
@@ -449,7 +449,7 @@ package actor NodeProxy {
             await certificates.plan(for: routes)
             // A file that the settings refer to may have changed since they were last validated.
             await checkAgain()
-            try parts.start(caddy, configuration: configuration(version: caddy.version, ports: parts.ports()))
+            try process.start(caddy, configuration: configuration(version: caddy.version, ports: process.ports()))
         } else {
             await certificates.plan(for: routes)
         }
@@ -487,8 +487,8 @@ package actor NodeProxy {
     /// The configuration that Caddy should have.
     package func configuration() async throws -> CaddyConfiguration {
         let version = try await runner.installedCaddy().version
-        try parts.prepare()
-        return configuration(version: version, ports: try parts.ports())
+        try process.prepare()
+        return configuration(version: version, ports: try process.ports())
     }
 
     private func configuration(version: CaddyVersion, ports: CaddyConfiguration.Ports) -> CaddyConfiguration {
@@ -505,8 +505,9 @@ package actor NodeProxy {
 
     /// Whether Caddy has the configuration that it should have.
     private func hasConfiguration() throws -> Bool {
-        guard let version = parts.startedVersion else { return false }
-        return try configuration(version: version, ports: parts.ports()).text == ProcFile.read(parts.configurationFile)
+        guard let version = process.startedVersion else { return false }
+        return try configuration(version: version, ports: process.ports()).text
+            == ProcFile.read(process.configurationFile)
     }
 
     /// - Parameter always: reloads even if the apps' settings have not changed.
@@ -537,11 +538,11 @@ package actor NodeProxy {
     }
 
     private func load() async throws {
-        guard state.isRunning, let version = parts.startedVersion else { return }
+        guard state.isRunning, let version = process.startedVersion else { return }
         let caddy = try await runner.installedCaddy()
-        let configuration = configuration(version: version, ports: try parts.ports())
+        let configuration = configuration(version: version, ports: try process.ports())
         try await caddy.load(configuration)
         state.accepted(configuration.apps)
-        try Disk.replace(parts.configurationFile, with: configuration.text, mode: 0o600)
+        try Disk.replace(process.configurationFile, with: configuration.text, mode: 0o600)
     }
 }

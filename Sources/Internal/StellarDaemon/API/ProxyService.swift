@@ -110,7 +110,7 @@ struct ProxyService: Sendable {
                 "the proxy serves no app named \"\(request.app.prefix(64))\"; see: sctl proxy list --status"
             )
         }
-        let log = AccessLog(directory: proxy.parts.logDirectory)
+        let log = AccessLog(directory: proxy.process.logDirectory)
         var limit = Int(request.last)
         while true {
             let routes = await proxy.routes

@@ -144,7 +144,7 @@ struct DaemonParts: Sendable {
         _ cluster: ClusterOperations
     ) -> NodeProxy {
         let configuration = context.configuration
-        let parts = configuration.caddyProcess
+        let process = configuration.caddyProcess
         let proxy = NodeProxy(
             .init(
                 httpPort: configuration.proxyHTTPPort,
@@ -158,11 +158,11 @@ struct DaemonParts: Sendable {
                 ),
                 probeLimit: configuration.proxyHealthcheckInterval
             ),
-            parts: parts,
+            process: process,
             cache: cache,
             directory: disk.directory,
             certificates: SharedCertificates(
-                storage: parts.storage,
+                storage: process.storage,
                 store: disk.store,
                 keys: { await cluster.keyring.keys },
                 nodes: { await cluster.gossip.members().filter { $0.isSelf || $0.state == .alive }.map(\.name) },

@@ -8,10 +8,10 @@ import StellarSystem
 struct ProxyCertificates: Sendable {
     let shared: SharedCertificates
     let settings: NodeProxy.Settings
-    let parts: CaddyProcess
+    let process: CaddyProcess
 
     func list(for routes: ProxyRoutes, unusable: [Endpoint.HTTP.Certificate: String]) -> [HostCertificate] {
-        let used = HostCertificate.list(routes, unusable: unusable, in: parts.dataDirectory)
+        let used = HostCertificate.list(routes, unusable: unusable, in: process.dataDirectory)
         let names = Set(used.map(\.host))
         let others = shared.added.all().filter { !names.contains($0.key) }.map {
             HostCertificate(host: $0.key, file: CertificateFile($0.value))
@@ -20,7 +20,7 @@ struct ProxyCertificates: Sendable {
     }
 
     /// The directory with the certificates from the ACME CA.
-    var issuedDirectory: String { "\(parts.dataDirectory)/storage/certificates/\(settings.authority.folder)" }
+    var issuedDirectory: String { "\(process.dataDirectory)/storage/certificates/\(settings.authority.folder)" }
 
     /// Decides which node orders each missing certificate.
     func plan(for routes: ProxyRoutes) async {
@@ -35,7 +35,7 @@ struct ProxyCertificates: Sendable {
         case .running:
             isRunning = true
             await shared.announce(.running)
-        case .unused: await shared.announce(parts.caddyPath() == nil ? nil : .starting)
+        case .unused: await shared.announce(process.caddyPath() == nil ? nil : .starting)
         }
         await plan(for: routes)
         if isRunning { await shared.order(port: UInt16(clamping: settings.httpsPort)) }

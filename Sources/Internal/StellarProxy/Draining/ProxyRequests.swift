@@ -7,7 +7,7 @@ struct ProxyRequests: Sendable {
     private static let refreshTime = Duration.milliseconds(250)
     private static let drainInterval = Duration.milliseconds(50)
 
-    let parts: CaddyProcess
+    let process: CaddyProcess
     let clock: HostClock
 
     /// Waits until no request to these replicas is in flight, or until the timeout. They must have left the routes.
@@ -15,9 +15,9 @@ struct ProxyRequests: Sendable {
         let end = clock.now + timeout
         try? await clock.sleep(for: Self.refreshTime)
         while clock.now < end {
-            if let busy = try? await parts.admin.requests() {
+            if let busy = try? await process.admin.requests() {
                 if targets.isDisjoint(with: busy.keys) { return }
-            } else if parts.running == nil {
+            } else if process.running == nil {
                 // Caddy is not running. A Caddy that is only slow to respond may still have requests in flight.
                 return
             }

@@ -10,20 +10,20 @@ actor CaddyRunner {
     private static let stopLimit = Duration.seconds(20)
 
     private let settings: NodeProxy.Settings
-    private let parts: CaddyProcess
+    private let process: CaddyProcess
     private let clock: HostClock
     /// The installed Caddy, and the change time of its binary when it was inspected.
     private var installed: (caddy: CaddyBinary, changed: [Int])?
 
-    init(settings: NodeProxy.Settings, parts: CaddyProcess, clock: HostClock) {
+    init(settings: NodeProxy.Settings, process: CaddyProcess, clock: HostClock) {
         self.settings = settings
-        self.parts = parts
+        self.process = process
         self.clock = clock
     }
 
     func installedCaddy() async throws -> CaddyBinary {
         var file = stat()
-        guard let path = parts.caddyPath(), stat(path, &file) == 0 else {
+        guard let path = process.caddyPath(), stat(path, &file) == 0 else {
             throw StellarError(
                 .failedPrecondition,
                 "caddy is not installed on this node; install it: apt install caddy"
@@ -31,24 +31,24 @@ actor CaddyRunner {
         }
         let changed = [file.st_ctim.tv_sec, file.st_ctim.tv_nsec]
         if let installed, installed.caddy.path == path, installed.changed == changed { return installed.caddy }
-        let caddy = try await CaddyBinary(path: path, user: parts.user)
+        let caddy = try await CaddyBinary(path: path, user: process.user)
         installed = (caddy, changed)
         return caddy
     }
 
     nonisolated var exitReason: String {
-        let error = CaddyBinary.errorMessage(in: parts.output)
+        let error = CaddyBinary.errorMessage(in: process.output)
         return error.isEmpty ? "caddy exited" : "caddy exited: \(error)"
     }
 
     /// - Parameter isNew: whether this daemon has started the process.
     func waitUntilServing(isNew: Bool) async throws -> DetachedProcess {
         let start = clock.now
-        while let process = parts.running {
+        while let running = process.running {
             // A Caddy that an earlier daemon started may still listen on other ports.
-            if await parts.admin.isConfigured(), !isNew || acceptsConnections { return process }
+            if await process.admin.isConfigured(), !isNew || acceptsConnections { return running }
             guard clock.now - start < Self.startLimit else {
-                process.signal(SIGKILL)
+                running.signal(SIGKILL)
                 throw StellarError(.unavailable, "caddy did not start within \(GoDuration.format(Self.startLimit))")
             }
             // On a slow machine, frequent checks would take the processor away from Caddy.

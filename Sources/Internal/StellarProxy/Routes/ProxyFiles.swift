@@ -6,15 +6,15 @@ import StellarSystem
 /// Caddy gets an empty marker file for each HTTPS host name.
 struct ProxyFiles {
     let table: ProxyTable
-    private let parts: CaddyProcess
+    private let process: CaddyProcess
     private var backends: [String: [ProxyTarget]] = [:]
     private var secure: Set<String> = []
     /// False until the previous daemon's files have been read.
     private(set) var isCurrent = false
 
-    init(parts: CaddyProcess) {
-        self.parts = parts
-        table = parts.table
+    init(process: CaddyProcess) {
+        self.process = process
+        table = process.table
     }
 
     /// Writes the files that have changed. After a failure, the next call writes the rest.
@@ -23,7 +23,7 @@ struct ProxyFiles {
     ///   - new: The replicas, keyed by file name.
     ///   - keepsOthers: Whether to keep files that are not in `new`.
     mutating func write(_ new: [String: [ProxyTarget]], secure hosts: Set<String>, keepsOthers: Bool) throws {
-        if backends.isEmpty, !new.isEmpty { try parts.prepare() }
+        if backends.isEmpty, !new.isEmpty { try process.prepare() }
         if !isCurrent, access(table.directory, F_OK) == 0 {
             // Pick up the previous daemon's files for removed host names and for the routes of its configuration.
             for name in try Disk.names(in: table.directory) where new[name] == nil {

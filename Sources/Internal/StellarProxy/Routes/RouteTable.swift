@@ -14,13 +14,13 @@ struct RouteTable {
     var files: ProxyFiles
     /// The error from the last attempt to write ``files``.
     private var unwritten: String?
-    private let parts: CaddyProcess
+    private let process: CaddyProcess
     private let logger: Logger
 
-    init(parts: CaddyProcess, logger: Logger) {
-        self.parts = parts
+    init(process: CaddyProcess, logger: Logger) {
+        self.process = process
         self.logger = logger
-        files = ProxyFiles(parts: parts)
+        files = ProxyFiles(process: process)
     }
 
     var problem: String? { unwritten.map { "the proxy's list of replicas is out of date: \($0)" } }
@@ -37,7 +37,7 @@ struct RouteTable {
     /// - Returns: false if that failed. The next pass tries again.
     mutating func write(_ new: ProxyRoutes, caddy: CaddyState) -> Bool {
         do {
-            let isLoaded = caddy.loaded.map { $0 == checked.apps } ?? (parts.running == nil)
+            let isLoaded = caddy.loaded.map { $0 == checked.apps } ?? (process.running == nil)
             var replicas = new.files
             if caddy.refused != nil, let loaded = caddy.loaded {
                 // Without replicas these hosts answer 503, rather than serve pages without their password.
