@@ -45,6 +45,7 @@ struct ShutdownTests {
             kill(daemon.pid, SIGUSR1)
             #expect(try await eventually("the daemon exits") { daemon.status } == 0)
             #expect(lines(of: "stops") == ["front", "back"])
+            #expect(!node.logs("CancellationError"))
             #expect(try await !node.ctr("tasks", "ls").contains("RUNNING") && lines(of: "starts").count == 2)
 
             try await node.losePower()

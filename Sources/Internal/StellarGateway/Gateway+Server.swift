@@ -56,6 +56,9 @@ extension Gateway {
             case .tcp(let host, let port): .hostname(host, port: port)
             case .unix(let path): .unixDomainSocket(path: path)
             }
+        // Hummingbird logs its own cancellation as an error, which would happen at every shutdown.
+        var logger = logger
+        logger.logLevel = .critical
         try await Server(
             childChannelSetup: GatewayChannel(http: http, tls: tls, connections: connections),
             configuration: .init(address: bindAddress),
