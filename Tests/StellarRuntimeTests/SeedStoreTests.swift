@@ -47,6 +47,15 @@ struct SeedStoreTests {
         }
     }
 
+    @Test(arguments: [".gitkeep", ".DS_Store"]) func aPlaceholderIsNotData(name: String) async throws {
+        try await TemporaryDirectory.with { directory in
+            try await Fixture(directory: directory).sh("echo 1 >\(name)")
+            #expect(LocalSeed(path: directory).isEmpty)
+            try await Fixture(directory: directory).sh("echo 1 >.env")
+            #expect(!LocalSeed(path: directory).isEmpty)
+        }
+    }
+
     /// Each case is the edits, the conflict, and the files after keeping and after overwriting.
     @Test(
         arguments: [

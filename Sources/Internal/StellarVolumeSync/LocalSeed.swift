@@ -6,7 +6,7 @@ package struct LocalSeed: Sendable {
     package private(set) var manifest = SeedManifest([])
     /// The paths that this user may not read. They are not in the manifest.
     package private(set) var unreadable: [String] = []
-    /// Whether there are no files. Git cannot store an empty directory, so placeholders such as `.gitkeep` do not count.
+    /// Whether there are no files other than ``placeholders``.
     package private(set) var isEmpty = true
 
     private let path: String
@@ -16,7 +16,8 @@ package struct LocalSeed: Sendable {
     private var entries: [SeedManifest.Entry] = []
     private var cached: [SeedManifest.Path: SeedManifest.Entry] = [:]
 
-    private static let placeholders = [".gitkeep", ".keep", ".gitignore"].map { Array($0.utf8) }
+    /// The files that Git users and the macOS Finder leave in a directory that is otherwise empty.
+    package static let placeholders = [".gitkeep", ".keep", ".gitignore", ".DS_Store"].map { Array($0.utf8) }
 
     /// Reads and hashes the files. Links are not followed, and sockets, pipes and devices are left out. Blocking.
     ///

@@ -1,5 +1,6 @@
 import StellarCore
 import StellarPlatform
+import StellarVolumeSync
 import Synchronization
 import SystemPackage
 
@@ -106,9 +107,8 @@ package final class ProjectReader: ProjectFiles {
         var status = stat()
         guard stat(path, &status) == 0 else { return nil }
         guard status.st_mode & S_IFMT == S_IFDIR else { return status.st_mode & S_IFMT == S_IFREG ? .file : .other }
-        // Git cannot store an empty directory, so projects put one of these files into it.
-        let placeholders: Set = [".gitkeep", ".keep", ".gitignore"]
         let names = try? FileManager.default.contentsOfDirectory(atPath: path)
-        return names.map(placeholders.isSuperset(of:)) == true ? .emptyDirectory : .directory
+        return names?.allSatisfy { LocalSeed.placeholders.contains(Array($0.utf8)) } == true
+            ? .emptyDirectory : .directory
     }
 }
