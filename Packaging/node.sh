@@ -170,9 +170,12 @@ install_node() {
     systemctl daemon-reload
 }
 
+# An sctl from install.sh belongs to the user, and has to match the files that came with it.
+has_users_client() { [ -d /usr/local/share/stellar ]; }
+
 # There is none if the user passed a daemon alone.
 install_client() {
-    [ ! -e sctl ] || put sctl 755 $client
+    [ ! -e sctl ] || has_users_client || put sctl 755 $client
 }
 
 configure() { put stellar.json 600 $config; }
@@ -387,7 +390,8 @@ uninstall() {
     fi
     if [ -e $firewall_profile ]; then ufw delete allow Stellar > /dev/null || true; fi
     if [ -e $caddy_mark ]; then systemctl -q unmask caddy && { systemctl -q disable caddy 2> /dev/null || true; }; fi
-    rm -f $binary $client $unit $unit.bak $firewall_profile $caddy_mark
+    has_users_client || rm -f $client
+    rm -f $binary $unit $unit.bak $firewall_profile $caddy_mark
     groupdel stellar 2> /dev/null || true
     systemctl daemon-reload
 }

@@ -343,14 +343,19 @@ refuses_a_node_of_another_cluster() {
     refused 'belongs to another cluster' sctl --context other node add root@server2
     refused 'still enabled' sctl node remove root@server1 --uninstall
     has 'server1 removed' sctl --context other node remove server1
+}
+
+keeps_an_sctl_that_root_installed() {
+    on 1 "apt-get install -y curl && curl -fsSL $release/install.sh | sh"
     has 'server1 uninstalled' sctl node remove root@server1 --uninstall
+    on 1 '! command -v stellar && sctl --version'
 }
 
 lifecycle() {
     prepare_laptop
     steps installs_an_older_version deploys_behind_ufw works_beside_docker deploys_while_versions_are_mixed upgrades_under_load \
         rolls_back_a_broken_binary upgrades_an_offline_node_later_through_its_tunnel removes_a_node_with_its_volume \
-        refuses_a_node_of_another_cluster never_crashed
+        refuses_a_node_of_another_cluster keeps_an_sctl_that_root_installed never_crashed
 }
 
 "$machines" up 2
