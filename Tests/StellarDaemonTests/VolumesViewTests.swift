@@ -191,7 +191,7 @@ struct VolumesViewTests {
             await expectError("--allow-empty-volumes") { try await nodes["n1"].apps.plan(request) }
             request.create.allowEmptyVolumes = true
             let notes = try await nodes["n1"].apps.plan(request).steps.map(\.note).joined(separator: "\n")
-            #expect(notes.contains("keeps unused volume demo.data; creates empty volume demo.other"), "\(notes)")
+            #expect(notes.contains("keeps unused volume demo.data; creates volume demo.other"), "\(notes)")
         }
     }
 

@@ -45,9 +45,7 @@ extension CommandPreview {
             if let from = step.from { notes.append("moves from \(from)") }
             notes += (oldVolumes[step.slot.id] ?? []).filter { catalog.exists($0) && !used.contains($0) }
                 .map { "keeps unused volume \($0)" }
-            notes += (newVolumes[step.slot.id] ?? []).filter { !catalog.exists($0) }.map {
-                after?.app.seededVolumes[$0] == nil ? "creates empty volume \($0)" : "creates volume \($0)"
-            }
+            notes += (newVolumes[step.slot.id] ?? []).filter { !catalog.exists($0) }.map { "creates volume \($0)" }
             let privileges = step.action == .remove ? [] : Requester.current.policy.privileges(of: step.slot.service)
             if !privileges.isEmpty { notes.append("can control its node: \(privileges.joined(separator: ", "))") }
             let node = views[step.node] ?? .unknown(step.node)
