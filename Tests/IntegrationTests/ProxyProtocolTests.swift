@@ -49,7 +49,7 @@ struct ProxyProtocolTests {
             #expect(streams.output == "echo\ndata: first\n\(size)\n", "\(streams)")
             let attacks = try await node.inside(program, "attack", "web.test")
             let statuses = attacks.output.split(separator: "\n").compactMap { Int($0) }
-            #expect(attacks.status == 0 && statuses == [400, 404, 404, 404, 400, 200, 400, 200], "\(attacks)")
+            #expect(attacks.status == 0 && statuses == [400, 404, 404, 404, 400, 431, 400, 200], "\(attacks)")
             #expect(try await !node.sctl("logs", "web").contains("smuggled"))
             let log = try String(contentsOfFile: "\(node.dataDirectory)/proxy/logs/caddy.log", encoding: .utf8)
             #expect(!log.contains("tls.obtain"), "nothing is ordered for a name that is a path")

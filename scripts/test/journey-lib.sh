@@ -30,12 +30,12 @@ push() {
     done
 }
 
-# start_s3 N: serves the bucket http://serverN:9100/backups. Commands that name it need `with_credentials`.
+# start_s3 N: serves the bucket http://serverN:9400/backups. Commands that name it need `with_credentials`.
 start_s3() {
     "$checkout/scripts/test/fetch-s3.sh"
     install "$checkout/.build/s3/bin/rclone" "$SERVERS_DIR/server$1/root/usr/local/bin"
-    on "$1" 'mkdir -p /srv/s3/backups && systemd-run rclone serve s3 --addr :9100 --auth-key ada,storage-secret /srv/s3'
-    eventually laptop curl -sS "http://server$1:9100"
+    on "$1" 'mkdir -p /srv/s3/backups && systemd-run rclone serve s3 --addr :9400 --auth-key ada,storage-secret /srv/s3'
+    eventually laptop curl -sS "http://server$1:9400"
 }
 with_credentials() {
     laptop env AWS_ACCESS_KEY_ID=ada AWS_SECRET_ACCESS_KEY=storage-secret STELLAR_BACKUP_PASSWORD=correct-horse-battery-staple "$@"

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # leftovers.sh SOCKET NAMESPACE DATA_DIR STATE_DIR [BRIDGE]: prints a sorted list of the host resources that a daemon
 # could leak. Run it before and after an operation; `diff before after` is empty if nothing leaked.
-# Cached images, the bridge, the nameserver and service addresses are not listed. Unfinished downloads and leases are.
+# Cached images, the bridge, the nameserver, its ports and service addresses are not listed. Unfinished downloads and leases are.
 # So are routes, tunnels and firewall rules, which stay the same while the cluster has the same nodes.
 set -uo pipefail
 source "$(dirname "$0")/../lib.sh"
@@ -25,7 +25,7 @@ each() { awk -v what="$1" 'NF {print what ": " $0}'; }
     # Caddy's arguments do not include the directory, so find it by its open file descriptor.
     find /proc/[0-9]*/fd/4 -maxdepth 0 -lname "$state/proxy" -printf 'caddy\n' 2> /dev/null | each proxy
 
-    find "$state" -mindepth 1 \( -type f -o -type s \) 2> /dev/null | grep -vE '/(stellar\.sock|gateway\.(sock|pem)|lock|leases|closed-interfaces6?|nameserver/[^/]*)$' | each file
+    find "$state" -mindepth 1 \( -type f -o -type s \) 2> /dev/null | grep -vE '/(stellar\.sock|gateway\.(sock|pem)|lock|leases|closed-interfaces6?|nameserver/[^/]*|proxy/ports)$' | each file
     find "$data/containers" "$data/tmp" -mindepth 1 2> /dev/null | each file
     awk '{print $2}' /proc/mounts | grep -E "^($data|$state)(/|\$)" | each mount
 

@@ -231,7 +231,7 @@ patroni_keeps_its_rows_in_an_update() {
 patroni_restores_a_backup() {
     sql "CREATE TABLE items AS SELECT 'teapot' AS name"
     start_s3 1
-    with_credentials sctl backups setup s3:http://server1:9100/backups
+    with_credentials sctl backups setup s3:http://server1:9400/backups
     sctl backups run
     sql 'DROP TABLE items'
     sctl backups restore patroni --as copy --yes

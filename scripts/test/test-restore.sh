@@ -16,7 +16,7 @@ work=$SERVERS_DIR/work
 source scripts/test/journey-lib.sh
 trap 'if [ -z "${KEEP:-}" ]; then "$machines" down; else echo "kept: SERVERS_DIR=$SERVERS_DIR"; fi' EXIT
 
-location=s3:http://server5:9100/backups/guestbook
+location=s3:http://server5:9400/backups/guestbook
 
 sctl() { laptop sctl "$@"; }
 
