@@ -434,6 +434,22 @@ struct AppsOnManyNodesTests {
         }
     }
 
+    @Test func restartUpdatesTheRoutesAfterEachBatch() async throws {
+        try await FakeNodes.with { nodes in
+            try await nodes["n1"].apps.create(.sample("demo", [.sample("web", replicas: 2)])) { _ in }
+            let steps = Mutex<[String]>([])
+            let record: @Sendable (String) -> Void = { step in
+                steps.withLock { if $0.last != step { $0.append(step) } }
+            }
+            let confirmed: @Sendable () -> Void = { record("routes") }
+            try await FakePeers.$onRouteConfirmation.withValue(confirmed) {
+                try await nodes["n1"].apps.restarts.restart("demo") { record("\($0.id)") }
+            }
+            let order = steps.withLock { $0 }
+            #expect(order == ["demo.web.0", "routes", "demo.web.1", "routes"])
+        }
+    }
+
     @Test func restartProceedsInBatches() async throws {
         let turns = ReplicaRestarter.batches(of: (0..<5).compactMap { ContainerID("demo.web.\($0)") })
         #expect(turns.map { $0.map(\.replica).sorted() } == [[0, 1], [2, 3], [4]])

@@ -10,6 +10,8 @@ import StellarTestKit
 
 /// The other nodes, as a daemon in a unit test sees them. There are no proxies, port conflicts or lease requests.
 struct FakePeers: OrchestratorEnvironment, ClusterPort, LeasePort {
+    @TaskLocal static var onRouteConfirmation: (@Sendable () -> Void)?
+
     var remote: @Sendable (NodeView) -> any AppNode
     var members: @Sendable () async -> [NodeView]
     var isWaiting: @Sendable () async -> Bool
@@ -26,7 +28,10 @@ struct FakePeers: OrchestratorEnvironment, ClusterPort, LeasePort {
     func firstConflict(with ports: [PublishedPort], on nodes: Set<String>?) -> PortConflict? { nil }
     func findHostPaths(_ paths: [String]) -> [String: HostPathContents] { [:] }
     func httpStatus(of endpoint: Endpoint, at address: IPv4Address, within timeout: Duration) -> Int? { 200 }
-    func confirmRoutes(of desired: DesiredApp, on nodes: [NodeView]) -> [String: StellarError] { [:] }
+    func confirmRoutes(of desired: DesiredApp, on nodes: [NodeView]) -> [String: StellarError] {
+        Self.onRouteConfirmation?()
+        return [:]
+    }
     func canConnect(to port: UInt16, at address: IPv4Address, within timeout: Duration) -> Bool { true }
     func checkURLs(of desired: DesiredApp) -> [URLReport] { [] }
     func drain(_ id: ContainerID, replica: Replica) {}

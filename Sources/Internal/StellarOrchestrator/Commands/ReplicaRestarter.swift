@@ -55,6 +55,10 @@ package struct ReplicaRestarter: Sendable {
                 var monitor = RolloutMonitor(context: context, progress: progress)
                 if let failure = try await monitor.wait(for: restarted, of: selection.app, until: .ready, after: nil) {
                     failures = [failure]
+                } else if !restarted.isEmpty {
+                    // This batch must get traffic again before the next one stops, and before the command returns. A node
+                    // that does not confirm catches up by gossip.
+                    _ = await monitor.confirmRoutes(of: desired, includingStoppedDaemons: false)
                 }
             }
             if let error = SlotFailure.error(failures, withLog: true) { throw error }

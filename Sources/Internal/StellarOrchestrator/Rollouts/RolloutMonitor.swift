@@ -168,7 +168,8 @@ struct RolloutMonitor {
         return true
     }
 
-    private mutating func confirmRoutes(
+    /// Has the nodes that route to the app update their firewalls and proxies. Returns the error of each that did not.
+    mutating func confirmRoutes(
         of desired: DesiredApp,
         includingStoppedDaemons: Bool
     ) async -> [String: StellarError] {
