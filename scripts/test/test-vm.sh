@@ -28,7 +28,7 @@ falls_back_to_wireguard() {
     enable_ufw 2
     laptop nft 'add table bridge cloud; add chain bridge cloud check { type filter hook forward priority 0; };
         add rule bridge cloud check ip saddr != 10.78.0.0/24 drop'
-    has 'vm2 joined the cluster (address 10.78.0.12, overlay wireguard)' sctl node add root@vm2
+    has 'vm2 joined the cluster (overlay wireguard)' sctl node add root@vm2
     has wireguard on 2 'ip -details link show wg-stellar0'
 }
 

@@ -16,7 +16,8 @@ struct SeccompProfileTests {
 
     @Test func commonCallsAreAllowed() {
         let names = allowed(.standard(capabilities: Self.dockersCapabilities))
-        for name in ["read", "write", "execve", "futex", "openat", "epoll_wait", "accept4", "chroot", "arch_prctl"] {
+        let native = Platform.current.architecture == "arm64" ? "set_tls" : "arch_prctl"
+        for name in ["read", "write", "execve", "futex", "openat", "epoll_wait", "accept4", "chroot", native] {
             #expect(names.contains(name), "\(name)")
         }
     }
