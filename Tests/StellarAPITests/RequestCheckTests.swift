@@ -87,7 +87,8 @@ struct RequestCheckTests {
 
     @Test func durationsConvertWithoutOverflow() {
         let far = Google_Protobuf_Duration.with { ($0.seconds, $0.nanos) = (.max, .max) }
-        #expect(far.duration == .seconds(Google_Protobuf_Duration.maximumSeconds) + .nanoseconds(Int64(Int32.max)))
+        let limit = Duration.seconds(Google_Protobuf_Duration.maximumSeconds)
+        #expect(far.duration == limit + .nanoseconds(Int64(Int32.max)))
         let short = Google_Protobuf_Duration.with { ($0.seconds, $0.nanos) = (1, 500_000_000) }
         #expect(short.duration == .milliseconds(1500))
     }

@@ -35,7 +35,7 @@ falls_back_to_wireguard() {
 confines_containers() {
     has 'stellar-default (enforce)' sctl exec shop.web.0 -- cat /proc/1/attr/current /proc/self/attr/current
     has 'AppArmor confines' on 1 'stellar doctor'
-    on 1 '! journalctl _PID=$(systemctl show -P MainPID stellar) | grep -E "keeps (capabilities|system calls)|Failed to"'
+    on 1 '! journalctl _PID=$(systemctl show -P MainPID stellar) | grep -E "cannot drop the|Failed to"'
 }
 
 stops_cleanly_at_a_reboot() {
