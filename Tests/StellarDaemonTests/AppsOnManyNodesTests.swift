@@ -437,15 +437,12 @@ struct AppsOnManyNodesTests {
     @Test func restartUpdatesTheRoutesAfterEachBatch() async throws {
         try await FakeNodes.with { nodes in
             try await nodes["n1"].apps.create(.sample("demo", [.sample("web", replicas: 2)])) { _ in }
-            let steps = Mutex<[String]>([])
-            let record: @Sendable (String) -> Void = { step in
-                steps.withLock { if $0.last != step { $0.append(step) } }
-            }
-            let confirmed: @Sendable () -> Void = { record("routes") }
-            try await FakePeers.$onRouteConfirmation.withValue(confirmed) {
-                try await nodes["n1"].apps.restarts.restart("demo") { record("\($0.id)") }
-            }
-            let order = steps.withLock { $0 }
+            let apps = try nodes["n1"].apps
+            let steps = try #require(apps.context.environment as? FakePeers).steps
+            try await apps.restarts.restart("demo") { steps.continuation.yield("\($0.id)") }
+            steps.continuation.finish()
+            var order: [String] = []
+            for await step in steps.stream where step != order.last { order.append(step) }
             #expect(order == ["demo.web.0", "routes", "demo.web.1", "routes"])
         }
     }

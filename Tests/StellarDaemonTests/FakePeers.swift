@@ -10,14 +10,14 @@ import StellarTestKit
 
 /// The other nodes, as a daemon in a unit test sees them. There are no proxies, port conflicts or lease requests.
 struct FakePeers: OrchestratorEnvironment, ClusterPort, LeasePort {
-    @TaskLocal static var onRouteConfirmation: (@Sendable () -> Void)?
-
     var remote: @Sendable (NodeView) -> any AppNode
     var members: @Sendable () async -> [NodeView]
     var isWaiting: @Sendable () async -> Bool
     let proxyPorts: [UInt16] = []
     /// Tells the orchestrator that the list of nodes has changed.
     let changes = AsyncStream<Void>.makeStream(bufferingPolicy: .bufferingNewest(1))
+    /// Gets `routes` for each route confirmation. A test can add its own steps, to check their order.
+    let steps = AsyncStream<String>.makeStream()
 
     func nodes() async -> [NodeView] { await members() }
     func nodeChanges() -> any AsyncSequence & Sendable { changes.stream }
@@ -29,7 +29,7 @@ struct FakePeers: OrchestratorEnvironment, ClusterPort, LeasePort {
     func findHostPaths(_ paths: [String]) -> [String: HostPathContents] { [:] }
     func httpStatus(of endpoint: Endpoint, at address: IPv4Address, within timeout: Duration) -> Int? { 200 }
     func confirmRoutes(of desired: DesiredApp, on nodes: [NodeView]) -> [String: StellarError] {
-        Self.onRouteConfirmation?()
+        steps.continuation.yield("routes")
         return [:]
     }
     func canConnect(to port: UInt16, at address: IPv4Address, within timeout: Duration) -> Bool { true }
