@@ -30,11 +30,9 @@ struct DataDirectoryTests {
                 // Also fill the reserve, and the space that the daemon freed when it stopped.
                 try await ChildProcess.check("rm", ["\(disk.path)/.reserve"])
                 try disk.fill()
-                let refusal = try await host.refusal(host.flags)
-                #expect(refusal.status == 1)
-                #expect(refusal.message.lowercased().contains("no space left on"), "\(refusal.message)")
-                disk.free()
                 try await host.start()
+                #expect(try await host.sctl("apps", "list").contains("kept"))
+                disk.free()
                 try await eventually("the app is known") {
                     try await host.runs("kept") ? true : nil
                 }
