@@ -101,6 +101,7 @@ sed '1a\    "AdminGroup": "stellar",' Packaging/stellar.json | put "$root/etc/st
 put "$root/lib/systemd/system/stellar.service" < Packaging/stellar.service
 printf 'stellar (%s) stable; urgency=medium\n\n  * See NEWS.gz.\n\n -- %s  %s\n' "$version" "$maintainer" "$(date -R)" |
     gzip -9n | put "$share/doc/stellar/changelog.gz"
+put "$share/lintian/overrides/stellar" < Packaging/debian/lintian-overrides
 size=$(du -sk "$root" | cut -f1)
 install -D -t "$root/DEBIAN" Packaging/debian/{postinst,prerm,postrm}
 sed "s/@VERSION@/$version/; s/@ARCHITECTURE@/$architecture/; s/@MAINTAINER@/$maintainer/; s/@SIZE@/$size/; s/@GLIBC@/$glibc/" \
