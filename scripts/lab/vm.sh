@@ -85,9 +85,10 @@ power_on() {
     accel=${VM_ACCEL:-$accel}
     [ "$accel" != kvm ] || cpu=host
     [ -e "$dir/vm$1.disk" ] || qemu-img create -q -f qcow2 -F raw -b base.img "$dir/vm$1.disk"
+    # With address randomization, the emulator would translate a program again each time it starts, at a third of the speed.
     "${in_network[@]}" qemu-system-x86_64 -accel "$accel" -cpu $cpu -m 2G -nodefaults -display none -daemonize \
         -pidfile "$dir/vm$1.pid" -serial "file:$dir/vm$1.console" -kernel "$dir/kernel" -initrd "$dir/initrd" \
-        -append "root=/dev/vda rw console=ttyS0 quiet mitigations=off systemd.hostname=vm$1" \
+        -append "root=/dev/vda rw console=ttyS0 quiet mitigations=off norandmaps systemd.hostname=vm$1" \
         -drive "file=$dir/vm$1.disk,if=virtio" -device virtio-rng-pci \
         -netdev "tap,id=net,ifname=vm$1,script=no,downscript=no" \
         -device "virtio-net-pci,netdev=net,mac=52:54:00:00:00:1$1,romfile="

@@ -29,6 +29,7 @@ falls_back_to_wireguard() {
     laptop nft 'add table bridge cloud; add chain bridge cloud check { type filter hook forward priority 0; };
         add rule bridge cloud check ip saddr != 10.78.0.0/24 drop'
     has 'vm2 joined the cluster (overlay wireguard)' sctl node add root@vm2
+    has 10.78.0.12: on 1 'wg show wg-stellar0 endpoints'
     has wireguard on 2 'ip -details link show wg-stellar0'
 }
 
