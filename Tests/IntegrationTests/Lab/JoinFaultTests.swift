@@ -32,6 +32,8 @@ struct JoinFaultTests {
             let (seed, pair) = (cluster.nodes[0], cluster.nodes[1...])
             try await seed.start()
             for round in 1...Soak.either(3, long: 20) {
+                // The rounds can outlast a new cluster's admission window.
+                if round > 1 { try await seed.sctl("cluster", "admission", "open", "15m") }
                 // New machines: an empty disk and a new name.
                 for node in pair {
                     TemporaryDirectory.remove(node.dataDirectory)
