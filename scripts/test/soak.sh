@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # soak.sh [MINUTES [FILTER]]: runs the long versions of the fault tests and the hostile client tests, one at a time,
-# with release binaries. Each randomized test runs for MINUTES (10) and prints its seed. FILTER is a regular expression
-# for `swift test --filter`. Without one, `test.py long` and the journeys of test-servers.sh, test-nat.sh,
+# with release binaries. Each randomized test runs for MINUTES (10) and prints its seed if it fails. FILTER is a regular
+# expression for test names. Without one, `test.py long` and the journeys of test-servers.sh, test-nat.sh,
 # test-apps.sh, test-restore.sh and test-small-server.sh run too.
 set -euo pipefail
 source "$(dirname "$0")/../lib.sh"
@@ -23,6 +23,5 @@ status=0
 [ $# -gt 1 ] || scripts/test/test-apps.sh || status=1
 [ $# -gt 1 ] || scripts/test/test-restore.sh || status=1
 [ $# -gt 1 ] || scripts/test/test-small-server.sh || status=1
-scripts/build/debug.sh --build-tests
-.build/debug/stellarPackageTests.xctest --testing-library swift-testing --no-parallel --filter "${2:-^SimulationTests\.((Lease|Rollout|Healing)Fault|DeployRule)Tests|^StellarSystemTests\.LogFileTests|^IntegrationTests\.DeployedFilesTests|^IntegrationTests\.((Store|Stranger|Join|Overlay|DatabaseMove|App[A-Za-z]*)FaultTests|StreamInterruptionTests|RolloutTests|DeployOutcomeTests|ShopTests|WordPressTests|HealthTests|HealingOnNodesTests|ProxyProtocolTests|OutageTests|ManyCommandsTests|CrashTests|HostileRequestTests|RawClientTests|ClusterTests/partitionHeals)}"
+scripts/test/test.py soak "${@:2}" || status=1
 exit $status

@@ -5,6 +5,7 @@
   check        also lint, short simulations and a few end-to-end tests, on debug binaries (`make check`)
   all          everything but the longest suites, with the integration tests on release binaries (`make test`)
   long         the suites that `all` leaves out (part of `make soak`)
+  soak [REGEX] the long forms of the fault tests, or of the matching tests, one suite at a time (part of `make soak`)
   asan         the unit and integration tests, built with AddressSanitizer (`make test-asan`)
   only REGEX   the tests whose names match; set STELLAR_PROGRAMS=$PWD/bin to run them on release binaries
 
@@ -46,12 +47,21 @@ SOAK = (
 )
 # Only `long` repeats these with the newest programs.
 SOAK_NEWEST = INTEGRATION + r"(Proxy\w*|CertificateOrder|BuiltCode)Tests/"
+# The tests of the plan `soak`. STELLAR_SOAK gives the minutes for each randomized test (Soak.swift).
+LONG_FORMS = (
+    INTEGRATION + r"((Store|Stranger|Join|Overlay|DatabaseMove|App\w*)Fault|StreamInterruption|Rollout|DeployOutcome|DeployedFiles"
+    r"|Shop|WordPress|Health|HealingOnNodes|ProxyProtocol|Outage|ManyCommands|Crash|HostileRequest|RawClient)Tests/|"
+    + INTEGRATION + r"ClusterTests/partitionHeals|"
+    + SIMULATIONS + r"((Lease|Rollout|Healing)Fault|DeployRule)Tests/|^StellarSystemTests\.LogFileTests/"
+)
 # These suites start first, so that all workers finish at about the same time.
 LONG = r"Fault|Proxy|Database|Shop|Tutorial|Guide|Port|Ending|Certificate|Attack|Healing|Dashboard|Monitoring|GossipPeer|Interop|Pull|Seed|Secured|Volume|Isolation|Deploy"
 
 # Most tests spend their time waiting, so there are more workers than cores.
 UNIT_WORKERS = 4
 INTEGRATION_WORKERS = 7
+# The long forms take hours, and have their own time limits.
+SOAK_MINUTES = 48 * 60
 # `nice` would have no effect, because Dispatch resets the priority of its threads.
 LOW_PRIORITY = ["chrt", "--idle", "0"]
 
@@ -190,13 +200,21 @@ def long(runner):
         runner.stage("long tests on release binaries", jobs + build.suites(SOAK), INTEGRATION_WORKERS)
 
 
+def soak(runner, pattern=LONG_FORMS):
+    require_everything()
+    jobs = Build(runner).suites(pattern, STELLAR_SOAK=os.environ.get("STELLAR_SOAK", 10))
+    for job in jobs:
+        job.minutes = SOAK_MINUTES
+    runner.stage("long forms", jobs)
+
+
 def main(name="", *arguments):
-    plan = {"unit": unit, "check": check, "all": everything, "long": long, "asan": asan, "only": only}.get(name)
-    if not plan or len(arguments) != (1 if plan is only else 0):
+    plan = {"unit": unit, "check": check, "all": everything, "long": long, "soak": soak, "asan": asan, "only": only}.get(name)
+    if not plan or len(arguments) not in {only: [1], soak: [0, 1]}.get(plan, [0]):
         print(__doc__.strip())
         sys.exit(0 if name in ("-h", "--help") else 2)
     os.chdir(Path(__file__).resolve().parents[2])
-    runner = Runner(minutes=88)
+    runner = Runner(minutes=SOAK_MINUTES if plan is soak else 88)
     plan(runner, *arguments)
     runner.finish()
 
