@@ -1,3 +1,5 @@
+import Glibc
+
 /// Splits one output stream of a container, which arrives in chunks of any size, into log records.
 package struct LogSplitter: Sendable {
     /// The maximum text per record in bytes, as in CRI. Longer lines are split to bound memory use.
@@ -24,7 +26,7 @@ package struct LogSplitter: Sendable {
         )
         var bytes = bytes
         while !bytes.isEmpty {
-            let end = bytes.firstIndex(of: UInt8(ascii: "\n"))
+            let end = Self.firstNewline(in: bytes)
             let line = bytes[..<(end ?? bytes.endIndex)]
             let room = Self.maximumText - rest.count
             if line.count > room {
@@ -51,6 +53,15 @@ package struct LogSplitter: Sendable {
         isOpen = !isOver
         Self.write(LogRecord.header(time, stream, isEnd: isOver), rest, [], to: &log)
         rest.removeAll(keepingCapacity: true)
+    }
+
+    /// This sees every byte that a container writes, and memchr(3) is much faster than `firstIndex(of:)`.
+    private static func firstNewline(in bytes: ArraySlice<UInt8>) -> Int? {
+        bytes.withUnsafeBytes { buffer in
+            guard let start = buffer.baseAddress, let found = memchr(start, Int32(UInt8(ascii: "\n")), buffer.count)
+            else { return nil }
+            return bytes.startIndex + start.distance(to: UnsafeRawPointer(found))
+        }
     }
 
     private static func write(_ header: [UInt8], _ start: [UInt8], _ end: ArraySlice<UInt8>, to log: inout [UInt8]) {
