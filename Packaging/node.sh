@@ -137,6 +137,20 @@ open_firewall() {
     ufw allow Stellar > /dev/null
 }
 
+# The uploaded binaries are large, /tmp may be in memory, and an sctl that was killed or cut off cannot remove them.
+discard_binaries_on_exit() {
+    trap 'rm -f stellar sctl' EXIT
+    trap 'exit 1' HUP INT PIPE TERM
+}
+
+# upload FILE SIZE: saves standard input, which must have SIZE bytes. It does not need root.
+save_upload() {
+    discard_binaries_on_exit
+    cat > "$1"
+    [ "$(wc -c < "$1")" = "$2" ] || fail "the upload of $1 is incomplete"
+    trap - EXIT
+}
+
 # verify CHECKSUM
 verify() {
     [ "$(checksum stellar)" = "$1" ] || fail "the uploaded binary has the wrong checksum; run the command again"
@@ -157,6 +171,7 @@ grant() {
 
 # install [CHECKSUM]: installs the dependencies and, with a checksum, the uploaded binary and unit.
 install_node() {
+    discard_binaries_on_exit
     lock
     [ $# = 0 ] || verify "$1"
     install_packages
@@ -279,6 +294,7 @@ reach() {
 
 # upgrade CHECKSUM [OFFLINE-NODE...]: runs `replace` as a service, which finishes or rolls back even if the connection drops.
 upgrade() {
+    discard_binaries_on_exit
     lock
     verify "$1"
     work=/var/lib/stellar-upgrade
@@ -402,6 +418,7 @@ case $command in
     install) install_node "$@" ;;
     listen) listen_ports "$@" ;;
     send) send_to_ports "$@" ;;
+    upload) save_upload "$@" ;;
     facts | grant | configure | start | restart | received | reach | upgrade | replace | stop | uninstall) "$command" "$@" ;;
     *) fail "unknown command: $command" ;;
 esac

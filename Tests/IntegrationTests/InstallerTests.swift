@@ -75,6 +75,19 @@ struct InstallerTests {
         }
     }
 
+    /// If sctl is killed or its connection drops, the script sees the end of its input.
+    @Test func interruptedUploadLeavesNoBinaries() async throws {
+        try await TemporaryDirectory.with { directory in
+            let commands = """
+                cd \(directory); cp \(Self.script) .
+                printf client | sh node.sh upload sctl 6 && cat sctl && echo
+                printf dae | sh node.sh upload stellar 6 || ls
+                """
+            let output = try await ChildProcess.check("sh", ["-c", commands])
+            #expect(output == "client\nthe upload of stellar is incomplete\nnode.sh\n")
+        }
+    }
+
     /// The daemon has two of the ports, so an ordinary listener could not test them.
     @Test func portCheckReflectsFirewallRules() async throws {
         try await StellarCluster.with(2) { cluster in

@@ -209,6 +209,7 @@ installs_after_a_dropped_connection() {
     wait $!
     has 'Created a cluster on server1' sctl cluster init root@server1
     has server1 sctl cluster nodes
+    on 1 '! ls /tmp/stellar.*/stellar && ! ls /tmp/stellar.*/sctl'
 }
 
 changes_nothing_the_second_time() {

@@ -53,7 +53,7 @@ final class RemoteHost {
         }
         host.directory = directory
         if user != "0" { try host.setUpSudo() }
-        try host.upload(Array(String(cString: stellar_node_script()).utf8), as: "node.sh")
+        try host.send(Array(String(cString: stellar_node_script()).utf8), to: "cat > \(directory)/node.sh")
         return host
     }
 
@@ -131,7 +131,11 @@ final class RemoteHost {
     }
 
     private func upload(_ bytes: [UInt8], as file: String) throws {
-        guard try ssh("cat > \(directory ?? "")/\(file)", input: bytes).status == 0 else {
+        try send(bytes, to: "sh \(directory ?? "")/node.sh upload \(file) \(bytes.count)")
+    }
+
+    private func send(_ bytes: [UInt8], to command: String) throws {
+        guard try ssh(command, input: bytes).status == 0 else {
             throw Failure("\(name): cannot write to /tmp; free some space there and try again")
         }
     }
