@@ -42,6 +42,8 @@ public final class ContainerNetwork: Sendable {
         var closedInterfaces: [String] = []
         var unreachable: [IPv4Subnet] = []
         var isPrepared = false
+        /// The firewall rules that were last installed.
+        var installedRules: NodeFirewall?
 
         /// The claimed subnets that lead to other nodes. A node may have claimed a range that this host uses for something else.
         func remote(among claimed: [IPv4Subnet]) -> [IPv4Subnet] {
@@ -252,16 +254,19 @@ public final class ContainerNetwork: Sendable {
         try await policy.apply(NetworkPolicy(subnet: subnet, otherSubnets: others, containers: containers))
     }
 
-    /// Adds any missing rules and returns whether it changed anything.
+    /// Installs the current rules.
+    ///
+    /// - Returns: Whether it had to restore the same rules that it last installed.
     private func ensureFirewall(_ subnet: IPv4Subnet) async throws -> Bool {
         let firewall = firewall(subnet)
         await ipv6?.update(firewall.rules)
-        guard let forwards = firewall.rules.forwards else { return try await firewall.ensure() }
+        let hasForwards = firewall.rules.forwards.map { !$0.isEmpty }
         // `route_localnet` is safe only with the firewall rules, so disable it before them and enable it after them.
-        if forwards.isEmpty { try await routeLoopback(false, firewall) }
+        if hasForwards == false { try await routeLoopback(false, firewall) }
         let hasChanged = try await firewall.ensure()
-        if !forwards.isEmpty { try await routeLoopback(true, firewall) }
-        return hasChanged
+        let previous = place.withLock { exchange(&$0.installedRules, with: firewall.rules) }
+        if hasForwards == true { try await routeLoopback(true, firewall) }
+        return hasChanged && previous == firewall.rules
     }
 
     private func routeLoopback(_ isOn: Bool, _ firewall: Firewall) async throws {
@@ -367,16 +372,20 @@ public final class ContainerNetwork: Sendable {
     /// Restores the bridge, its address and the firewall rules if something removed them.
     ///
     /// Each call starts short-lived iptables and nft processes to read the rules.
-    package func repair() async throws {
-        guard let subnet else { return }
-        try await noting {
+    ///
+    /// - Returns: Whether firewall rules were missing.
+    @discardableResult
+    package func repair() async throws -> Bool {
+        guard let subnet else { return false }
+        return try await noting {
             try await self.prepareHost()
             try await self.bridge(subnet).ensure()
             let wasOpen = try await self.policy.repair()
-            let changed = try await self.turn.withLock { try await self.ensureFirewall(subnet) }
-            if changed || wasOpen { self.logger.warning("restored missing firewall rules") }
+            let wasMissing = try await self.turn.withLock { try await self.ensureFirewall(subnet) } || wasOpen
+            if wasMissing { self.logger.warning("restored missing firewall rules") }
             try await self.repairIPv6Attachments()
             _ = try await self.foundNetworks()
+            return wasMissing
         }
     }
 
@@ -390,7 +399,7 @@ public final class ContainerNetwork: Sendable {
         for await _ in FirewallWatch.changes() {
             try? await Task.sleep(for: Self.changeTime)
             // An error is recorded in `problem`, and the next repair tries again.
-            try? await repair()
+            _ = try? await repair()
             try? await Task.sleep(for: Self.changePause)
         }
     }

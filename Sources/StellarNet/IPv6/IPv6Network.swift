@@ -88,7 +88,7 @@ extension ContainerNetwork {
         guard let ipv6 else { return }
         for await _ in NetlinkNotifications.arrivals(family: NETLINK_ROUTE, groups: [IPv6Network.addressGroup]) {
             // An error is recorded in `problem`, and the next repair tries again.
-            if await ipv6.isOutdated() { try? await repair() }
+            if await ipv6.isOutdated() { _ = try? await repair() }
         }
         if Task.isCancelled { await ipv6.closePorts() }
     }

@@ -161,10 +161,25 @@ struct ContainerNetworkTests {
                 ["-A", "POSTROUTING", "-s", "10.213.4.0/24", "-j", "STELLAR-\(Self.bridgeName)"],
             ] {
                 try await ChildProcess.check("iptables", ["-t", "nat"] + damage)
-                try await network.repair()
+                #expect(try await network.repair(), "after \(damage)")
                 #expect(try await rules().sorted() == whole.sorted(), "after \(damage)")
             }
             try await network.detach("some")
+        }
+    }
+
+    /// A repair can get its turn before an update, and then installs the update's rules.
+    @Test func repairDoesNotReportAnUpdateAsMissingRules() async throws {
+        try await withNetwork { fixture in
+            let network = fixture.network
+            for round in 1...10 {
+                let other = try IPv4Subnet.parse("10.214.\(round).0/24")
+                async let first = network.repair()
+                async let second = network.repair()
+                try await Task.sleep(for: .milliseconds(round))
+                try await network.setRules(reachable: [other], guards: NodeGuards())
+                #expect(try await [first, second] == [false, false])
+            }
         }
     }
 
