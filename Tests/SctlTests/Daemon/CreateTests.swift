@@ -51,6 +51,22 @@ struct CreateTests {
         }
     }
 
+    @Test("The result is reported even with --progress none")
+    func result() async throws {
+        try await ScriptedDaemon.with { daemon in
+            [
+                daemon.streaming(StellarMethods.Application.createStream, ApplicationCreateRequest.self) { writer in
+                    try await writer.send(Self.progress { $0.state = "running" })
+                    try await writer.send(.with { ($0.result.app, $0.result.outcome) = ("example", .succeeded) })
+                }
+            ]
+        } _: { address, _ in
+            let transcript = Transcript(input: Self.file)
+            #expect(await transcript.sctl("-a", address, "apps", "create", "-f", "-", "--progress", "none") == .ok)
+            #expect(transcript.error == "Deployed example\n")
+        }
+    }
+
     @Test("Waiting replicas are reported even with --progress none")
     func waiting() async throws {
         try await ScriptedDaemon.with { daemon in

@@ -35,7 +35,7 @@ extension Verb {
         var result: ApplicationResult? { received.withLock { $0 } }
         defer {
             if let result {
-                for line in mode == .none ? [] : result.summary { console.note("\(verb) \(line)".singleLine) }
+                for line in result.summary { console.note("\(verb) \(line)".singleLine) }
                 for warning in result.warnings { console.warn(warning) }
                 if printsResult, globals.output == .json { console.print(result.jsonText(indent: 1)) }
             }
