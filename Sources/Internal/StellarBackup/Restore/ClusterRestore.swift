@@ -54,7 +54,7 @@ private struct ClusterRestore {
             guard earlier.isFinished, earlier.backup == backup.id else {
                 throw occupied("is already a restored cluster")
             }
-            session.warn("this server was already restored, so nothing was changed")
+            session.warn("an earlier run finished this restore, so this run changed nothing")
             return .with { $0.backup = backup.info }
         }
         if earlier == nil, request.at.isEmpty, let other = catalog.backups.last(where: { $0.series > backup.series }) {

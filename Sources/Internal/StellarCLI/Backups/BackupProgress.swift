@@ -21,7 +21,7 @@ final class BackupProgress {
             if !step.isEmpty { console.note(step.singleLine) }
         }
         if !event.warning.isEmpty { console.warn(event.warning) }
-        if event.bytes > 0 { counter.show("  done", event.bytes, of: event.total) }
+        if event.bytes > 0 { counter.show("  progress", event.bytes, of: event.total) }
     }
 
     func finish() { counter.finish() }

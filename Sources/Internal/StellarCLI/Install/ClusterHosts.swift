@@ -84,7 +84,9 @@ final class ClusterHosts {
         guard claim(of: node)?.overlay == "wireguard", live.contains(where: { $0.id == node }) else { throw failure }
         for other in live where other.id != node {
             guard let jump = try connectDirectly(to: other.id) else { continue }
-            Console.current.note("Connecting to \(node) through \(other.id)".singleLine)
+            Console.current.note(
+                "Connecting to \(node) through \(other.id), because there is no direct SSH connection".singleLine
+            )
             if let host = try connect(to: node, through: jump) { return host }
             failure.notes.append("SSH through \(other.id) failed too.")
             break

@@ -139,7 +139,8 @@ struct ClusterInit: Verb {
             return console.note("To inspect it: sctl --context \(context) apps list".singleLine)
         }
         console.note("Nightly backups are on. Next, point your DNS records at this server.")
-        console.note("To use an existing login: sctl login --addr \(installer.address) ~/.config/stellar/login")
+        let command = "sctl login --addr \(installer.address) ~/.config/stellar/login"
+        console.note("On each other machine that was logged in to the old cluster, run: \(command)")
         console.note("To add another server: sctl node add USER@HOST")
     }
 }

@@ -234,7 +234,8 @@ private struct Enrollment {
         if let problem = result.problem(from: peer.name, to: installer.name) {
             // Closed ports are only unexpected on a public address.
             let reason = installer.publicAddresses.isEmpty ? "." : ": \(problem)"
-            console.note("\(installer.name) is hidden, and will only connect outward\(reason)".singleLine)
+            let outcome = "\(installer.name) accepts no inbound connections, so it joins as a hidden node"
+            console.note((outcome + reason).singleLine)
             try installer.dropUnreachablePublicAddresses(witness: peer.host)
         }
         return peer

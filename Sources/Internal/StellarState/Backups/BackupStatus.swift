@@ -79,7 +79,7 @@ package struct BackupStatus: Sendable {
 
     /// One sentence with the age of the last success.
     package func summary(now: Int64) -> String {
-        guard let lastSuccess else { return "This cluster has not completed a backup yet." }
+        guard let lastSuccess else { return "No backup has completed since this cluster was created or restored." }
         return
             "The last complete backup is \(RelativeTime.format(.seconds(min(max(now &- lastSuccess, 1), 1 << 32)))) old."
     }
