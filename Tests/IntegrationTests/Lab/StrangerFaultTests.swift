@@ -55,14 +55,16 @@ struct StrangerFaultTests {
     }
 
     /// Only `make soak` checks the duration, because only then does the test have the machine to itself.
-    @Test func hungNodeDelaysCommandsOnlyBriefly() async throws {
-        try await StellarCluster.with(2, containerd: .shared) { cluster in
+    @Test(arguments: [2, 3]) func hungNodeDelaysCommandsOnlyBriefly(nodes: Int) async throws {
+        // A command waits 15 s for a witness that its majority needs, and 2 s for any other node that has just joined.
+        let witnessDelay = Duration.seconds(nodes == 2 ? 15 : 2)
+        try await StellarCluster.with(nodes, containerd: .shared) { cluster in
             let image = try await cluster.push("busybox", .busybox())
             try await cluster.form()
             let (first, hanging) = (cluster.nodes[0], cluster.nodes[1])
-            try await first.create("old", image, replicas: 2)
+            try await first.create("old", image, replicas: nodes)
             let commands: [() async throws -> Void] = [
-                { try await first.create("new", image, replicas: 2) },
+                { try await first.create("new", image, replicas: nodes) },
                 { try await first.sctl("apps", "delete", "old") },
             ]
             for command in commands {
@@ -70,8 +72,8 @@ struct StrangerFaultTests {
                 hanging.daemon?.signal(SIGSTOP)
                 defer { hanging.daemon?.signal(SIGCONT) }
                 let time = try await ContinuousClock().measure(command)
-                // Allow five seconds for the hung node, and one for the command itself.
-                #expect(Soak.minutes == nil || time < .seconds(6))
+                // Allow five more seconds for the hung node, and one for the command itself.
+                #expect(Soak.minutes == nil || time < witnessDelay + .seconds(6), "\(time)")
             }
         }
     }
