@@ -97,7 +97,7 @@ test-vm:
 	@scripts/test/test-vm.sh
 
 soak:
-	@scripts/test/soak.sh $(or $(SOAK),10)
+	@scripts/test/soak.sh $(SOAK)
 
 bench:
 	@Benchmarks/run.sh

@@ -40,28 +40,28 @@ BINARIES = r"^SctlTests\.(Process|Context)Tests/|\.(IPAMPluginTLS|ContainerNetwo
 EXAMPLES = r"ExampleProgramTests/"
 NEWEST = INTEGRATION + r"(NewestPrograms|Compatibility|Docker\w+)Tests/|\.(ProxyConfiguration|ComposeOracle)Tests/"
 # The suites of the plan `long`. With them, `make test` would take over 90 minutes on two slow cores.
-SOAK = (
+LONG_SUITES = (
     INTEGRATION + r"(\w*Fault|HealingOnNodes|Recipe|Shop|Tutorial|ProxyProtocol|ManyCommands|Outage|Crash|StreamInterruption|WordPress"
     r"|CertificateOrder|Database|Lab|Monitoring|RoundTrip)Tests/|"
     + SIMULATIONS + r"(DaemonSeed|DeployRule|\w*Scenario)Tests/"
 )
 # Only `long` repeats these with the newest programs.
-SOAK_NEWEST = INTEGRATION + r"(Proxy\w*|CertificateOrder|BuiltCode)Tests/"
+LONG_SUITES_NEWEST = INTEGRATION + r"(Proxy\w*|CertificateOrder|BuiltCode)Tests/"
 # The tests of the plan `soak`. STELLAR_SOAK gives the minutes for each randomized test (Soak.swift).
-LONG_FORMS = (
+SOAK_TESTS = (
     INTEGRATION + r"((Store|Stranger|Join|Overlay|DatabaseMove|App\w*)Fault|StreamInterruption|Rollout|DeployOutcome|DeployedFiles"
     r"|Shop|WordPress|Health|HealingOnNodes|ProxyProtocol|Outage|ManyCommands|Crash|HostileRequest|RawClient)Tests/|"
     + INTEGRATION + r"ClusterTests/partitionHeals|"
     + SIMULATIONS + r"((Lease|Rollout|Healing)Fault|DeployRule)Tests/|^StellarSystemTests\.LogFileTests/"
 )
 # These suites start first, so that all workers finish at about the same time.
-LONG = r"Fault|Proxy|Database|Shop|Tutorial|Guide|Port|Ending|Certificate|Attack|Healing|Dashboard|Monitoring|GossipPeer|Interop|Pull|Seed|Secured|Volume|Isolation|Deploy"
+START_FIRST = r"Fault|Proxy|Database|Shop|Tutorial|Guide|Port|Ending|Certificate|Attack|Healing|Dashboard|Monitoring|GossipPeer|Interop|Pull|Seed|Secured|Volume|Isolation|Deploy"
 
 # Most tests spend their time waiting, so there are more workers than cores.
 UNIT_WORKERS = 4
 INTEGRATION_WORKERS = 7
 # The long forms take hours, and have their own time limits.
-SOAK_MINUTES = 48 * 60
+SOAK_TIMEOUT_MINUTES = 48 * 60
 # `nice` would have no effect, because Dispatch resets the priority of its threads.
 LOW_PRIORITY = ["chrt", "--idle", "0"]
 
@@ -96,7 +96,7 @@ class Build:
         if not names:
             sys.exit(f"test: no test matches {pattern}")
         jobs = []
-        for name in sorted(names, key=lambda name: (not re.search(LONG, name), name)):
+        for name in sorted(names, key=lambda name: (not re.search(START_FIRST, name), name)):
             command = ["env", "NO_COLOR=1"] + [f"{key}={value}" for key, value in environment.items()]
             if re.search(SIMULATIONS, name):
                 # This fixes the iteration order of sets, so that a seed reproduces a run.
@@ -171,7 +171,7 @@ def everything(runner):
         runner.stage("unit tests", build.suites(skip=[INTEGRATION, SIMULATIONS, EXAMPLES]) + build_checks(), UNIT_WORKERS)
 
         # The release build often uses only one core. Fill the other with checks that do not depend on timing.
-        others = build.suites(SIMULATIONS, skip=[BINARIES, SOAK])
+        others = build.suites(SIMULATIONS, skip=[BINARIES, LONG_SUITES])
         others += [script("scripts/test/test-checks.sh"), script("scripts/test/test-embedding.sh"), script("scripts/generate/docs.sh")]
         runner.stage("release build and simulations", [RELEASE] + low_priority(others), workers=2)
 
@@ -183,7 +183,7 @@ def everything(runner):
         else:
             say("skip  the tests with the newest programs, which are not available; scripts/test/newest-programs.sh shows why")
         jobs += [script("scripts/test/test-demo.sh")]
-        jobs += build.suites(f"{INTEGRATION}|{BINARIES}|{EXAMPLES}", skip=[SOAK])
+        jobs += build.suites(f"{INTEGRATION}|{BINARIES}|{EXAMPLES}", skip=[LONG_SUITES])
         jobs += [script("scripts/lint/check-tail-calls.sh", ".build-release/release/stellar", ".build-release/release/sctl")]
         runner.stage("integration tests on release binaries", jobs, INTEGRATION_WORKERS)
 
@@ -195,16 +195,16 @@ def long(runner):
         build = Build(runner, downloads=[script("scripts/test/newest-programs.sh", newest), script("scripts/test/fetch-s3.sh")])
         os.environ["STELLAR_PROGRAMS"] = str(Path("bin").resolve())
         path = f"{newest}/usr/bin:{os.environ['PATH']}"
-        jobs = build.suites(SOAK_NEWEST, label=" with the newest programs", STELLAR_NEWEST=newest, PATH=path)
+        jobs = build.suites(LONG_SUITES_NEWEST, label=" with the newest programs", STELLAR_NEWEST=newest, PATH=path)
         jobs += [script("scripts/test/test-package.sh")]
-        runner.stage("long tests on release binaries", jobs + build.suites(SOAK), INTEGRATION_WORKERS)
+        runner.stage("long tests on release binaries", jobs + build.suites(LONG_SUITES), INTEGRATION_WORKERS)
 
 
-def soak(runner, pattern=LONG_FORMS):
+def soak(runner, pattern=SOAK_TESTS):
     require_everything()
     jobs = Build(runner).suites(pattern, STELLAR_SOAK=os.environ.get("STELLAR_SOAK", 10))
     for job in jobs:
-        job.minutes = SOAK_MINUTES
+        job.minutes = SOAK_TIMEOUT_MINUTES
     runner.stage("long forms", jobs)
 
 
@@ -214,7 +214,7 @@ def main(name="", *arguments):
         print(__doc__.strip())
         sys.exit(0 if name in ("-h", "--help") else 2)
     os.chdir(Path(__file__).resolve().parents[2])
-    runner = Runner(minutes=SOAK_MINUTES if plan is soak else 88)
+    runner = Runner(minutes=SOAK_TIMEOUT_MINUTES if plan is soak else 88)
     plan(runner, *arguments)
     runner.finish()
 

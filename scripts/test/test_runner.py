@@ -130,13 +130,14 @@ class Runner:
             job.failed.append(f"timed out after {limit:.0f} s")
         elif process.returncode != 0 and not job.failed:
             job.failed.append(f"exited with status {process.returncode}")
+        times = f"{duration(job.seconds)}  {duration(job.cpu_seconds)} CPU"
         if job.failed:
             # Leave out passing tests and the build's progress.
             details = [line for line in output.splitlines() if not re.match(r"◇|✔|\[\d+/\d+\] ", line)]
-            say("\n    ".join([f"FAIL  {duration(job.seconds)}  {job.name}", *details]))
+            say("\n    ".join([f"FAIL  {times}  {job.name}", *details]))
         else:
             verdict = "skip" if job.skipped and not job.passed else "ok  "
-            say(f"{verdict}  {duration(job.seconds)}  {job.name}" + (f" ({len(job.passed)})" if job.passed else ""))
+            say(f"{verdict}  {times}  {job.name}" + (f" ({len(job.passed)})" if job.passed else ""))
 
     def finish(self):
         """Prints the summary, and exits with status 1 if anything failed."""

@@ -55,7 +55,7 @@ package struct LogSplitter: Sendable {
         rest.removeAll(keepingCapacity: true)
     }
 
-    /// This sees every byte that a container writes, and memchr(3) is much faster than `firstIndex(of:)`.
+    /// This sees every byte that a container writes, and `firstIndex(of:)` is very slow in a debug build.
     private static func firstNewline(in bytes: ArraySlice<UInt8>) -> Int? {
         bytes.withUnsafeBytes { buffer in
             guard let start = buffer.baseAddress, let found = memchr(start, Int32(UInt8(ascii: "\n")), buffer.count)

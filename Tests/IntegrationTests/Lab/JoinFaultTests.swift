@@ -33,7 +33,7 @@ struct JoinFaultTests {
             try await seed.start()
             for round in 1...Soak.either(3, long: 20) {
                 // The rounds can outlast a new cluster's admission window.
-                if round > 1 { try await seed.sctl("cluster", "admission", "open", "15m") }
+                try await seed.sctl("cluster", "admission", "open", "15m")
                 // New machines: an empty disk and a new name.
                 for node in pair {
                     TemporaryDirectory.remove(node.dataDirectory)
