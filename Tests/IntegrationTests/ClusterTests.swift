@@ -148,9 +148,12 @@ struct ClusterTests {
             try await second.sctl("node", "remove", first.name)
             await second.stop()
             try await second.start()
-            try await eventually("the last node is healthy") {
-                try await second.run("cluster", "health").status == 0 ? true : nil
+            // These nodes have no containerd, which is reported shortly after the start.
+            let health = try await eventually("the last node has checked itself") { () -> String? in
+                let errors = try await second.run("cluster", "health").errors
+                return errors.contains("containerd is not running") ? errors : nil
             }
+            #expect(health.ranges(of: "Error:").count == 1, "\(health)")
             #expect(try await second.sctl("node", "label", second.name).contains("site=berlin\n"))
         }
     }

@@ -112,7 +112,12 @@ struct NodeKeyTests {
             try await call([first, second])
             let files = ["--cert", "\(lost)/pki/node.pem", "--key", "\(lost)/pki/node.key", "--skip-verify"]
             let sctl = [BuiltProduct.path("sctl"), "--addr", "\(first.address):9000", "cluster", "nodes"]
-            #expect(try await thief.inside(sctl + files).status == 8)
+            // Each change to the credentials closes the connections of revoked keys, possibly before the call is denied.
+            try await eventually("the old key is denied") {
+                let result = try await thief.inside(sctl + files)
+                #expect([5, 8].contains(result.status), "\(result)")
+                return result.status == 8 ? true : nil
+            }
             #expect(
                 try await thief.inside(sctl + files.map { $0.replacing(lost, with: second.dataDirectory) }).status == 0
             )
