@@ -146,7 +146,8 @@ discard_binaries_on_exit() {
 # upload FILE SIZE: saves standard input, which must have SIZE bytes. It does not need root.
 save_upload() {
     discard_binaries_on_exit
-    cat > "$1"
+    # Give up after a minute without data, because sshd can take hours to notice a dead link.
+    perl -e 'alarm 60; while (sysread STDIN, $_, 1 << 16) { print; alarm 60 }' > "$1"
     [ "$(wc -c < "$1")" = "$2" ] || fail "the upload of $1 is incomplete"
     trap - EXIT
 }
@@ -157,7 +158,7 @@ verify() {
 }
 
 check_that_it_runs() {
-    output=$("$1" --version 2>&1) || fail "the new binary does not run on this host" "$output"
+    output=$("$1" --version 2>&1) || fail "the new binary does not run on this host; it may be damaged" "$output"
 }
 
 # Lets the SSH user open the daemon's socket.
@@ -193,7 +194,11 @@ install_client() {
     [ ! -e sctl ] || has_users_client || put sctl 755 $client
 }
 
-configure() { put stellar.json 600 $config; }
+configure() {
+    put stellar.json 600 $config
+    # It can contain a join token.
+    rm stellar.json
+}
 
 # health BINARY: the daemon's health in the format of `stellar health`.
 health() { timeout 30 "$1" health --config $config 2> /dev/null || true; }

@@ -88,6 +88,18 @@ struct InstallerTests {
         }
     }
 
+    /// After a link is cut, the script's input stays open.
+    @Test func stalledUploadLeavesNoBinaries() async throws {
+        try await TemporaryDirectory.with { directory in
+            let commands = """
+                cd \(directory); sed 's/alarm 60/alarm 1/g' \(Self.script) > node.sh; mkfifo input
+                sh node.sh upload stellar 6 <> input || ls
+                """
+            let output = try await ChildProcess.check("sh", ["-c", commands])
+            #expect(output == "input\nnode.sh\n")
+        }
+    }
+
     /// The daemon has two of the ports, so an ordinary listener could not test them.
     @Test func portCheckReflectsFirewallRules() async throws {
         try await StellarCluster.with(2) { cluster in
