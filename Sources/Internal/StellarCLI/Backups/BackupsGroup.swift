@@ -50,7 +50,7 @@ struct BackupsSetup: Verb {
             """
             Backups run every night at 03:00 UTC. To make one now: sctl backups run
 
-            Keep these somewhere else than the cluster and this machine. Without them, nobody can restore a backup.
+            Keep these outside the cluster and this machine. Without them, nobody can restore a backup.
 
               Location: \(storage.url.singleLine)
               Password: \(storage.password.isEmpty ? response.password.singleLine : "the one that you supplied")

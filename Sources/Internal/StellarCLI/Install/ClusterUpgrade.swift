@@ -71,12 +71,13 @@ struct ClusterUpgrade: Verb {
                 console.note("Upgrading \(node.id) (\(index + 1) of \(outdated.count))".singleLine)
                 let down = hosts.nodes.filter { $0.nodeStatus != .alive && $0.id != node.id }.map(\.id)
                 try host.upload(binary)
+                console.note("Restarting Stellar on \(node.id), and checking its health".singleLine)
                 try host.run("upgrade", [binary.checksum] + down)
                 awaited.append(node.id)
                 count += 1
             } catch var failure as Failure {
                 failure.notes.append(
-                    "The upgrade stopped at \(node.id). \(count) of \(outdated.count) nodes were upgraded."
+                    "The upgrade stopped at \(node.id). Before that, it upgraded \(count) of \(outdated.count) nodes."
                 )
                 throw failure
             }

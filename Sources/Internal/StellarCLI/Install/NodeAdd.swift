@@ -38,10 +38,10 @@ struct NodeAdd: Verb {
                 "\(installer.name) is connected to the cluster again.".singleLine
             )
         }
-        let outcome =
-            installer.isNew ? "joined the cluster" : "is already in the cluster, and its SSH address is recorded"
+        let outcome = installer.isNew ? "joined the cluster" : "is already in the cluster"
         let network = enrollment.overlay == "routes" ? "direct routing" : "overlay \(enrollment.overlay)"
-        let text = "\(installer.name) \(outcome) (\(network))."
+        let text =
+            "\(installer.name) \(outcome) (\(network))." + (installer.isNew ? "" : " Its SSH address is recorded.")
         report(installer.name, installer.isNew ? "added" : "unchanged", text.singleLine)
     }
 }

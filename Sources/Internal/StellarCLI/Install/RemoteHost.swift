@@ -118,7 +118,8 @@ final class RemoteHost {
     /// Uploads the daemon, its systemd unit and `sctl`, for the commands `install` and `upgrade`.
     func upload(_ binary: NodeBinary) throws {
         let size = binary.bytes.count + (binary.client?.count ?? 0)
-        Console.current.note("Uploading \(binary.name) (\(HumanSize.format(UInt64(size))))")
+        let files = binary.client == nil ? binary.name : "\(binary.name) and sctl"
+        Console.current.note("Uploading \(files) (\(HumanSize.format(UInt64(size))))")
         if let client = binary.client { try upload(client, as: "sctl") }
         try upload(binary.bytes, as: "stellar")
         try upload(Array(String(cString: stellar_service_unit()).utf8), as: "stellar.service")
@@ -136,7 +137,7 @@ final class RemoteHost {
 
     private func send(_ bytes: [UInt8], to command: String) throws {
         guard try ssh(command, input: bytes).status == 0 else {
-            throw Failure("\(name): cannot write to /tmp; free some space there and try again")
+            throw Failure("\(name): cannot write to /tmp; make sure that it has 100 MB free, and try again")
         }
     }
 
