@@ -143,12 +143,21 @@ discard_binaries_on_exit() {
     trap 'exit 1' HUP INT PIPE TERM
 }
 
+# Removes the directories that an sctl left behind when it was killed between two commands, over a day ago.
+remove_stale_uploads() {
+    find .. -maxdepth 1 -type d -name 'stellar.????????' -uid "$(id -u)" -mtime +0 ! -samefile . \
+        -exec test -f '{}/node.sh' \; -exec rm -rf {} + 2> /dev/null || true
+}
+
 # upload FILE SIZE: saves standard input, which must have SIZE bytes. It does not need root.
+# Exits with status 3 if the input stalls or ends early, and with 1 if the file cannot be written.
 save_upload() {
     discard_binaries_on_exit
+    remove_stale_uploads
     # Give up after a minute without data, because sshd can take hours to notice a dead link.
-    perl -e 'alarm 60; while (sysread STDIN, $_, 1 << 16) { print; alarm 60 }' > "$1"
-    [ "$(wc -c < "$1")" = "$2" ] || fail "the upload of $1 is incomplete"
+    perl -e '$SIG{ALRM} = sub { exit 3 }; alarm 60;
+        while (sysread STDIN, $_, 1 << 16) { print or exit 1; alarm 60 } close STDOUT or exit 1' > "$1"
+    [ "$(wc -c < "$1")" = "$2" ] || exit 3
     trap - EXIT
 }
 

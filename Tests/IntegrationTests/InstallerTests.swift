@@ -81,10 +81,10 @@ struct InstallerTests {
             let commands = """
                 cd \(directory); cp \(Self.script) .
                 printf client | sh node.sh upload sctl 6 && cat sctl && echo
-                printf dae | sh node.sh upload stellar 6 || ls
+                printf dae | sh node.sh upload stellar 6 || echo $?; ls
                 """
             let output = try await ChildProcess.check("sh", ["-c", commands])
-            #expect(output == "client\nthe upload of stellar is incomplete\nnode.sh\n")
+            #expect(output == "client\n3\nnode.sh\n")
         }
     }
 
@@ -93,10 +93,10 @@ struct InstallerTests {
         try await TemporaryDirectory.with { directory in
             let commands = """
                 cd \(directory); sed 's/alarm 60/alarm 1/g' \(Self.script) > node.sh; mkfifo input
-                sh node.sh upload stellar 6 <> input || ls
+                sh node.sh upload stellar 6 <> input || echo $?; ls
                 """
             let output = try await ChildProcess.check("sh", ["-c", commands])
-            #expect(output == "input\nnode.sh\n")
+            #expect(output == "3\ninput\nnode.sh\n")
         }
     }
 

@@ -305,7 +305,7 @@ hidden() {
 
 serves_a_site_through_one_server() {
     sctl cluster init root@server1
-    has 'server3 accepts no inbound connections, so it joins as a hidden node' sctl node add root@server3
+    has 'cannot open a tunnel to server3, so it joins as a hidden node' sctl node add root@server3
     { database 'x-stellar: {node: server3}'; web_service web 1 'x-stellar: {node: server3}'; } > compose.yaml
     sctl deploy
     serves_version 1 1 web

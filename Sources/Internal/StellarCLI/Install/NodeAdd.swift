@@ -38,11 +38,12 @@ struct NodeAdd: Verb {
                 "\(installer.name) is connected to the cluster again.".singleLine
             )
         }
-        let outcome = installer.isNew ? "joined the cluster" : "is already in the cluster"
         let network = enrollment.overlay == "routes" ? "direct routing" : "overlay \(enrollment.overlay)"
-        let text =
-            "\(installer.name) \(outcome) (\(network))." + (installer.isNew ? "" : " Its SSH address is recorded.")
-        report(installer.name, installer.isNew ? "added" : "unchanged", text.singleLine)
+        let (outcome, text) =
+            installer.isNew
+            ? ("added", "joined the cluster (\(network)).")
+            : ("unchanged", "is already in the cluster (\(network)). Its SSH address is recorded.")
+        report(installer.name, outcome, "\(installer.name) \(text)".singleLine)
     }
 }
 
@@ -234,7 +235,7 @@ private struct Enrollment {
         if let problem = result.problem(from: peer.name, to: installer.name) {
             // Closed ports are only unexpected on a public address.
             let reason = installer.publicAddresses.isEmpty ? "." : ": \(problem)"
-            let outcome = "\(installer.name) accepts no inbound connections, so it joins as a hidden node"
+            let outcome = "Other nodes cannot open a tunnel to \(installer.name), so it joins as a hidden node"
             console.note((outcome + reason).singleLine)
             try installer.dropUnreachablePublicAddresses(witness: peer.host)
         }

@@ -9,6 +9,8 @@ import StellarPlatform
 final class RemoteHost {
     /// The exit status of ssh for its own errors (ssh(1)).
     private static let connectionFailed = 255
+    /// The exit status of the script's command `upload` if its input stalls or ends early.
+    private static let uploadIncomplete = 3
 
     let target: SSHHost
     /// A local directory for the socket of the shared connection.
@@ -136,9 +138,13 @@ final class RemoteHost {
     }
 
     private func send(_ bytes: [UInt8], to command: String) throws {
-        guard try ssh(command, input: bytes).status == 0 else {
-            throw Failure("\(name): cannot write to /tmp; make sure that it has 100 MB free, and try again")
-        }
+        let result = try ssh(command, input: bytes)
+        guard result.status != 0 else { return }
+        let reason =
+            result.status == Self.uploadIncomplete
+            ? "the upload stalled or was cut short; check the connection"
+            : "cannot write to /tmp; make sure that it has 100 MB free"
+        throw Failure("\(name): \(reason), and try again")
     }
 
     private func setUpSudo() throws {
