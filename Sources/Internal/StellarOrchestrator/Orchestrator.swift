@@ -4,7 +4,7 @@ package import StellarState
 package import StellarSystem
 
 /// Decides which replicas run on which nodes. Every node runs an orchestrator, and only orchestrators write desired state.
-package struct Orchestrator: Sendable {
+package final class Orchestrator: Sendable {
     /// How long the controllers wait for a first sync with another node.
     private static let exchangeTimeout = Duration.seconds(10)
 
@@ -37,15 +37,15 @@ package struct Orchestrator: Sendable {
     package func run() async {
         // Sync with another node before starting the controllers. If this node's disk was restored from a backup, the store
         // may list commands and rollouts that finished long ago, and they must not run again.
-        await context.store.waitForExchange(within: Self.exchangeTimeout, clock: context.clock) {
+        await context.store.waitForExchange(within: Self.exchangeTimeout, clock: context.clock) { [context] in
             context.store.machines.contains { $0 != context.node.id }
         }
         await withDiscardingTaskGroup { group in
-            group.addTask { await commands.resumePending() }
-            group.addTask { await rollouts.run() }
-            group.addTask { await rescheduler.run() }
-            group.addTask { await standby.run() }
-            group.addTask { await RecordCollector(context: context).run() }
+            group.addTask { await self.commands.resumePending() }
+            group.addTask { await self.rollouts.run() }
+            group.addTask { await self.rescheduler.run() }
+            group.addTask { await self.standby.run() }
+            group.addTask { await RecordCollector(context: self.context).run() }
         }
     }
 }
@@ -92,8 +92,8 @@ package struct PortConflict: Sendable, Hashable {
     }
 }
 
-/// The dependencies that all parts of the orchestrator share.
-package struct OrchestratorContext: Sendable {
+/// The dependencies that all parts of the orchestrator share. It is a class because copying it takes much code.
+package final class OrchestratorContext: Sendable {
     package let node: Node
     package let cache: LiveAppCache
     let agent: any LocalAppNode
@@ -159,7 +159,7 @@ package struct OrchestratorContext: Sendable {
         _ body: @escaping @Sendable () async throws -> Result
     ) async throws -> Result {
         do {
-            return try await jobs.perform {
+            return try await jobs.perform { [self] in
                 try await locks.withUncancelledLock(app) {
                     try await agent.holding(app) {
                         await witnesses.catchUp(app)

@@ -5,7 +5,7 @@ package import StellarState
 ///
 /// ``apply(to:with:)`` is the only code that knows what a command does. A real run, a dry run and a resume after a crash all
 /// call it. Names are `app`, `app.service` or `app.service.replica`.
-package enum AppCommand: Sendable, Hashable, Codable {
+package indirect enum AppCommand: Sendable, Hashable, Codable {
     /// Creates or replaces an app, and resolves its image tags again. The services in `keepingScaleOf` have no replica count in
     /// the app file, and keep a count that was set with `scale`.
     case deploy(App, keepingScaleOf: Set<String> = [])
@@ -24,7 +24,7 @@ package enum AppCommand: Sendable, Hashable, Codable {
     case addReplica(ContainerID, Service, node: String)
     case rollout(String, RolloutChange)
     /// One step of a restore from a backup.
-    indirect case restore(String, RestoreStep)
+    case restore(String, RestoreStep)
 
     package enum RolloutChange: String, Sendable, Hashable, Codable {
         case pause, resume, undo
