@@ -9,7 +9,7 @@ endif
 export STELLAR_COMMIT
 
 .DEFAULT_GOAL := release
-.PHONY: help build release docker-build package dist simulator test-vm demo demo-clean lab lab-clean test-unit check test test-asan fuzz soak format lint docs reference bench bench-quick generate sim sim-report
+.PHONY: help build release docker-build package dist simulator test-vm demo demo-clean lab lab-clean test-unit test test-asan fuzz soak format lint docs reference bench bench-quick generate sim sim-report
 
 help:
 	@echo 'make             builds release binaries in bin/ (also: make release)'
@@ -23,19 +23,19 @@ help:
 	@echo 'make lab         starts a cluster of N=3 nodes on this machine, for manual testing (root)'
 	@echo 'make lab SERVERS=2  starts bare servers with systemd and sshd instead, and a laptop with sctl (root)'
 	@echo 'make lab-clean   removes the lab'
-	@echo 'make test-unit   runs the quick unit tests'
-	@echo 'make check       runs lint, unit tests, short simulations and a few end-to-end tests (root)'
-	@echo 'make test        runs all but the soak tests, with the integration tests on release binaries (root)'
+	@echo 'make test        runs lint, unit tests, short simulations and the main end-to-end tests, on the debug build (root)'
+	@echo 'make test FULL=1 runs every test, including the fault tests, on the release build (root)'
+	@echo 'make test-unit   runs only the unit tests'
 	@echo 'make test-asan   runs the unit and integration tests with AddressSanitizer (root)'
 	@echo 'make fuzz        runs every fuzz target, or TARGETS="dns yaml", for FUZZ=30 seconds each'
 	@echo 'make test-vm     tests AppArmor, WireGuard, reboots and power cuts on two virtual machines (root)'
-	@echo 'make soak        runs the long fault and upgrade tests; SOAK=10 sets the minutes per randomized test (root)'
+	@echo 'make soak        runs or resumes the long fault and upgrade tests; JOBS=REGEX selects some (root)'
 	@echo 'make bench       runs the benchmarks (root)'
 	@echo 'make bench-quick compares the main ratios with the recorded ones, in five minutes (root)'
 	@echo 'make sim         runs simulations with new seeds, or SEEDS=1-1000; NODES=100 sets the gossip and store cluster size'
 	@echo 'make sim-report  regenerates the plots in Docs/Internals'
 	@echo 'make format      formats the Swift sources'
-	@echo 'make lint        checks formatting and project rules'
+	@echo 'make lint        checks formatting, shell scripts and project rules'
 	@echo 'make docs        builds the library documentation in .build/docs'
 	@echo 'make reference   regenerates Docs/Reference and Docs/app.schema.json from the code'
 	@echo 'make generate    generates Swift code from the .proto files'
@@ -77,16 +77,14 @@ lab-clean:
 test-unit:
 	@scripts/test/test.py unit
 
-check:
-	@scripts/build/packages.sh build run test
-	@scripts/test/test.py check
-
+# The test runner needs Python, and installs the other packages itself.
 test:
-	@scripts/build/packages.sh build run test
-	@scripts/test/test.py all
+	$(if $(filter-out 0 1,$(FULL)),$(error FULL must be 0 or 1, not '$(FULL)'))
+	@scripts/build/packages.sh build unit
+	@scripts/test/test.py $(if $(filter 1,$(FULL)),full,quick)
 
 test-asan:
-	@scripts/build/packages.sh build run test
+	@scripts/build/packages.sh build unit
 	@scripts/test/test.py asan
 
 fuzz:
@@ -97,7 +95,8 @@ test-vm:
 	@scripts/test/test-vm.sh
 
 soak:
-	@scripts/test/soak.sh $(SOAK)
+	@scripts/build/packages.sh build unit
+	@scripts/test/test.py soak "$$JOBS"
 
 bench:
 	@Benchmarks/run.sh
@@ -106,7 +105,7 @@ bench-quick:
 	@Benchmarks/quick.sh
 
 sim:
-	@scripts/test/gossip-sim.sh run $(if $(SEEDS),--seeds $(SEEDS)) $(if $(NODES),--nodes $(NODES))
+	@STELLAR_CHECK_INVARIANTS=1 scripts/test/gossip-sim.sh run $(if $(SEEDS),--seeds $(SEEDS)) $(if $(NODES),--nodes $(NODES))
 	@scripts/test/daemon-sim.sh $(SEEDS)
 	@scripts/test/daemon-sim.sh "$(SEEDS)" --volumes
 
@@ -119,6 +118,7 @@ format:
 lint:
 	@scripts/lint/format.sh --lint
 	@scripts/lint/tidy.sh
+	@scripts/lint/check-shell.sh
 
 docs: build
 	@scripts/generate/docs.sh

@@ -8,6 +8,9 @@ let isStrict = Context.environment["STELLAR_STRICT"] != nil
 /// The commit that `--version` reports. The Makefile sets it from `scripts/build/commit.sh`.
 let commit = Context.environment["STELLAR_COMMIT"] ?? ""
 
+/// Set by `scripts/build/release.sh`, whose one optimized build serves both the shipped binaries and the tests.
+let isRelease = Context.environment["STELLAR_RELEASE"] != nil
+
 /// Works around a code generation bug in Swift 6.3. If a throwing function ends by copying memory, LLVM emits a tail call to
 /// `memcpy` without clearing the error register, so the caller can catch an error that was never thrown.
 /// `scripts/build/release.sh` passes the same flags for the dependencies, and `scripts/lint/check-tail-calls.sh` checks the result.
@@ -21,7 +24,18 @@ let swiftSettings: [SwiftSetting] =
         .enableUpcomingFeature("InternalImportsByDefault"),
         .enableUpcomingFeature("MemberImportVisibility"),
         .unsafeFlags(noTailCalls, .when(configuration: .release)),
-    ] + (isStrict ? [.treatAllWarnings(as: .error)] : [])
+    ] + (isStrict ? [.treatAllWarnings(as: .error)] : []) + (isRelease ? [.unsafeFlags(["-enable-testing"])] : [])
+
+/// Optimizing test code takes longer than it saves. Only a frontend flag overrides the level on the command line.
+let testSettings = swiftSettings + (isRelease ? [.unsafeFlags(["-Xfrontend", "-Onone"])] : [])
+
+/// Links the Swift libraries statically. `--static-swift-stdlib` would apply to the tests too, and there is no static Swift Testing.
+let staticRuntime = LinkerSetting.unsafeFlags([
+    "-static-stdlib", "-l_FoundationCShims", "-l_FoundationCollections", "-lswiftSynchronization",
+    "-lswift_RegexParser",
+])
+
+let shippedPrograms = ["stellar", "sctl", "stellar-log", "stellar-simulator"]
 
 /// A release uses exactly the version that was tested. Packages that embed Stellar can use any compatible one.
 func versions(from tested: Version) -> Range<Version> {
@@ -91,12 +105,13 @@ func executable(_ name: String, in directory: String = "Sources", _ dependencies
         name: name,
         dependencies: dependencies,
         path: "\(directory)/\(name)",
-        swiftSettings: swiftSettings
+        swiftSettings: swiftSettings,
+        linkerSettings: isRelease && shippedPrograms.contains(name) ? [staticRuntime] : []
     )
 }
 
 func tests(_ name: String, _ dependencies: [Target.Dependency], exclude: [String] = []) -> Target {
-    .testTarget(name: name, dependencies: dependencies, exclude: exclude, swiftSettings: swiftSettings)
+    .testTarget(name: name, dependencies: dependencies, exclude: exclude, swiftSettings: testSettings)
 }
 
 // Docs/Internals/Architecture.md describes each target.
@@ -114,8 +129,8 @@ let publicLibraries = [
     library(
         "StellarGossip",
         [
-            "COpenSSL", "CZlib", "StellarCore", "StellarLimits", "StellarSystem", deque, lifecycle, logging, nioCore,
-            nioPosix, swiftSystem,
+            "COpenSSL", "CZlib", "StellarCore", "StellarInvariants", "StellarLimits", "StellarSystem", deque, lifecycle,
+            logging, nioCore, nioPosix, swiftSystem,
         ]
     ),
     library(
@@ -135,7 +150,10 @@ let publicLibraries = [
     ),
     library(
         "StellarRPC",
-        ["CNghttp2", "COpenSSL", "StellarLimits", "StellarPlatform", deque, logging, nioCore, nioPosix, swiftSystem]
+        [
+            "CNghttp2", "COpenSSL", "StellarInvariants", "StellarLimits", "StellarPlatform", deque, logging, nioCore,
+            nioPosix, swiftSystem,
+        ]
     ),
 ]
 
@@ -152,7 +170,7 @@ let executables = [
     executable("stellar-simulator", in: tools, ["StellarSimulator", argumentParser]),
     executable("stellar-lab", in: tools, ["StellarTestKit", argumentParser]),
     executable("gossip-node", in: tools, ["StellarGossip", logging, nioCore, nioPosix]),
-    executable("gossip-sim", in: tools, ["StellarGossip", "StellarTestKit", argumentParser, swiftSystem]),
+    executable("gossip-sim", in: tools, ["SimulatedGossip", "StellarGossip", argumentParser, swiftSystem]),
 ]
 
 let internalLibraries = [
@@ -233,16 +251,20 @@ let internalLibraries = [
         in: internals,
         ["StellarCore", "StellarState", "StellarStore", "StellarSystem", logging]
     ),
-    library("StellarAgent", in: internals, ["StellarCore", "StellarState", "StellarStore", "StellarSystem", logging]),
+    library(
+        "StellarAgent",
+        in: internals,
+        ["StellarCore", "StellarInvariants", "StellarState", "StellarStore", "StellarSystem", logging]
+    ),
     library(
         "StellarState",
         in: internals,
         [
-            "StellarAPI", "StellarCore", "StellarGossip", "StellarLogs", "StellarNet", "StellarStore", "StellarSystem",
-            logging, protobuf,
+            "StellarAPI", "StellarCore", "StellarGossip", "StellarInvariants", "StellarLogs", "StellarNet",
+            "StellarStore", "StellarSystem", logging, protobuf,
         ]
     ),
-    library("StellarStore", in: internals, ["CSQLite", "StellarSystem", logging, swiftSystem]),
+    library("StellarStore", in: internals, ["CSQLite", "StellarInvariants", "StellarSystem", logging, swiftSystem]),
     library(
         "StellarAPI",
         in: internals,
@@ -255,19 +277,26 @@ let internalLibraries = [
     library("StellarSystem", in: internals, ["COpenSSL", "CStellarLinux", "StellarCore", subprocess, swiftSystem]),
     library("StellarPlatform", in: internals, ["CShellPipe", swiftSystem]),
     library("StellarVolumeSync", in: internals, ["COpenSSL", "StellarPlatform"]),
-    library("StellarLimits", in: internals, [nioCore]),
+    library("StellarLimits", in: internals, ["StellarInvariants", nioCore]),
+    library("StellarInvariants", in: internals, []),
     // A logger process runs for each container, so this target has no dependencies.
     library("StellarLogs", in: internals, []),
     library(
         "StellarSimulator",
         in: tools,
         [
-            "SimulatedGossip", "StellarAPI", "StellarAgent", "StellarCore", "StellarDaemon", "StellarGossip",
+            "SeededRandom", "SimulatedGossip", "StellarAPI", "StellarAgent", "StellarCore", "StellarDaemon",
+            "StellarGossip",
             "StellarNet", "StellarOrchestrator", "StellarPeers", "StellarProxy", "StellarState", "StellarStore",
             "StellarSystem", logging,
         ]
     ),
-    library("SimulatedGossip", in: tools, ["StellarGossip", "StellarStore", "StellarSystem"]),
+    library("SeededRandom", in: tools, []),
+    library(
+        "SimulatedGossip",
+        in: tools,
+        ["SeededRandom", "StellarGossip", "StellarInvariants", "StellarStore", "StellarSystem"]
+    ),
 ]
 
 let cTargets = [
@@ -290,77 +319,190 @@ let cTargets = [
     shim("CStellarVersion", c: [.define("STELLAR_COMMIT", to: "\"\(commit)\"")]),
 ]
 
-// A test target depends on the executables that it runs, so that they are up to date.
 let testTargets = [
-    library(
-        "StellarTestKit",
-        in: tools,
-        ["CStellarLinux", "SimulatedGossip", "StellarStore", "StellarSystem", logging, subprocess, swiftSystem]
+    .target(
+        name: "StellarTestKit",
+        dependencies: ["CStellarLinux", "SeededRandom", "StellarSystem", subprocess, swiftSystem],
+        path: "\(tools)/StellarTestKit",
+        swiftSettings: testSettings
     ),
-    tests("StellarCoreTests", ["StellarCore", "StellarTestKit"]),
-    tests("StellarComposeTests", ["StellarCompose", "StellarCore", "StellarTestKit"]),
-    tests("StellarAPITests", ["StellarAPI", "StellarCore", "StellarRPC", nioCore, protobuf]),
+    // Shared fakes are test targets too, because only those may use `@testable import` in every build.
     tests(
-        "StellarRuntimeTests",
+        "DaemonFakes",
         [
-            "CStellarLinux", "StellarCore", "StellarRPC", "StellarRuntime", "StellarSystem", "StellarTestKit",
-            "StellarVolumeSync", logging, nioCore, protobuf,
+            "StellarAPI", "StellarAgent", "StellarCore", "StellarDaemon", "StellarGossip", "StellarOrchestrator",
+            "StellarPeers", "StellarRPC", "StellarRPCProtobuf", "StellarRuntime", "StellarSimulator", "StellarState",
+            "StellarStore", "StellarSystem", "StellarTestKit", "StoreFakes", logging, protobuf,
         ]
     ),
-    tests("StellarStoreTests", ["StellarStore", "StellarSystem", "StellarTestKit"]),
+    tests("StoreFakes", ["StellarStore", "StellarTestKit", logging]),
+    tests("GossipPeerTests", ["SeededRandom", "StellarGossip", "StellarSystem", "StellarTestKit"], exclude: ["peer"]),
+    tests(
+        "IntegrationTests",
+        [
+            "SeededRandom", "StellarAPI", "StellarClient", "StellarCompose", "StellarCore", "StellarRPC",
+            "StellarRPCProtobuf", "StellarStore", "StellarTestKit", nioCore, protobuf,
+        ],
+        exclude: ["Formats", "probes", "webapp"]
+    ),
+    tests(
+        "SimulationTests",
+        [
+            "SeededRandom", "SimulatedGossip", "StellarAgent", "StellarCore", "StellarDaemon", "StellarGossip",
+            "StellarOrchestrator", "StellarSimulator", "StellarState", "StellarStore", "StellarTestKit",
+        ]
+    ),
+    tests("StellarAPITests", ["StellarAPI", "StellarCore", "StellarRPC", "StellarTestKit", nioCore, protobuf]),
+    tests(
+        "StellarAgentTests",
+        [
+            "DaemonFakes", "SeededRandom", "StellarAPI", "StellarAgent", "StellarCore", "StellarDaemon", "StellarLogs",
+            "StellarNet", "StellarOrchestrator", "StellarRPC", "StellarSimulator", "StellarState", "StellarStore",
+            "StellarSystem", "StellarTestKit",
+        ]
+    ),
+    tests(
+        "StellarBackupTests",
+        [
+            "StellarAPI", "StellarBackup", "StellarCore", "StellarRuntime", "StellarState", "StellarStore",
+            "StellarTestKit", nioCore, protobuf,
+        ]
+    ),
+    tests(
+        "StellarCLITests",
+        [
+            "StellarAPI", "StellarCLI", "StellarCompose", "StellarCore", "StellarPlatform", "StellarRPC",
+            "StellarRPCProtobuf", "StellarTestKit", argumentParser, protobuf,
+        ]
+    ),
+    tests("StellarComposeTests", ["StellarCompose", "StellarCore", "StellarTestKit"]),
+    tests("StellarCoreTests", ["SeededRandom", "StellarCore", "StellarTestKit"]),
     tests(
         "StellarDaemonTests",
         [
-            "StellarAPI", "StellarAgent", "StellarBackup", "StellarCore", "StellarDaemon", "StellarGateway",
-            "StellarGossip", "StellarLogs", "StellarMonitoring", "StellarNet", "StellarNode", "StellarOrchestrator",
-            "StellarPeers", "StellarProxy", "StellarRPC", "StellarRPCProtobuf", "StellarRuntime", "StellarSimulator",
-            "StellarState", "StellarStore", "StellarSystem", "StellarTestKit", "StellarVolumeSync", logging, nioCore,
-            protobuf,
+            "DaemonFakes", "StellarAPI", "StellarAgent", "StellarCore", "StellarDaemon", "StellarGossip", "StellarNode",
+            "StellarOrchestrator", "StellarPeers", "StellarRPC", "StellarRPCProtobuf", "StellarSimulator",
+            "StellarState", "StellarStore", "StellarSystem", "StellarTestKit", "StoreFakes", nioCore, protobuf,
+        ]
+    ),
+    tests(
+        "StellarGatewayTests",
+        [
+            "DaemonFakes", "StellarAPI", "StellarCore", "StellarDaemon", "StellarGateway", "StellarPeers", "StellarRPC",
+            "StellarState", "StellarStore", "StellarTestKit",
+        ]
+    ),
+    tests(
+        "StellarGossipTests",
+        ["SeededRandom", "StellarCore", "StellarGossip", "StellarTestKit", lifecycle, logging, nioCore, nioPosix]
+    ),
+    tests("StellarInvariantsTests", ["StellarInvariants"]),
+    tests("StellarLimitsTests", ["StellarLimits"]),
+    tests("StellarLogsTests", ["StellarLogs", "StellarTestKit"]),
+    tests(
+        "StellarMonitoringTests",
+        [
+            "DaemonFakes", "StellarAPI", "StellarCore", "StellarDaemon", "StellarMonitoring", "StellarProxy",
+            "StellarRuntime", "StellarState", "StellarStore", "StellarTestKit", protobuf,
+        ]
+    ),
+    tests(
+        "StellarNetTests",
+        [
+            "CStellarLinux", "SeededRandom", "StellarAPI", "StellarCore", "StellarNet", "StellarRPC",
+            "StellarRPCProtobuf", "StellarSystem", "StellarTestKit", lifecycle, logging, nioCore, nioPosix, protobuf,
+        ]
+    ),
+    tests(
+        "StellarNodeTests",
+        [
+            "DaemonFakes", "StellarAPI", "StellarAgent", "StellarCore", "StellarDaemon", "StellarLogs", "StellarNet",
+            "StellarNode", "StellarRPC", "StellarRuntime", "StellarState", "StellarStore", "StellarSystem",
+            "StellarTestKit", "StellarVolumeSync", "StoreFakes", logging, nioCore,
+        ]
+    ),
+    tests(
+        "StellarOrchestratorTests",
+        [
+            "DaemonFakes", "SeededRandom", "StellarAPI", "StellarAgent", "StellarCore", "StellarDaemon",
+            "StellarGossip", "StellarLogs", "StellarNode", "StellarOrchestrator", "StellarPeers", "StellarRPC",
+            "StellarSimulator", "StellarState", "StellarStore", "StellarSystem", "StellarTestKit", "StoreFakes",
+        ]
+    ),
+    tests(
+        "StellarPeersTests",
+        [
+            "DaemonFakes", "SeededRandom", "StellarAPI", "StellarCore", "StellarDaemon", "StellarGossip",
+            "StellarPeers", "StellarRPC", "StellarRPCProtobuf", "StellarState", "StellarStore", "StellarSystem",
+            "StellarTestKit", "StoreFakes", logging, nioCore, protobuf,
+        ]
+    ),
+    tests(
+        "StellarProxyTests",
+        [
+            "SeededRandom", "StellarCore", "StellarGossip", "StellarNet", "StellarProxy", "StellarRPC", "StellarState",
+            "StellarStore", "StellarSystem", "StellarTestKit", "StoreFakes", logging,
         ]
     ),
     tests(
         "StellarRPCTests",
         [
-            "CNghttp2", "COpenSSL", "StellarAPI", "StellarLimits", "StellarRPC", "StellarTestKit", logging, nioCore,
-            nioEmbedded, nioPosix, protobuf,
+            "CNghttp2", "COpenSSL", "SeededRandom", "StellarAPI", "StellarLimits", "StellarRPC", "StellarTestKit",
+            logging, nioCore, nioEmbedded, nioPosix, protobuf,
         ],
         exclude: ["Interop/client.py", "Interop/server.py"]
     ),
     tests(
-        "StellarNetTests",
+        "StellarRuntimeTests",
         [
-            "CStellarLinux", "StellarAPI", "StellarCore", "StellarNet", "StellarRPC", "StellarRPCProtobuf",
-            "StellarSystem", "StellarTestKit", "stellar", lifecycle, logging, nioCore, nioPosix, protobuf,
+            "CStellarLinux", "SeededRandom", "StellarCore", "StellarRPC", "StellarRuntime", "StellarSystem",
+            "StellarTestKit", "StellarVolumeSync", logging, nioCore, protobuf,
         ]
     ),
     tests(
-        "StellarGossipTests",
-        ["StellarCore", "StellarGossip", "StellarTestKit", "gossip-node", lifecycle, logging, nioCore, nioPosix]
-    ),
-    tests("GossipPeerTests", ["StellarGossip", "StellarSystem", "StellarTestKit", "gossip-node"], exclude: ["peer"]),
-    tests(
-        "SimulationTests",
+        "StellarStateTests",
         [
-            "SimulatedGossip", "StellarAgent", "StellarCore", "StellarDaemon", "StellarGossip", "StellarOrchestrator",
-            "StellarSimulator", "StellarState", "StellarStore", "StellarTestKit", "stellar-simulator", "gossip-sim",
-        ]
-    ),
-    tests("StellarSystemTests", ["StellarLogs", "StellarSystem", "StellarTestKit", "stellar-log"]),
-    tests(
-        "SctlTests",
-        [
-            "StellarAPI", "StellarCLI", "StellarCompose", "StellarCore", "StellarPlatform", "StellarRPC",
-            "StellarRPCProtobuf", "StellarTestKit", "sctl", argumentParser, protobuf,
+            "StellarAPI", "StellarCore", "StellarNet", "StellarProxy", "StellarRPC", "StellarState", "StellarStore",
+            "StellarSystem", "StellarTestKit", "StoreFakes", logging,
         ]
     ),
     tests(
-        "IntegrationTests",
-        [
-            "StellarAPI", "StellarClient", "StellarCompose", "StellarCore", "StellarRPC", "StellarRPCProtobuf",
-            "StellarStore", "StellarTestKit", "stellar", "sctl", "stellar-lab", "stellar-log", nioCore, protobuf,
-        ],
-        exclude: ["Formats", "probes", "webapp"]
+        "StellarStoreTests",
+        ["SeededRandom", "SimulatedGossip", "StellarStore", "StellarSystem", "StellarTestKit", "StoreFakes"]
     ),
+    tests("StellarSystemTests", ["StellarSystem", "StellarTestKit"]),
+    tests("StellarTestKitTests", ["StellarTestKit"]),
+]
+
+/// The programs that each test target runs. As dependencies, they would be linked into the test binary with their linker flags.
+let programsOfTests = [
+    "GossipPeerTests": ["gossip-node", "WatchMembers"],
+    "IntegrationTests": ["sctl", "stellar", "stellar-lab", "stellar-log", "DeployProject", "LoadCompose"],
+    "SimulationTests": ["gossip-sim", "sctl", "stellar-simulator"],
+    "StellarCLITests": ["sctl"],
+    "StellarGossipTests": ["gossip-node"],
+    "StellarLogsTests": ["stellar-log"],
+    "StellarNetTests": ["stellar", "AttachNamespace"],
+    "StellarRuntimeTests": ["RunContainer"],
+]
+
+/// A program of the package in Examples/Embedding. Building it here saves compiling the libraries again for that package.
+func example(_ name: String, _ dependencies: [Target.Dependency]) -> Target {
+    .executableTarget(
+        name: name,
+        dependencies: dependencies,
+        path: "Examples/Embedding/Sources/\(name)",
+        packageAccess: false,
+        swiftSettings: [.treatAllWarnings(as: .error)]
+    )
+}
+
+let examples = [
+    example("AttachNamespace", ["StellarCore", "StellarNet"]),
+    example("DeployProject", ["StellarClient", "StellarCompose", "StellarCore"]),
+    example("LoadCompose", ["StellarCompose", "StellarCore"]),
+    example("RunContainer", ["StellarCore", "StellarRuntime"]),
+    example("WatchMembers", ["StellarGossip", lifecycle, logging]),
 ]
 
 let package = Package(
@@ -376,4 +518,21 @@ let package = Package(
 // Fuzz/run.sh sets this variable.
 if Context.environment["STELLAR_FUZZ"] != nil {
     package.products.append(.library(name: "StellarInternals", targets: internalLibraries.map(\.name)))
+}
+
+// `swift build` builds either one product or all of them. To build several at once, the scripts list them in STELLAR_TARGETS,
+// which leaves only those targets and their dependencies in the package.
+if let selection = Context.environment["STELLAR_TARGETS"], !selection.isEmpty {
+    package.targets += examples
+    var pending = selection.split(separator: " ").map(String.init)
+    var needed = Set<String>()
+    while let name = pending.popLast() {
+        guard needed.insert(name).inserted, let target = package.targets.first(where: { $0.name == name }) else {
+            continue
+        }
+        pending += programsOfTests[name] ?? []
+        for case .byNameItem(let dependency, _) in target.dependencies { pending.append(dependency) }
+    }
+    package.targets.removeAll { !needed.contains($0.name) }
+    package.products.removeAll { !needed.contains($0.name) }
 }

@@ -1,5 +1,5 @@
-# shellcheck shell=bash
 # Source this after lab_setup. start_docker unpacks and starts the Docker of Debian testing, with a busybox image named `server`.
+# shellcheck shell=bash disable=SC2154 # The script that sources this file sets the variables.
 
 # Docker gets a network namespace of its own, because dockerd rewrites the firewall rules.
 netns=${prefix}docker

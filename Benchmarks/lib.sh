@@ -1,6 +1,7 @@
 # Shared functions for the benchmarks. They set up a private network namespace, containerd, registry and daemon, and remove
 # them at exit. Source this file, call bench_setup, and then call the start_* functions that you need.
 # STELLAR_BIN names a directory of binaries to measure instead of bin. The lab tool is then built only if it is missing.
+# shellcheck shell=bash disable=SC2034 # The scripts that source this file use its variables.
 
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
 source "$root/scripts/lib.sh"

@@ -17,7 +17,7 @@ put() {
     digest=sha256:$(sha256sum "$1" | cut -d' ' -f1)
     location=$(inside curl -sf -X POST -D - -o /dev/null "$base/blobs/uploads/" | tr -d '\r' | sed -n 's/^[Ll]ocation: *//p')
     case $location in /*) location=http://127.0.0.1:5000$location ;; esac
-    case $location in *\?*) location=$location\&digest=$digest ;; *) location=$location?digest=$digest ;; esac
+    case $location in *\?*) location=$location\&digest=$digest ;; *) location="$location?digest=$digest" ;; esac
     inside curl -sf -o /dev/null --upload-file "$1" -H 'Content-Type: application/octet-stream' "$location"
     echo "\"digest\":\"$digest\",\"size\":$(stat -c %s "$1")"
 }

@@ -1,7 +1,7 @@
 import Testing
 
 /// The entry point of the test binary. SwiftPM uses a file with this name instead of generating one, which would require
-/// the index store (see `scripts/build/debug.sh`).
+/// the index store (see `swift_build` in `scripts/lib.sh`).
 @main
 enum TestMain {
     static func main() async {

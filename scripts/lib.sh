@@ -1,16 +1,20 @@
 # Functions shared by the scripts. Source this file instead of running it.
+# shellcheck shell=bash disable=SC2034 # The scripts that source this file use its variables.
 
 # Treat compiler warnings as errors (see Package.swift).
 export STELLAR_STRICT=1
+
+# The build whose modules the checks and generators read. The test runner sets it to the one that it tests.
+: "${STELLAR_BUILD:=.build/debug}"
 
 # In a release, the dependencies need the workaround that Package.swift explains at `noTailCalls`, too.
 no_tail_calls=(-Xcc -Xclang -Xcc -default-function-attr -Xcc -Xclang -Xcc disable-tail-calls=true)
 
 # swift_build ARGUMENT...: runs `swift build`. With jemalloc and transparent huge pages, the compiler is a tenth faster.
-# Debug information is slow to build, and backtraces have function names without it.
+# Debug information is slow to build, and backtraces have function names without it. Editors build their own index.
 swift_build() {
     LD_PRELOAD=$(ls /usr/lib/"$(uname -m)"-linux-gnu/libjemalloc.so.2 2> /dev/null || true) MALLOC_CONF=thp:always \
-        swift build -debug-info-format none "$@"
+        swift build -debug-info-format none --disable-index-store "$@"
 }
 
 # help_if_requested "$@": if any argument before `--` is -h or --help, prints the calling script's header comment and exits
@@ -38,10 +42,10 @@ project_files() {
     git ls-files --cached --others --exclude-standard "$@" | while IFS= read -r file; do [ ! -f "$file" ] || echo "$file"; done
 }
 
-# Prints the compiler flags that locate the C modules of the debug build, one per line.
+# Prints the compiler flags that locate the C modules of $STELLAR_BUILD, one per line.
 module_map_flags() {
     local map
-    for map in $(find Sources .build/checkouts/ -name module.modulemap -path '*Sources/*') .build/debug/*.build/module.modulemap; do
+    for map in $(find Sources "${STELLAR_BUILD%/*}/checkouts/" -name module.modulemap -path '*Sources/*') "$STELLAR_BUILD"/*.build/module.modulemap; do
         [ ! -e "$map" ] || printf '%s\n' -Xcc "-fmodule-map-file=$(realpath "$map")"
     done
 }

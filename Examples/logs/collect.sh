@@ -11,6 +11,7 @@ forget_deleted_logs() {
 
 while sleep 10; do forget_deleted_logs; done &
 # rsyslog keeps every log open.
+# shellcheck disable=SC3045 # Both dash and BusyBox have these options.
 ulimit -n "$(ulimit -Hn)"
 trap 'kill $!; wait $!; exit 0' TERM
 

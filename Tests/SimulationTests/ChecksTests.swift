@@ -1,9 +1,11 @@
+import SimulatedGossip
 import StellarTestKit
 import Testing
 
 @testable import StellarGossip
 
 /// Verifies that every check can fail, by giving each one a cluster that violates its rule.
+@Suite(.tags(.full))
 struct ChecksTests {
     private typealias Rule = SimulationChecks.Violation.Rule
 

@@ -1,3 +1,4 @@
+import SimulatedGossip
 import StellarGossip
 import StellarTestKit
 import Testing

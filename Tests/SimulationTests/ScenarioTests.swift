@@ -1,8 +1,10 @@
+import SimulatedGossip
 import StellarTestKit
 import Testing
 
 /// Seeded simulations. In every scenario the guarantees must hold (``SimulationChecks``), and all nodes must converge
 /// after the faults end.
+@Suite(.tags(.full))
 struct ScenarioTests {
     private func hold(_ seed: UInt64) {
         let scenario = SimulationScenario(seed: seed)

@@ -1,9 +1,11 @@
+import StellarTestKit
 import Testing
 
 @testable import SimulatedGossip
 @testable import StellarStore
 
 /// Every check of the stores can fail: each test breaks the rule of one check.
+@Suite(.tags(.full))
 struct StoreChecksTests {
     private typealias Rule = StoreLedger.Violation.Rule
 

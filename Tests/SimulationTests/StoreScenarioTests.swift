@@ -1,10 +1,13 @@
+import SeededRandom
 import StellarStore
+import StellarTestKit
 import Testing
 
 @testable import SimulatedGossip
 
 /// Seeded runs of clusters with stores: no surviving write is lost, no deleted key comes back, and connected nodes
 /// converge (``StoreScenario``).
+@Suite(.tags(.full))
 struct StoreScenarioTests {
     private func hold(_ seed: UInt64) {
         let scenario = StoreScenario(seed: seed)

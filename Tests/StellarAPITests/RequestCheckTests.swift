@@ -2,6 +2,7 @@ import NIOCore
 import StellarAPI
 import StellarCore
 import StellarRPC
+import StellarTestKit
 import SwiftProtobuf
 import Testing
 
@@ -32,12 +33,14 @@ struct RequestCheckTests {
             return try self.problem(request, StellarMethods.Cluster.converge)
         }
         let seconds = Google_Protobuf_Duration.maximumSeconds
-        #expect(try problem(seconds: seconds, nanos: 0) == nil)
-        #expect(try problem(seconds: -seconds, nanos: 0) == nil)
-        #expect(try problem(seconds: 0, nanos: -999_999_999) == nil)
+        try expectNil(problem(seconds: seconds, nanos: 0))
+        try expectNil(problem(seconds: -seconds, nanos: 0))
+        try expectNil(problem(seconds: 0, nanos: -999_999_999))
         let wrong: [(Int64, Int32)] = [(seconds + 1, 0), (.max, .max), (.min, 0), (0, 1_000_000_000), (1, -1), (-1, 1)]
         for (seconds, nanos) in wrong {
-            #expect(try problem(seconds: seconds, nanos: nanos)?.hasPrefix("limit: invalid duration") == true)
+            try expectValue(problem(seconds: seconds, nanos: nanos)) {
+                $0?.hasPrefix("limit: invalid duration") == true
+            }
         }
     }
 
@@ -50,7 +53,7 @@ struct RequestCheckTests {
             endpoint.endpointConfig.value = try server.serializedBytes()
         }
         let path = "services[0].endpoints[0].endpoint_config.timeouts: "
-        #expect(try problem(app { $0.endpoints = [endpoint] })?.hasPrefix(path) == true)
+        try expectValue(problem(app { $0.endpoints = [endpoint] })) { $0?.hasPrefix(path) == true }
     }
 
     /// The options of an SRV record are an Any with JSON.
@@ -58,15 +61,15 @@ struct RequestCheckTests {
         let options = Record.SRVOptions(service: "web", protocol: "tcp", priority: 0, weight: 0, port: 80)
         let record = NameserverRecord(Record(type: .srv, name: "a.internal", value: "b.internal", options: options))
         let method = RPCMethod("stellar.services.nameserver.v1.Nameserver", "Create")
-        #expect(try problem(NameserverCreateRequest.with { $0.records = [record] }, method) == nil)
+        try expectNil(problem(NameserverCreateRequest.with { $0.records = [record] }, method))
     }
 
     @Test func rejectsRequestWithTooManyFields() throws {
         let service = RuntimeService.with { $0.labels = Array(repeating: "", count: 99) }
         let few = ApplicationCreateRequest.with { $0.services = Array(repeating: service, count: 100) }
         let many = ApplicationCreateRequest.with { $0.services = Array(repeating: service, count: 200) }
-        #expect(try problem(few) == nil)
-        #expect(try problem(many) == "the request has more than \(RequestCheck.maximumFields) fields")
+        try expectNil(problem(few))
+        try expectEqual(problem(many), "the request has more than \(RequestCheck.maximumFields) fields")
     }
 
     /// Two bytes each, and a kilobyte in memory.
@@ -75,8 +78,8 @@ struct RequestCheckTests {
         func services(_ count: Int) -> ApplicationCreateRequest {
             .with { $0.services = Array(repeating: RuntimeService(), count: count) }
         }
-        #expect(try problem(services(most)) == nil)
-        #expect(try problem(services(most + 1)) == "services: has more than \(most) entries")
+        try expectNil(problem(services(most)))
+        try expectEqual(problem(services(most + 1)), "services: has more than \(most) entries")
     }
 
     @Test func invalidBytesAreRefusedAndUnknownMethodsAreNotChecked() throws {
@@ -102,6 +105,8 @@ struct RequestCheckTests {
                 outer.endpointConfig.value = try endpoint.serializedBytes()
             }
         }
-        #expect(try problem(app { $0.endpoints = [endpoint] })?.contains("\(RequestCheck.maximumDepth) levels") == true)
+        try expectValue(problem(app { $0.endpoints = [endpoint] })) {
+            $0?.contains("\(RequestCheck.maximumDepth) levels") == true
+        }
     }
 }

@@ -1,5 +1,6 @@
 import StellarCore
 import StellarRPC
+import StellarTestKit
 import Testing
 
 @testable import StellarAPI
@@ -27,7 +28,7 @@ struct StellarEndpointTests {
         ]
     )
     func addresses(_ text: String, _ address: RPCAddress) throws {
-        #expect(try endpoint(text).address == address)
+        try expectEqual(endpoint(text).address, address)
     }
 
     @Test("Invalid addresses are refused", arguments: ["", "unix://", "h:99999", ":9000:9000"])
@@ -37,7 +38,7 @@ struct StellarEndpointTests {
 
     @Test("Without files it is plaintext")
     func plaintext() throws {
-        #expect(try endpoint().tls == nil)
+        try expectNil(endpoint().tls)
     }
 
     @Test("A certificate alone verifies the daemon")
@@ -57,13 +58,13 @@ struct StellarEndpointTests {
 
     @Test("Verification can be skipped with or without a client certificate")
     func skipVerify() throws {
-        #expect(try endpoint(skipVerify: true).tls?.skipVerification == true)
-        #expect(try endpoint(cert: "c", key: "k", skipVerify: true).tls?.skipVerification == true)
+        try expectEqual(endpoint(skipVerify: true).tls?.skipVerification, true)
+        try expectEqual(endpoint(cert: "c", key: "k", skipVerify: true).tls?.skipVerification, true)
     }
 
     @Test("A CA file works with a client certificate, which requires its key")
     func authority() throws {
-        #expect(try endpoint(cert: "c", key: "k", ca: "ca").tls?.trustRoots == .file("ca"))
+        try expectEqual(endpoint(cert: "c", key: "k", ca: "ca").tls?.trustRoots, .file("ca"))
         #expect(throws: StellarError.self) { try endpoint(cert: "c", ca: "ca") }
         #expect(throws: StellarError.self) { try endpoint(key: "k") }
     }

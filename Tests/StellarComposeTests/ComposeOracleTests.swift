@@ -24,9 +24,10 @@ import Testing
 /// - `!reset` removes a variable even if the earlier file has its `environment` as a list.
 /// - A volume can have a one-letter name. Compose reads `v:/data` as a Windows path.
 @Suite(
+    .tags(.needsNewest),
     .enabled(
         if: variable("STELLAR_NEWEST") ?? variable("STELLAR_COMPOSE_CORPUS") != nil,
-        "needs STELLAR_NEWEST (make test sets it)"
+        "needs STELLAR_NEWEST (the test runner sets it)"
     ),
     .requires(.compose)
 )

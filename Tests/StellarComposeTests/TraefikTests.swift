@@ -1,5 +1,6 @@
 import StellarCompose
 import StellarCore
+import StellarTestKit
 import Testing
 
 struct TraefikTests {
@@ -50,13 +51,13 @@ struct TraefikTests {
 
     @Test(arguments: published) func routersBecomeEndpoints(labels: String, expected: [String]) throws {
         let translation = translate(labels)
-        #expect(try routes(of: translation) == expected)
+        try expectEqual(routes(of: translation), expected)
         #expect(translation.diagnostics.filter { $0.severity == .warning } == [])
     }
 
     @Test func warnsThatAPlainRouterBesideATLSRouterRedirects() throws {
         let translation = translate("\(Self.site); routers.b.rule=Host(`a.test`); routers.b.tls=true")
-        #expect(try routes(of: translation) == ["https://a.test:80"])
+        try expectEqual(routes(of: translation), ["https://a.test:80"])
         #expect(translation.diagnostics.contains { $0.message.contains("redirected to HTTPS") })
     }
 
@@ -99,30 +100,31 @@ struct TraefikTests {
 
     @Test(arguments: withheld) func routeIsNotPublishedWithoutItsProtection(labels: String) throws {
         let translation = translate("\(Self.site); \(labels)")
-        #expect(try routes(of: translation) == [])
+        try expectEqual(routes(of: translation), [])
         #expect(translation.diagnostics.contains { $0.message.contains("is not published") })
     }
 
     @Test func openRouteDoesNotTakeRequestsFromProtectedOne() throws {
         let both = "\(Self.site); \(Self.admin); \(Self.lan)"
         let outranked = translate("\(both); routers.a.middlewares=lan; routers.a.priority=99")
-        #expect(try routes(of: outranked) == ["http://a.test:80 10.0.0.0/8"])
+        try expectEqual(routes(of: outranked), ["http://a.test:80 10.0.0.0/8"])
         // This prefix also protects /admin.php.
         let partial = translate("\(both.replacing("/admin/", with: "/admin")); routers.b.middlewares=lan")
-        #expect(try routes(of: partial) == ["http://a.test/admin:80 10.0.0.0/8"])
+        try expectEqual(routes(of: partial), ["http://a.test/admin:80 10.0.0.0/8"])
     }
 
     @Test func servicesShareHostAndMiddlewares() throws {
         let api =
             "api: {image: x, expose: [81], deploy: {labels: ['traefik.http.\(Self.admin)', traefik.http.routers.b.middlewares=lan]}"
         let labels = "\(Self.site); \(Self.lan)"
-        #expect(
-            try routes(of: translate(labels, other: api + "}")) == [
+        try expectEqual(
+            routes(of: translate(labels, other: api + "}")),
+            [
                 "http://a.test/admin:81 10.0.0.0/8", "http://a.test:80",
             ]
         )
         let replaced = translate(labels, other: api + ", x-ports: ['b.test:81/http']}")
-        #expect(try routes(of: replaced) == ["http://a.test:80", "http://b.test:81"])
+        try expectEqual(routes(of: replaced), ["http://a.test:80", "http://b.test:81"])
     }
 
     @Test func traefikItselfIsRefusedWithOneRemedy() {
@@ -147,6 +149,6 @@ struct TraefikTests {
     func settingsOfTraefikApplyAfterItIsLeftOut(keys: String, expected: [String]) throws {
         let proxy =
             "proxy: {image: traefik, profiles: [traefik], ports: ['80:80', '443:8443'], labels: ['traefik.http.\(Self.lan)'], \(keys)}"
-        #expect(try routes(of: translate(Self.site, other: proxy)) == expected)
+        try expectEqual(routes(of: translate(Self.site, other: proxy)), expected)
     }
 }

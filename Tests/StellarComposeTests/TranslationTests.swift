@@ -1,6 +1,7 @@
 import FoundationEssentials
 import StellarCompose
 import StellarCore
+import StellarTestKit
 import Testing
 
 /// Translates compose files, and checks the app that the app file's decoder makes of the result.
@@ -128,12 +129,12 @@ struct TranslationTests {
         if expected.services[0].networkMode == .cluster {
             expected.services[0].networks = [ServiceNetwork(name: "my_shop_default", isExternal: true)]
         }
-        #expect(try translate("services: {web: {image: x, \(keys)}}").app() == expected)
+        try expectEqual(translate("services: {web: {image: x, \(keys)}}").app(), expected)
     }
 
     @Test func buildArgumentWithoutValueComesFromTheEnvironment() throws {
         let result = translate("services: {a: {build: {args: [SET, UNSET, OWN=2]}}}", files: [".env": "SET=1\nOWN=3"])
-        #expect(try result.app().services[0].build?.args.sorted() == ["OWN=2", "SET=1"])
+        try expectEqual(result.app().services[0].build?.args.sorted(), ["OWN=2", "SET=1"])
     }
 
     @Test func buildKeepsItsInputsAndUploadsNoSecret() throws {
@@ -239,7 +240,7 @@ struct TranslationTests {
 
         // The user has since run the project with Docker on their laptop.
         files["data/table"] = "rows"
-        #expect(try translate(text, files: files).app().services[0] == first)
+        try expectEqual(translate(text, files: files).app().services[0], first)
     }
 
     @Test func nestedPathsShowTheSameFiles() throws {

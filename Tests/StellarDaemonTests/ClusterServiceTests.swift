@@ -7,6 +7,7 @@ import StellarTestKit
 import SwiftProtobuf
 import Testing
 
+@testable import DaemonFakes
 @testable import StellarDaemon
 @testable import StellarPeers
 @testable import StellarState
@@ -84,7 +85,7 @@ struct ClusterServiceTests {
         var peer = ElementPeer()
         for address in ["unix:///run/stellar/stellar.sock", "/etc/passwd", "host", "", "a:0", "tcp://a:1"] {
             peer.address = address
-            #expect(NodeAnnouncement(metadata: try peer.serializedBytes()).address == "", "\(address)")
+            try expectEqual(NodeAnnouncement(metadata: peer.serializedBytes()).address, "", "\(address)")
         }
     }
 
@@ -144,7 +145,7 @@ struct ClusterServiceTests {
         let others = [try FakeClusterNode.member("serf", api: "")]
         try await FakeClusterNode.with(["a", "b"], others: others) { nodes in
             let cluster = try #require(nodes["a"]).cluster
-            #expect(await StoreClients(cluster: cluster, clients: cluster.clients).others().map(\.name) == ["b"])
+            await expectEqual(StoreClients(cluster: cluster, clients: cluster.clients).others().map(\.name), ["b"])
         }
     }
 
@@ -246,7 +247,7 @@ struct ClusterKeysTests {
                         "add \(Self.new.fingerprint)", "use \(Self.new.fingerprint)", "remove \(Self.old.fingerprint)",
                     ]
                 )
-                #expect(try KeyringFile(path: node.keyringPath).load()?.keys == [Self.new])
+                try expectEqual(KeyringFile(path: node.keyringPath).load()?.keys, [Self.new])
             }
         }
     }

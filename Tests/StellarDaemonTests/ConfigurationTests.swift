@@ -1,4 +1,5 @@
 import StellarCore
+import StellarTestKit
 import Testing
 
 @testable import StellarDaemon
@@ -22,8 +23,9 @@ import Testing
         configuration.nameserverClients = ["192.168.0.0/16"]
         (configuration.clusterName, configuration.gossipKey) = ("east", "/etc/stellar/key")
         let text = ConfigurationFile.text(configuration)
-        #expect(try ConfigurationFile.text(apply(text)) == text)
-        #expect(try apply(text).nodeLabels == configuration.nodeLabels && apply(text).cniTimeout == .seconds(90))
+        try expectEqual(ConfigurationFile.text(apply(text)), text)
+        try expectEqual(apply(text).nodeLabels, configuration.nodeLabels)
+        try expectEqual(apply(text).cniTimeout, .seconds(90))
     }
 
     @Test func flagsAndKeysSetTheSameValues() throws {
@@ -33,7 +35,7 @@ import Testing
         ])
         let file =
             #"{"RegistryHostsDirs": ["/a", "/b"], "NodeLabels": {"a": "1", "b": "2"}, "MetadataAccess": true, "VXLANID": 7}"#
-        #expect(try ConfigurationFile.text(configuration) == ConfigurationFile.text(apply(file)))
+        try expectEqual(ConfigurationFile.text(configuration), ConfigurationFile.text(apply(file)))
         let error = #expect(throws: ConfigurationError.self) {
             try configuration.apply([
                 "proxy-http-port": ["70000"], "bind-port": ["x"], "label": ["=a"], "overlay": [""],
@@ -56,8 +58,8 @@ import Testing
     }
 
     @Test func namesMatchInAnyCaseAndEveryMemberIsOptional() throws {
-        #expect(try ConfigurationFile.text(apply("{}")) == ConfigurationFile.text(defaults()))
-        #expect(try apply(#"{"nodeid": "x", "BRIDGE": "br9", "Peers": null}"#).bridge == "br9")
+        try expectEqual(ConfigurationFile.text(apply("{}")), ConfigurationFile.text(defaults()))
+        try expectEqual(apply(#"{"nodeid": "x", "BRIDGE": "br9", "Peers": null}"#).bridge, "br9")
     }
 
     @Test(arguments: [

@@ -5,6 +5,7 @@ import StellarRPC
 import StellarRPCProtobuf
 import StellarStore
 import StellarTestKit
+import StoreFakes
 import SwiftProtobuf
 import Testing
 
@@ -49,52 +50,55 @@ struct DatastoreServiceTests {
 
     @Test func setsSearchesAndDeletesKeys() async throws {
         try await with { datastore, _, _ in
-            #expect(await code { _ = try await datastore.get("mine", "k") } == .notFound)
-            #expect(await code { _ = try await datastore.search("mine") } == .notFound)
-            #expect(await code { try await datastore.delete("mine", "k") } == .notFound)
+            await expectEqual(code { _ = try await datastore.get("mine", "k") }, .notFound)
+            await expectEqual(code { _ = try await datastore.search("mine") }, .notFound)
+            await expectEqual(code { try await datastore.delete("mine", "k") }, .notFound)
             try await datastore.set("mine", "b.2", Data([2]), sync: true)
             try await datastore.set("mine", "b.10", Data([1]))
             try await datastore.set("mine", "c", Data())
-            #expect(try await datastore.get("mine", "b.2") == Data([2]))
+            try await expectEqual(datastore.get("mine", "b.2"), Data([2]))
             // A missing key returns an empty value, not an error.
-            #expect(try await datastore.get("mine", "other").isEmpty)
-            #expect(try await datastore.search("mine", prefix: "b.").map(\.key) == ["b.10", "b.2"])
+            try await expectEmpty(datastore.get("mine", "other"))
+            try await expectEqual(datastore.search("mine", prefix: "b.").map(\.key), ["b.10", "b.2"])
             for everything in ["", "*"] {
-                #expect(try await datastore.search("mine", prefix: everything).map(\.key) == ["b.10", "b.2", "c"])
+                try await expectEqual(datastore.search("mine", prefix: everything).map(\.key), ["b.10", "b.2", "c"])
             }
             try await datastore.delete("mine", "b.2")
             try await datastore.delete("mine", "b.2")
-            #expect(try await datastore.search("mine").map(\.key) == ["b.10", "c"])
+            try await expectEqual(datastore.search("mine").map(\.key), ["b.10", "c"])
             try await datastore.delete("mine", "b.10")
             try await datastore.delete("mine", "c")
             // The bucket stays.
-            #expect(try await datastore.search("mine").isEmpty)
+            try await expectEmpty(datastore.search("mine"))
             try await datastore.createBucket("empty")
             try await datastore.createBucket("empty")
-            #expect(try await datastore.search("empty").isEmpty)
+            try await expectEmpty(datastore.search("empty"))
         }
     }
 
     @Test func daemonBucketsAreReadOnly() async throws {
         try await with { datastore, _, store in
             try await store.write([StoreChange(StoreBucket.network, "subnets.a", Array("172.16.0.0/22".utf8))])
-            #expect(try await datastore.get(StoreBucket.network, "subnets.a") == Data("172.16.0.0/22".utf8))
+            try await expectEqual(datastore.get(StoreBucket.network, "subnets.a"), Data("172.16.0.0/22".utf8))
             for bucket in [StoreBucket.apps, StoreBucket.network, StoreBucket.nodes] {
-                #expect(await code { try await datastore.set(bucket, "k", Data([1])) } == .failedPrecondition)
-                #expect(await code { try await datastore.delete(bucket, "k") } == .failedPrecondition)
+                await expectEqual(code { try await datastore.set(bucket, "k", Data([1])) }, .failedPrecondition)
+                await expectEqual(code { try await datastore.delete(bucket, "k") }, .failedPrecondition)
             }
             let records = Data(#"[{"type":1,"name":"x.example","value":"10.0.0.1"}]"#.utf8)
             try await datastore.set(StoreBucket.nameserver, "x.example", records)
-            #expect(await code { try await datastore.set(StoreBucket.nameserver, "x", Data([1])) } == .invalidArgument)
+            await expectEqual(
+                code { try await datastore.set(StoreBucket.nameserver, "x", Data([1])) },
+                .invalidArgument
+            )
         }
     }
 
     @Test func rejectsInvalidDatastoreKeys() async throws {
         try await with { datastore, _, _ in
-            #expect(await code { try await datastore.set("b", "", Data()) } == .invalidArgument)
-            #expect(await code { try await datastore.set("", "k", Data()) } == .invalidArgument)
+            await expectEqual(code { try await datastore.set("b", "", Data()) }, .invalidArgument)
+            await expectEqual(code { try await datastore.set("", "k", Data()) }, .invalidArgument)
             let large = Data(repeating: 1, count: StoreLimits.value + 1)
-            #expect(await code { try await datastore.set("b", "k", large) } == .invalidArgument)
+            await expectEqual(code { try await datastore.set("b", "k", large) }, .invalidArgument)
         }
     }
 
@@ -120,21 +124,21 @@ struct DatastoreServiceTests {
             try await datastore.restore(copy)
             // Revoked credentials stay revoked.
             #expect(store.entries(StoreBucket.access).filter { $0.value != nil }.map(\.key.key) == ["revoked/1"])
-            #expect(await code { try await datastore.set(StoreBucket.access, "a", Data([1])) } == .failedPrecondition)
-            #expect(try await datastore.search("mine").map(\.key) == ["changed", "kept"])
-            #expect(try await datastore.get("mine", "changed") == Data([1]))
+            await expectEqual(code { try await datastore.set(StoreBucket.access, "a", Data([1])) }, .failedPrecondition)
+            try await expectEqual(datastore.search("mine").map(\.key), ["changed", "kept"])
+            try await expectEqual(datastore.get("mine", "changed"), Data([1]))
             // The subnets in use stay.
             #expect(store.value(StoreBucket.nodes, "info/a")?.value == [2])
             #expect(store.value(StoreBucket.network, "subnets.a")?.value == [2])
             #expect(store.value(StoreBucket.network, "subnets.gone")?.value == nil)
 
             for length in [0, 5, copy.count - 1] {
-                #expect(await code { try await datastore.restore(copy.prefix(length)) } == .invalidArgument)
+                await expectEqual(code { try await datastore.restore(copy.prefix(length)) }, .invalidArgument)
             }
             var bent = copy
             bent[30] ^= 1
-            #expect(await code { try await datastore.restore(bent) } == .invalidArgument)
-            #expect(try await datastore.search("mine").map(\.key) == ["changed", "kept"])
+            await expectEqual(code { try await datastore.restore(bent) }, .invalidArgument)
+            try await expectEqual(datastore.search("mine").map(\.key), ["changed", "kept"])
         }
     }
 
@@ -183,10 +187,10 @@ struct DatastoreServiceTests {
             let entry = StoreEntry(StoreKey("b", "k"), [], stamp: .zero, origin: "")
             let entries = Array(repeating: entry, count: StoreBackup.maximumEntries + 1)
             let many = try StoreBackup.encode(entries, keys: try await store.database.keys)
-            #expect(await code { try await datastore.restore(Data(many)) } == .invalidArgument)
+            await expectEqual(code { try await datastore.restore(Data(many)) }, .invalidArgument)
             #expect(store.entries("b").isEmpty)
             try await store.write((0..<16).map { StoreChange("b", "\($0)", Array(repeating: 1, count: 1_000_000)) })
-            #expect(await code { _ = try await datastore.backup() } == .resourceExhausted)
+            await expectEqual(code { _ = try await datastore.backup() }, .resourceExhausted)
         }
     }
 }

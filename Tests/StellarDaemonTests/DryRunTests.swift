@@ -4,6 +4,7 @@ import StellarTestKit
 import SwiftProtobuf
 import Testing
 
+@testable import DaemonFakes
 @testable import StellarDaemon
 @testable import StellarOrchestrator
 @testable import StellarSimulator
@@ -21,7 +22,7 @@ struct DryRunTests {
             var services: [Service] = [.sample("web"), .sample("one"), .sample("two", replicas: 2), .sample("gone")]
             for index in services.indices { services[index].update.order = index == 0 ? .startFirst : .stopFirst }
             services[2].update.maxParallel = 1
-            #expect(try await plan(services, on: nodes).downtime.isEmpty)
+            try await expectEmpty(plan(services, on: nodes).downtime)
             try await nodes["n1"].apps.create(App(name: "demo", services: services)) { _ in }
             let same = try await plan(services, on: nodes)
             #expect(same.downtime.isEmpty && same.changes.isEmpty, "\(same)")
@@ -35,7 +36,10 @@ struct DryRunTests {
             #expect(changed.changes.allSatisfy { $0.field == "process.env.PASSWORD" && $0.newValue == "(secret)" })
 
             services[2].update.maxParallel = 2
-            #expect(try await plan(services, on: nodes).downtime.map(\.name) == ["demo.gone", "demo.one", "demo.two"])
+            try await expectEqual(
+                plan(services, on: nodes).downtime.map(\.name),
+                ["demo.gone", "demo.one", "demo.two"]
+            )
         }
     }
 

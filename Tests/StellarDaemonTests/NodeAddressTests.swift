@@ -3,6 +3,7 @@ import StellarCore
 import StellarPeers
 import StellarState
 import StellarSystem
+import StellarTestKit
 import Testing
 
 @testable import StellarDaemon
@@ -35,17 +36,17 @@ struct NodeAddressTests {
         let found = try addresses(own, flags: ["bind-addr": ["10.0.0.2"]])
         #expect(found.local == ["10.0.0.2", "203.0.113.7", "2001:db8::1", "fd00::1"])
         #expect(found.public == ["203.0.113.7", "2001:db8::1"])
-        #expect(try addresses(own, flags: ["public-addr": ["none"]]).public.isEmpty)
+        try expectEmpty(addresses(own, flags: ["public-addr": ["none"]]).public)
     }
 
     @Test(arguments: ["192.168.1.5", "100.64.0.5"])
     func hostBehindNAT(_ address: String) throws {
         let own = [try link("eth0", address)]
-        #expect(try addresses(own).public.isEmpty)
+        try expectEmpty(addresses(own).public)
         for flag in ["public-addr", "advertise-addr"] {
             let flags = [flag: ["203.0.113.7"]]
-            #expect(try addresses(own, flags: flags).public == ["203.0.113.7"])
-            #expect(try addresses(own, flags: flags, discovered: ["203.0.113.8"]).public == ["203.0.113.8"])
+            try expectEqual(addresses(own, flags: flags).public, ["203.0.113.7"])
+            try expectEqual(addresses(own, flags: flags, discovered: ["203.0.113.8"]).public, ["203.0.113.8"])
         }
     }
 

@@ -7,6 +7,7 @@ import StellarTestKit
 import SwiftProtobuf
 import Testing
 
+@testable import DaemonFakes
 @testable import StellarDaemon
 @testable import StellarPeers
 @testable import StellarState
@@ -43,9 +44,9 @@ struct PeerNodeServiceTests {
     @Test func containersAndImagesFailWithoutContainerd() async throws {
         try await FakeClusterNode.with(["a", "b"], containers: ["b": ["x.y.0"]]) { nodes in
             let (a, b) = (try #require(nodes["a"]?.client.peerNode), try #require(nodes["b"]?.client.peerNode))
-            #expect(await code { _ = try await a.containers(filters: []) } == .unavailable)
-            #expect(await code { _ = try await a.images() } == .unavailable)
-            #expect(try await b.containers(filters: []).map(\.id) == ["x.y.0"])
+            await expectEqual(code { _ = try await a.containers(filters: []) }, .unavailable)
+            await expectEqual(code { _ = try await a.images() }, .unavailable)
+            try await expectEqual(b.containers(filters: []).map(\.id), ["x.y.0"])
         }
     }
 
@@ -55,9 +56,9 @@ struct PeerNodeServiceTests {
             let peer = try #require(nodes["b"]?.client.peerNode)
             try await peer.forget("dead")
             #expect(nodes["b"]?.gossip.done == ["forget dead"] && nodes["a"]?.gossip.done == [])
-            #expect(await code { try await peer.forget("dead") } == .notFound)
-            #expect(await code { try await peer.forget("a") } == .failedPrecondition)
-            #expect(await code { try await peer.forget("b") } == .failedPrecondition)
+            await expectEqual(code { try await peer.forget("dead") }, .notFound)
+            await expectEqual(code { try await peer.forget("a") }, .failedPrecondition)
+            await expectEqual(code { try await peer.forget("b") }, .failedPrecondition)
         }
     }
 
@@ -77,9 +78,9 @@ struct PeerNodeServiceTests {
                     $0.fingerprint = new.fingerprint
                 }
             )
-            #expect(try await b.keys().map(\.fingerprint) == [new.fingerprint, old.fingerprint])
-            #expect(try await b.keys().map(\.size) == [32, 32])
-            #expect(try await a.keys().map(\.fingerprint) == [old.fingerprint])
+            try await expectEqual(b.keys().map(\.fingerprint), [new.fingerprint, old.fingerprint])
+            try await expectEqual(b.keys().map(\.size), [32, 32])
+            try await expectEqual(a.keys().map(\.fingerprint), [old.fingerprint])
             let bad: [(PeerNodeChangeKeysRequest, RPCCode)] = [
                 (.init(), .invalidArgument), (.with { $0.change = .add }, .invalidArgument),
                 (
@@ -101,7 +102,7 @@ struct PeerNodeServiceTests {
                     }, .failedPrecondition
                 ),
             ]
-            for (request, status) in bad { #expect(await code { try await b.changeKeys(request) } == status) }
+            for (request, status) in bad { await expectEqual(code { try await b.changeKeys(request) }, status) }
         }
     }
 
@@ -112,7 +113,7 @@ struct PeerNodeServiceTests {
             #expect(measured.map(\.node) == ["a", "c"])
             #expect(measured.map(\.roundTrip.seconds) == [0, 1])
             #expect(measured.map(\.roundTrip.nanos) == [250_000, 500_000_000])
-            #expect(try await nodes["a"]?.client.peerNode.roundTrips().isEmpty == true)
+            try await expectEqual(nodes["a"]?.client.peerNode.roundTrips().isEmpty, true)
         }
     }
 
@@ -123,7 +124,7 @@ struct PeerNodeServiceTests {
             let status = try await b.client.peerNode.storeStatus()
             #expect(status.entries == 1 && status.seen.map(\.origin) == ["b"])
             #expect(status.seen.map(\.stamp) == written.map(\.stamp.rawValue))
-            #expect(try await nodes["a"]?.client.peerNode.storeStatus().entries == 0)
+            try await expectEqual(nodes["a"]?.client.peerNode.storeStatus().entries, 0)
         }
     }
 
@@ -136,8 +137,9 @@ struct PeerNodeServiceTests {
             let held = try await b.client.peerNode.quarantine()
             #expect(held.map(\.key) == ["shop"] && held.map(\.nodes) == [[]])
             let ids = held.map(\.id)
-            #expect(
-                await code { try await b.client.peerNode.changeQuarantine(.with { $0.ids = ids }) } == .invalidArgument
+            await expectEqual(
+                code { try await b.client.peerNode.changeQuarantine(.with { $0.ids = ids }) },
+                .invalidArgument
             )
             // This is not a write id, so the node ignores it.
             try await b.client.peerNode.changeQuarantine(
@@ -146,14 +148,14 @@ struct PeerNodeServiceTests {
                     $0.ids = ["shop"]
                 }
             )
-            #expect(try await b.client.peerNode.quarantine().map(\.id) == ids)
+            try await expectEqual(b.client.peerNode.quarantine().map(\.id), ids)
             try await b.client.peerNode.changeQuarantine(
                 .with {
                     $0.change = .drop
                     $0.ids = ids
                 }
             )
-            #expect(try await b.client.peerNode.quarantine().isEmpty)
+            try await expectEmpty(b.client.peerNode.quarantine())
             #expect(b.store.value(StoreBucket.apps, "shop") == nil)
             try await a.client.peerNode.changeQuarantine(
                 .with {
@@ -162,7 +164,7 @@ struct PeerNodeServiceTests {
                 }
             )
             #expect(a.store.value(StoreBucket.apps, "shop")?.origin == "a")
-            #expect(try await a.client.peerNode.quarantine().isEmpty)
+            try await expectEmpty(a.client.peerNode.quarantine())
         }
     }
 }

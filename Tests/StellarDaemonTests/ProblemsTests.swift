@@ -1,3 +1,4 @@
+import StellarTestKit
 import Synchronization
 import Testing
 
@@ -10,11 +11,11 @@ import Testing
         let problems = Problems()
         problems.register(.node) { ["gossip: no peer"] }
         problems.register(.containers) { store.withLock { $0 } }
-        #expect(await problems.current() == ["gossip: no peer"])
-        #expect(await problems.current(.containers).isEmpty)
+        await expectEqual(problems.current(), ["gossip: no peer"])
+        await expectEmpty(problems.current(.containers))
         store.withLock { $0 = ["the disk is full"] }
-        #expect(await problems.current() == ["gossip: no peer", "the disk is full"])
-        #expect(await problems.current(.containers) == ["the disk is full"])
+        await expectEqual(problems.current(), ["gossip: no peer", "the disk is full"])
+        await expectEqual(problems.current(.containers), ["the disk is full"])
     }
 
     @Test func resourcesAreClosedOnceAndTheLastOpenedFirst() async {

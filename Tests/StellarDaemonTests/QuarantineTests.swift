@@ -5,6 +5,7 @@ import StellarTestKit
 import SwiftProtobuf
 import Testing
 
+@testable import DaemonFakes
 @testable import StellarDaemon
 @testable import StellarState
 
@@ -43,7 +44,7 @@ struct QuarantineTests {
             #expect(found.writes[1].id == "z/\(String(shop.stamp.rawValue, radix: 16))")
             #expect(found.writes[1].reason.contains("2100"))
             #expect(found.nodes.map(\.error.isEmpty) == [true, true, false])
-            #expect(try await a.client.cluster.status().first?.store.quarantined.map(\.key) == ["shop"])
+            try await expectEqual(a.client.cluster.status().first?.store.quarantined.map(\.key), ["shop"])
         }
     }
 
@@ -57,7 +58,7 @@ struct QuarantineTests {
             let accepted = try #require(a.store.value(StoreBucket.apps, "shop"))
             #expect(accepted.value == shop.value && accepted.origin == "a" && accepted.supersedes(old[0]))
             #expect(accepted.stamp < .latest)
-            #expect(try await a.client.cluster.quarantine().writes.isEmpty)
+            try await expectEmpty(a.client.cluster.quarantine().writes)
             // A second accept finds no such write.
             let again = await #expect(throws: RPCError.self) {
                 try await a.client.cluster.changeQuarantine(Self.request(.accept, "shop"))
@@ -75,7 +76,7 @@ struct QuarantineTests {
             let answer = try await a.client.cluster.changeQuarantine(Self.request(.accept, id))
             #expect(answer.nodes.map(\.node) == ["b"])
             #expect(b.store.value(StoreBucket.apps, "shop")?.value == shop.value)
-            #expect(try await a.client.cluster.quarantine().writes.isEmpty)
+            try await expectEmpty(a.client.cluster.quarantine().writes)
         }
     }
 
@@ -88,7 +89,7 @@ struct QuarantineTests {
             #expect(answer.nodes.filter(\.error.isEmpty).map(\.node) == ["b", "a"])
             #expect(answer.nodes.last?.node == "gone" && answer.nodes.last?.error.isEmpty == false)
             #expect(a.store.value(StoreBucket.apps, "shop") == nil && b.store.value(StoreBucket.apps, "shop") == nil)
-            #expect(try await a.client.cluster.quarantine().writes.map(\.key) == ["blog"])
+            try await expectEqual(a.client.cluster.quarantine().writes.map(\.key), ["blog"])
             // A node that did not respond may have it.
             let error = await #expect(throws: RPCError.self) {
                 try await a.client.cluster.changeQuarantine(Self.request(.drop, "shop"))
@@ -112,7 +113,7 @@ struct QuarantineTests {
                 }
                 #expect(error?.code == .invalidArgument)
             }
-            #expect(try await a.client.cluster.quarantine().writes.count == 2)
+            try await expectEqual(a.client.cluster.quarantine().writes.count, 2)
         }
     }
 }

@@ -112,9 +112,9 @@ struct StartTests {
         }
         try #require(isBound && listen(descriptor, 1) == 0)
         func holder(_ text: String) throws -> PortHolder? { PortHolder.of(try PublishedPort.parse(text), gateway: nil) }
-        #expect(try holder("\(number):80") != nil)
-        #expect(try holder("127.0.0.1:\(number):80") != nil)
-        #expect(try holder("192.0.2.1:\(number):80") == nil)
+        try expectNotNil(holder("\(number):80"))
+        try expectNotNil(holder("127.0.0.1:\(number):80"))
+        try expectNil(holder("192.0.2.1:\(number):80"))
     }
 
     @Test func exitStatusShowsWhetherRestartCanHelp() {

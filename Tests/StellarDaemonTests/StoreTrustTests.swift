@@ -1,5 +1,6 @@
 import StellarStore
 import StellarTestKit
+import StoreFakes
 import Testing
 
 @testable import StellarDaemon
@@ -49,7 +50,7 @@ struct StoreTrustTests {
         try await FakeStoreNetwork.with(["a", "b", "c"], trust: .exchanges) { network, stores in
             for (name, store) in stores { try await store.write([StoreChange("x", name, [1])]) }
             try await eventually("all have all", within: .seconds(120), every: .milliseconds(50)) {
-                stores.values.allSatisfy { $0.entries("x").count == 3 } ? true : nil
+                stores.values.allSatisfy { $0.entries("x").count == 3 }
             }
             #expect(network.exchanges > 0)
         }

@@ -6,6 +6,7 @@ import StellarTestKit
 import SwiftProtobuf
 import Testing
 
+@testable import DaemonFakes
 @testable import StellarAgent
 @testable import StellarDaemon
 @testable import StellarNode
@@ -62,17 +63,17 @@ struct VolumesViewTests {
     @Test func unreachablePrimaryIsExplainedWithRemedies() async throws {
         try await FakeNodes.with { nodes in
             try await deploy(nodes)
-            #expect(try await rows(nodes) == ["demo.data n2 primary used", "demo.data n3 copy used"])
-            #expect(try await view(nodes).health.problems == [])
+            try await expectEqual(rows(nodes), ["demo.data n2 primary used", "demo.data n3 copy used"])
+            try await expectEqual(view(nodes).health.problems, [])
             nodes.takeDown("n2")
             let problem =
                 "volume demo.data is on n2, which is unreachable. Wait for n2. Or use the copy on n3 (5 minutes old): "
                 + "sctl volumes promote demo.data --node n3. If you have backups: sctl backups restore demo.data. "
                 + "Or start with an empty volume: sctl volumes reset demo.data"
-            #expect(try await rows(nodes) == ["demo.data n2 unreachable used", "demo.data n3 copy used"])
-            #expect(try await view(nodes).health.problems == [problem])
-            #expect(try await view(nodes).list(.with { $0.node = "n2" }).problems == [problem])
-            #expect(try await view(nodes).list(.with { $0.node = "n1" }).problems == [])
+            try await expectEqual(rows(nodes), ["demo.data n2 unreachable used", "demo.data n3 copy used"])
+            try await expectEqual(view(nodes).health.problems, [problem])
+            try await expectEqual(view(nodes).list(.with { $0.node = "n2" }).problems, [problem])
+            try await expectEqual(view(nodes).list(.with { $0.node = "n1" }).problems, [])
 
             // Forgetting the node does not make the choice, but waiting for it is no longer an option.
             for isForgotten in [false, true] {
@@ -107,9 +108,9 @@ struct VolumesViewTests {
             try await publish(old, as: .primary, on: "n3", nodes)
             try await nodes["n1"].apps.commands.run(.stop("demo")) { _ in }
             let stopped = ["demo.data n2 primary stopped", "demo.data n3 copy stopped"]
-            #expect(try await rows(nodes, "demo") == stopped + ["demo.old n3 primary unused"])
-            #expect(try await rows(nodes, "demo.db") == stopped)
-            #expect(try await rows(nodes, "demo.dta") == [])
+            try await expectEqual(rows(nodes, "demo"), stopped + ["demo.old n3 primary unused"])
+            try await expectEqual(rows(nodes, "demo.db"), stopped)
+            try await expectEqual(rows(nodes, "demo.dta"), [])
             await #expect(throws: StellarError.self) { try await rows(nodes, "a b") }
 
             // A stopped service needs its volume, but an unused volume must not keep the cluster unhealthy.
@@ -125,14 +126,17 @@ struct VolumesViewTests {
         try await FakeNodes.with { nodes in
             let first = VolumeClaim(volume: data, id: "a", epoch: 0, generation: 1, node: "n2")
             try await nodes["n1"].store.write([first.write])
-            #expect(try await rows(nodes) == ["demo.data n2 missing unused"])
+            try await expectEqual(rows(nodes), ["demo.data n2 missing unused"])
             try await publish(first, as: .primary, on: "n2", nodes)
             var second = VolumeClaim(volume: data, id: "b", epoch: 0, generation: 1, node: "n3")
             try await publish(second, as: .primary, on: "n3", nodes)
-            #expect(try await rows(nodes).sorted() == ["demo.data n2 conflict unused", "demo.data n3 conflict unused"])
+            try await expectEqual(
+                rows(nodes).sorted(),
+                ["demo.data n2 conflict unused", "demo.data n3 conflict unused"]
+            )
             second.epoch = 1
             try await publish(second, as: .primary, on: "n3", nodes)
-            #expect(try await rows(nodes) == ["demo.data n3 primary unused", "demo.data n2 diverged unused"])
+            try await expectEqual(rows(nodes), ["demo.data n3 primary unused", "demo.data n2 diverged unused"])
             let health = try await view(nodes).health
             #expect(health.problems == [])
             #expect(health.warnings.map { $0.prefix(20) } == ["n2 has diverged data"])
@@ -147,7 +151,7 @@ struct VolumesViewTests {
                 try await nodes["n1"].apps.volumes.promote("demo.data", on: "n2", isConfirmed: false)
             }
             nodes.takeDown("n3")
-            #expect(try await view(nodes).list(VolumeListRequest()).problems.first?.contains(hint) == true)
+            try await expectValue(view(nodes).list(VolumeListRequest()).problems.first) { $0?.contains(hint) == true }
         }
     }
 
@@ -171,16 +175,16 @@ struct VolumesViewTests {
         try await FakeNodes.with { nodes in
             try await deploy(nodes)
             let commands = try nodes["n1"].apps.volumes
-            #expect(try await commands.backupSource("demo.db", on: nil).node == "n2")
+            try await expectEqual(commands.backupSource("demo.db", on: nil).node, "n2")
             await expectError("is in use by demo.db.0") { try await commands.restoreTarget("demo.db", on: nil) }
             await expectError("no volume matches") { try await commands.restoreTarget("demo.dta", on: "n1") }
             try await nodes["n1"].apps.commands.run(.stop("demo")) { _ in }
-            #expect(try await commands.restoreTarget("demo.db", on: nil).node == "n2")
+            try await expectEqual(commands.restoreTarget("demo.db", on: nil).node, "n2")
             await expectError("is on n2") { try await commands.restoreTarget("demo.db", on: "n3") }
             nodes.takeDown("n2")
             await expectError("add --node n3") { try await commands.backupSource("demo.db", on: nil) }
             await expectError("with --node") { try await commands.restoreTarget("demo.db", on: nil) }
-            #expect(try await commands.restoreTarget("demo.db", on: "n3").node == "n3")
+            try await expectEqual(commands.restoreTarget("demo.db", on: "n3").node, "n3")
         }
     }
 

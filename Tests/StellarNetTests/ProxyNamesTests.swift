@@ -42,31 +42,36 @@ import Testing
 
     @Test func hostNameResolvesToReplicas() throws {
         let all = Self.table["web.test"] ?? []
-        #expect(try Set(targets("WEB.test.http.route")) == Set(all))
+        try expectEqual(Set(targets("WEB.test.http.route")), Set(all))
         // Round robin needs the same order in every response.
-        for id in UInt16(0)..<4 { #expect(try targets("web.test.https.route", id: id) == all) }
-        #expect(try targets(ProxyNames.name(ofTarget: "172-16-4-2.address", port: "8080")) == [all[1]])
-        #expect(try targets("a.dev.test.https.route") == Self.table["*.dev.test"])
-        #expect(try targets("idle.test.http.route") == [Self.unavailable])
+        for id in UInt16(0)..<4 { try expectEqual(targets("web.test.https.route", id: id), all) }
+        try expectEqual(targets(ProxyNames.name(ofTarget: "172-16-4-2.address", port: "8080")), [all[1]])
+        try expectEqual(targets("a.dev.test.https.route"), Self.table["*.dev.test"])
+        try expectEqual(targets("idle.test.http.route"), [Self.unavailable])
         for name in ["dev.test.http.route", "a.b.dev.test.http.route", "route.http.route", "x.https.route"] {
-            #expect(try targets(name) == [Self.unknown], "\(name)")
+            try expectEqual(targets(name), [Self.unknown], "\(name)")
         }
         // With HTTPS, requests by HTTP are redirected.
-        #expect(try targets("safe.test.https.route") == Self.table["safe.test"])
-        for host in ["safe.test", "a.dev.test"] { #expect(try targets("\(host).http.route") == [Self.redirect]) }
-        #expect(try targets("plain.dev.test.http.route") == Self.table["plain.dev.test"])
+        try expectEqual(targets("safe.test.https.route"), Self.table["safe.test"])
+        for host in ["safe.test", "a.dev.test"] { try expectEqual(targets("\(host).http.route"), [Self.redirect]) }
+        try expectEqual(targets("plain.dev.test.http.route"), Self.table["plain.dev.test"])
         // If a host name does not use HTTPS, ACME challenges go to the app.
         for host in ["safe.test", "a.dev.test"] {
-            #expect(try targets(ProxyNames.name(ofChallenge: "-Token-", host)) == [Self.challenge])
+            try expectEqual(targets(ProxyNames.name(ofChallenge: "-Token-", host)), [Self.challenge])
         }
-        #expect(try Set(targets("token.web.test.challenge.route")) == Set(all))
+        try expectEqual(Set(targets("token.web.test.challenge.route")), Set(all))
         // A route of the configuration, which no client can name.
-        #expect(try targets("0a.path") == Self.table["=0a"] && targets("0b.path") == [Self.unavailable])
+        try expectEqual(targets("0a.path"), Self.table["=0a"])
+        try expectEqual(targets("0b.path"), [Self.unavailable])
         // Routes with TLS replicas cannot use the built-in pages, which are plain HTTP.
-        #expect(try targets("0a.tls.path") == Self.table["=0a"] && targets("0b.tls.path").isEmpty)
-        #expect(try targets("=0a.http.route").isEmpty && targets("x.=0a.challenge.route").isEmpty)
-        #expect(try targets("x.route").isEmpty && targets("x.challenge.route") == [Self.unknown])
-        #expect(try targets("route").isEmpty && targets("web.test").isEmpty)
+        try expectEqual(targets("0a.tls.path"), Self.table["=0a"])
+        try expectEmpty(targets("0b.tls.path"))
+        try expectEmpty(targets("=0a.http.route"))
+        try expectEmpty(targets("x.=0a.challenge.route"))
+        try expectEmpty(targets("x.route"))
+        try expectEqual(targets("x.challenge.route"), [Self.unknown])
+        try expectEmpty(targets("route"))
+        try expectEmpty(targets("web.test"))
     }
 
     @Test(arguments: [false, true])
@@ -75,9 +80,9 @@ import Testing
             try targets(ProxyNames.name(ofRoute: key, isTLS: isTLS, tryDuration: .seconds(seconds)))
         }
         let page: [ProxyTarget] = isTLS ? [] : [Self.unavailable]
-        #expect(try resolve("0a", seconds: 60) == Self.table["=0a"])
-        #expect(try resolve("0c", seconds: 60) == [Self.nobody])
-        #expect(try resolve("0c", seconds: 8) == page)
+        try expectEqual(resolve("0a", seconds: 60), Self.table["=0a"])
+        try expectEqual(resolve("0c", seconds: 60), [Self.nobody])
+        try expectEqual(resolve("0c", seconds: 8), page)
     }
 
     @Test func targetNameResolvesToEncodedAddress() throws {
@@ -92,9 +97,9 @@ import Testing
             let message = try DNSMessage(try #require(bytes))
             return message.answers.compactMap { IPv4Address(octets: message.bytes[$0.data])?.description }
         }
-        #expect(try addresses("172-16-0-2.address", .a) == ["172.16.0.2"])
-        #expect(try addresses("172-16-0-2.address", .aaaa) == [])
-        #expect(try addresses("172-16-0-256.address", .a) == [])
+        try expectEqual(addresses("172-16-0-2.address", .a), ["172.16.0.2"])
+        try expectEqual(addresses("172-16-0-2.address", .aaaa), [])
+        try expectEqual(addresses("172-16-0-256.address", .a), [])
     }
 
     /// If there are more replicas than fit, each response lists a different subset.

@@ -20,21 +20,21 @@ import Testing
         let port = try await server.start()
         for (name, value) in [("Web.lab.test.", "10.0.0.1"), ("web.lab.test", "10.0.0.2")] {
             try zone.set([Record(type: .a, name: name, value: value)])
-            #expect(try await dig(port, "+short", "web.lab.test") == "\(value)\n")
+            try await expectEqual(dig(port, "+short", "web.lab.test"), "\(value)\n")
         }
         let upstream = try #require(DNSUpstream("127.0.0.1:\(port)"))
         let forwarder = Nameserver(.init(port: 0, upstreams: .servers([upstream])), zone: LiveZone())
-        #expect(try await dig(forwarder.start(), "+short", "web.lab.test") == "10.0.0.2\n")
+        try await expectEqual(dig(forwarder.start(), "+short", "web.lab.test"), "10.0.0.2\n")
         await forwarder.stop()
 
         zone.remove("WEB.lab.test")
-        #expect(try await dig(port, "web.lab.test").contains("NXDOMAIN"))
-        #expect(try await dig(port, "other.test").contains("REFUSED"))
+        try await expectValue(dig(port, "web.lab.test")) { $0.contains("NXDOMAIN") }
+        try await expectValue(dig(port, "other.test")) { $0.contains("REFUSED") }
         let alias = Record(type: .cname, name: "out.lab.test", value: "other.test")
         try zone.set([alias])
-        #expect(try await dig(port, "+short", alias.name) == "other.test.\n")
+        try await expectEqual(dig(port, "+short", alias.name), "other.test.\n")
         for invalid in [Record(type: .a, name: "a", value: "b"), Record(type: .txt, name: alias.name, value: "b")] {
-            #expect(await code { try zone.set([alias, invalid]) } == .invalidArgument)
+            await expectEqual(code { try zone.set([alias, invalid]) }, .invalidArgument)
         }
         #expect(zone.records == [alias])
         await server.stop()
@@ -42,16 +42,16 @@ import Testing
 
     @Test func secondRunFailsAndCancellationStopsTheFirst() async throws {
         let server = Nameserver(.init(port: 0), zone: LiveZone())
-        #expect(try await server.start() == server.start())
+        try await expectEqual(server.start(), server.start())
         await withThrowingTaskGroup(of: Void.self) { group in
             for _ in 1...2 { group.addTask { try await server.run() } }
             let second = await group.nextResult()
-            #expect(await code { try second?.get() } == .failedPrecondition)
+            await expectEqual(code { try second?.get() }, .failedPrecondition)
             group.cancelAll()
             let first = await group.nextResult()
             #expect(throws: CancellationError.self) { try first?.get() }
         }
-        #expect(await code { try await server.start() } == .failedPrecondition)
+        await expectEqual(code { try await server.start() }, .failedPrecondition)
     }
 
     @Test func gracefulShutdownStopsTheNameserver() async throws {
@@ -64,14 +64,14 @@ import Testing
             ),
         ]
         try await ServiceGroup(configuration: .init(services: services, logger: Logger(label: "test"))).run()
-        #expect(await code { try await server.start() } == .failedPrecondition)
+        await expectEqual(code { try await server.start() }, .failedPrecondition)
     }
 
     @Test(arguments: [
         NameserverConfiguration(port: -1), .init(port: .max), .init(domain: "a..b"), .init(upstreams: .servers([])),
     ])
     func invalidNameserverIsRefused(configuration: NameserverConfiguration) async {
-        #expect(await code { try await Nameserver(configuration, zone: LiveZone()).run() } == .invalidArgument)
+        await expectEqual(code { try await Nameserver(configuration, zone: LiveZone()).run() }, .invalidArgument)
     }
 
     @Test func invalidNetworkIsRefused() async throws {
@@ -87,8 +87,8 @@ import Testing
             invalid.append(.init(bridge: valid.bridge, subnet: try .parse(subnet)))
         }
         for network in invalid.map({ ContainerNetwork($0) }) {
-            #expect(await code { _ = try await network.attach("web") } == .invalidArgument)
-            #expect(await code { try await network.teardown() } == .invalidArgument)
+            await expectEqual(code { _ = try await network.attach("web") }, .invalidArgument)
+            await expectEqual(code { try await network.teardown() }, .invalidArgument)
         }
     }
 }

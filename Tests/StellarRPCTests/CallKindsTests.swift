@@ -1,5 +1,6 @@
 import NIOCore
 import StellarRPC
+import StellarTestKit
 import Testing
 
 @Suite(.timeLimit(.minutes(10))) struct CallKindsTests {
@@ -70,7 +71,7 @@ import Testing
         try await withLoopback(echoMethods) { client, _ in
             try await client.withCall(method("Each"), options: .init(metadata: ["ask": "this"])) { call in
                 // Headers come before any message.
-                #expect(try await call.initialMetadata()["seen"] == "this")
+                try await expectEqual(call.initialMetadata()["seen"], "this")
                 var responses = call.responses.makeAsyncIterator()
                 for number in 0..<20 {
                     try await call.send(ByteBuffer(string: "\(number)"))
@@ -78,8 +79,8 @@ import Testing
                     #expect(response.map { String(buffer: $0) } == "<\(number)>")
                 }
                 call.finishSending()
-                #expect(try await responses.next() == nil)
-                #expect(await call.trailingMetadata().binaries("sum-bin") == [[0, 255, 1]])
+                try await expectNil(responses.next())
+                await expectEqual(call.trailingMetadata().binaries("sum-bin"), [[0, 255, 1]])
             }
         }
     }

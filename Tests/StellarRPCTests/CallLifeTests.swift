@@ -1,5 +1,6 @@
 import NIOCore
 import StellarRPC
+import StellarTestKit
 import Synchronization
 import Testing
 
@@ -40,8 +41,8 @@ import Testing
             }
             #expect(error?.code == .deadlineExceeded)
             var iterator = events.makeAsyncIterator()
-            #expect(await iterator.next() == "started")
-            #expect(await iterator.next() == "cancelled")
+            await expectEqual(iterator.next(), "started")
+            await expectEqual(iterator.next(), "cancelled")
         }
     }
 
@@ -68,10 +69,10 @@ import Testing
         try await withLoopback(Self.hanging(ended)) { client, _ in
             var iterator = events.makeAsyncIterator()
             let call = Task { await failure { try await client.unary(method("Hang"), ByteBuffer()) } }
-            #expect(await iterator.next() == "started")
+            await expectEqual(iterator.next(), "started")
             call.cancel()
-            #expect(await call.value?.code == .cancelled)
-            #expect(await iterator.next() == "cancelled")
+            await expectEqual(call.value?.code, .cancelled)
+            await expectEqual(iterator.next(), "cancelled")
         }
     }
 
@@ -81,9 +82,9 @@ import Testing
             var iterator = events.makeAsyncIterator()
             try await client.withCall(method("Read")) { call in
                 try await call.send(ByteBuffer())
-                #expect(await iterator.next() == "started")
+                await expectEqual(iterator.next(), "started")
             }
-            #expect(await iterator.next() == "CANCELLED")
+            await expectEqual(iterator.next(), "CANCELLED")
         }
     }
 
@@ -95,10 +96,10 @@ import Testing
         let client = RPCClient(address: address)
         var iterator = events.makeAsyncIterator()
         let call = Task { await failure { try await client.unary(method("Hang"), ByteBuffer()) } }
-        #expect(await iterator.next() == "started")
+        await expectEqual(iterator.next(), "started")
         await server.shutdown(grace: .zero)
-        #expect(await call.value?.code == .unavailable)
-        #expect(await iterator.next() == "cancelled")
+        await expectEqual(call.value?.code, .unavailable)
+        await expectEqual(iterator.next(), "cancelled")
         await client.close()
     }
 
@@ -119,7 +120,7 @@ import Testing
                 try await call.send(ByteBuffer())
                 call.finishSending()
                 var iterator = call.responses.makeAsyncIterator()
-                #expect(try await iterator.next() != nil)
+                try await expectNotNil(iterator.next())
                 // Other calls are not held back by it: ten calls later the flood has come as far as it can.
                 for _ in 0..<10 {
                     let error = await failure { try await client.unary(method("No"), ByteBuffer()) }

@@ -1,5 +1,6 @@
 import NIOCore
 import StellarRPC
+import StellarTestKit
 import Testing
 
 #if canImport(Glibc)
@@ -29,10 +30,10 @@ import Glibc
             try await client.unary(method("Unary"), ByteBuffer(string: "late"), options: .init(waitForReady: true))
         }
         // When another call fails, the first attempt has failed.
-        #expect(await failure { try await client.unary(method("Unary"), ByteBuffer()) }?.code == .unavailable)
+        await expectEqual(failure { try await client.unary(method("Unary"), ByteBuffer()) }?.code, .unavailable)
         let server = Self.server()
         _ = try await server.bind(.unix(path: path))
-        #expect(try await String(buffer: waiting.value) == "<late>")
+        try await expectEqual(String(buffer: waiting.value), "<late>")
         await server.shutdown(grace: .zero)
         await client.close()
     }
@@ -87,7 +88,7 @@ import Glibc
                 await other.close()
             }
             open.yield()
-            #expect(try await String(buffer: call.value) == "done")
+            try await expectEqual(String(buffer: call.value), "done")
             await shutdown.value
             try await server.run()
         }
@@ -100,7 +101,7 @@ import Glibc
         running.cancel()
         try await running.value
         let client = RPCClient(address: address)
-        #expect(await failure { try await client.unary(method("Unary"), ByteBuffer()) }?.code == .unavailable)
+        await expectEqual(failure { try await client.unary(method("Unary"), ByteBuffer()) }?.code, .unavailable)
         await client.close()
     }
 
@@ -165,8 +166,8 @@ import Glibc
                 #expect(response == "<>")
             }
             // The oldest without a call is closed for it.
-            #expect(try await String(buffer: third.unary(method("Unary"), ByteBuffer())) == "<>")
-            #expect(try await String(buffer: client.unary(method("Unary"), ByteBuffer())) == "<>")
+            try await expectEqual(String(buffer: third.unary(method("Unary"), ByteBuffer())), "<>")
+            try await expectEqual(String(buffer: client.unary(method("Unary"), ByteBuffer())), "<>")
             await second.close()
             await third.close()
         }

@@ -1,3 +1,4 @@
+import SeededRandom
 import StellarRPC
 import StellarTestKit
 import Testing

@@ -42,7 +42,8 @@ struct SeedStoreTests {
                 "mkdir -p a.v/data p/d; ln -s a.v/data v; echo 1 >p/a; echo 1 >p/d/b; : >p/e; ln -s a p/l"
             )
             let first = try fixture.deploy()
-            #expect(try fixture.store.isUnchanged() && first.conflicts.isEmpty)
+            #expect(try fixture.store.isUnchanged())
+            #expect(first.conflicts.isEmpty)
             try await body(fixture, first.seed)
         }
     }
@@ -75,9 +76,9 @@ struct SeedStoreTests {
     func merges(example: [String], overwrites: Bool) async throws {
         try await withVolume { volume, _ in
             try await volume.sh(example[0])
-            #expect(try volume.deploy(overwrites: overwrites).conflicts.joined() == example[1])
-            #expect(try await volume.files() == (overwrites ? example.last : example[2]))
-            #expect(try volume.deploy().conflicts.isEmpty)
+            try expectEqual(volume.deploy(overwrites: overwrites).conflicts.joined(), example[1])
+            try await expectEqual(volume.files(), (overwrites ? example.last : example[2]))
+            try expectEmpty(volume.deploy().conflicts)
         }
     }
 
@@ -86,10 +87,10 @@ struct SeedStoreTests {
             let inode = try await volume.sh("stat -c %i v/a")
             try await volume.sh("echo 2 >p/a; echo own >v/a; rm -r p/d; echo 3 >p/new; echo 4 | tee v/upload p/upload")
             _ = try volume.deploy(overwrites: true)
-            #expect(try await volume.files() == "a:2 new:3 upload:4")
+            try await expectEqual(volume.files(), "a:2 new:3 upload:4")
             try volume.store.apply(first, containers: [])
-            #expect(try await volume.files() == "a:own d/b:1 upload:4")
-            #expect(try await volume.sh("stat -c %i v/a") == inode)
+            try await expectEqual(volume.files(), "a:own d/b:1 upload:4")
+            try await expectEqual(volume.sh("stat -c %i v/a"), inode)
         }
     }
 
@@ -99,7 +100,7 @@ struct SeedStoreTests {
             _ = try volume.deploy()
             try await volume.sh("echo rewritten >v/a; echo 2 >v/d/b")
             try volume.store.apply(first, .undo, containers: [])
-            #expect(try await volume.files() == "a:1 d/b:2")
+            try await expectEqual(volume.files(), "a:1 d/b:2")
         }
     }
 
@@ -109,7 +110,8 @@ struct SeedStoreTests {
             let seed = try volume.deploy(applies: false).seed
             try await volume.sh("echo saved >v/d/b")
             #expect(throws: SpecError.self) { try volume.store.apply(seed, .deploy, containers: []) }
-            #expect(try await volume.files() == "a:1 d/b:saved" && volume.store.applied == first)
+            try await expectEqual(volume.files(), "a:1 d/b:saved")
+            #expect(volume.store.applied == first)
         }
     }
 
@@ -117,7 +119,7 @@ struct SeedStoreTests {
         try await withVolume { volume, _ in
             try await volume.sh("chown 33 v/a; chmod 640 v/a; echo 2 >p/a; install -o 999 -m 600 p/a p/c")
             _ = try volume.deploy()
-            #expect(try await volume.sh("stat -c %u:%a v/a v/c") == "33:640\n999:600\n")
+            try await expectEqual(volume.sh("stat -c %u:%a v/a v/c"), "33:640\n999:600\n")
         }
     }
 
@@ -126,8 +128,8 @@ struct SeedStoreTests {
             try await volume.sh("mv v/d host; ln -s $PWD/host v/d; ln -sf $PWD/host/b v/a; rm v/e; mkfifo v/e")
             let before = try await volume.sh("ls -ld host host/*; cat host/*")
             try await volume.sh("echo 2 | tee p/a p/d/b p/d/c p/e; chmod 777 p/d")
-            #expect(try volume.deploy(overwrites: true).conflicts == ["a", "d/b", "d/c", "e"])
-            #expect(try await volume.sh("ls -ld host host/*; cat host/*") == before)
+            try expectEqual(volume.deploy(overwrites: true).conflicts, ["a", "d/b", "d/c", "e"])
+            try await expectEqual(volume.sh("ls -ld host host/*; cat host/*"), before)
         }
     }
 

@@ -72,7 +72,7 @@ struct KeyedLockTests {
             order.update { $0.append("first") }
         }
         await lock.withUncancelledLock(1) { order.update { $0.append("last") } }
-        try await eventually { order.value.count == 3 ? true : nil }
+        try await eventually { order.value.count == 3 }
         #expect(order.value.first == "first")
         #expect(order.value.contains("patient, cancelled: true"))
     }

@@ -1,4 +1,5 @@
 import Glibc
+import StellarTestKit
 import Testing
 
 @testable import StellarSystem
@@ -33,7 +34,7 @@ struct ProgramRunTests {
 
     @Test func missingProgramAndLongOutputFail() async throws {
         var run = Self.shell("while :; do echo much; done")
-        #expect(try await run.outcome() == .failed("printed more than 4096 bytes"))
+        try await expectEqual(run.outcome(), .failed("printed more than 4096 bytes"))
         run.path = "/nonexistent/program"
         guard case .failed(let reason) = try await run.outcome() else {
             Issue.record("it cannot have run")
@@ -45,7 +46,7 @@ struct ProgramRunTests {
     /// The `CNIPlugin` tests also check that its children are killed.
     @Test func hangingProgramIsKilled() async throws {
         let run = Self.shell("trap '' TERM; sleep 1000 & wait", timeLimit: .milliseconds(500))
-        #expect(try await run.outcome() == .timedOut)
+        try await expectEqual(run.outcome(), .timedOut)
     }
 
     @Test func cancellationEndsTheProgram() async throws {

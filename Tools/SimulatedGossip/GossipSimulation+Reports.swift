@@ -1,4 +1,5 @@
 package import StellarGossip
+import StellarInvariants
 
 /// Hooks for embedding this simulation in a larger one, which interleaves its events and receives its reports.
 extension GossipSimulation {
@@ -21,7 +22,7 @@ extension GossipSimulation {
 
     /// Moves the time forward, to a moment before the next event.
     package mutating func advance(to moment: Int64) {
-        assert(nextEventTime.map { moment <= $0 } ?? true, "an event would be skipped")
+        invariant(nextEventTime.map { moment <= $0 } ?? true, "an event would be skipped")
         time = max(time, moment)
     }
 

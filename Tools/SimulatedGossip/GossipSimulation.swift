@@ -1,3 +1,4 @@
+import SeededRandom
 package import StellarGossip
 
 /// A deterministic, single-threaded simulation of a gossip cluster, with a simulated network and clocks.

@@ -1,3 +1,5 @@
+package import SeededRandom
+
 /// The faults and delays of a simulated network.
 package struct SimulatedNetwork: Sendable {
     /// The probability that a datagram is lost, in each direction.

@@ -1,4 +1,6 @@
+import SeededRandom
 package import StellarGossip
+import StellarInvariants
 
 extension GossipSimulation {
     /// One node: its machines, and the simulation's state of it.
@@ -63,7 +65,7 @@ extension GossipSimulation {
             do {
                 try machine.merge(state, now: now, using: &random)
             } catch {
-                assertionFailure("all speak one version: \(error)")
+                invariantFailure("all speak one version: \(error)")
             }
         }
     }

@@ -1,3 +1,4 @@
+import SeededRandom
 import StellarGossip
 
 /// A fault or change applied to a simulated cluster.

@@ -1,3 +1,4 @@
+import SeededRandom
 package import StellarGossip
 
 /// A simulation run whose cluster size, settings, network and episodes are derived from a seed.

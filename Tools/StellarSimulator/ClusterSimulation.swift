@@ -1,4 +1,5 @@
 import Glibc
+import SeededRandom
 import SimulatedGossip
 import StellarAgent
 import StellarCore

@@ -1,3 +1,4 @@
+import SeededRandom
 import SimulatedGossip
 
 /// Runs the jobs of all simulated daemons in one thread. The seed chooses which of the ready jobs runs next.

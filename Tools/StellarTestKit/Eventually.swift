@@ -20,9 +20,9 @@ private let longestPause = Duration.seconds(1)
 /// - Parameters:
 ///   - interval: the shortest pause.
 ///   - limit: the timeout. Make it generous enough for the slowest machine, since only a failing test waits that long.
-///   - body: returns nil if the condition is not met yet. An error counts as nil, too.
+///   - body: returns nil or false if the condition is not met yet. An error counts as nil.
 /// - Throws: ``NeverHappened``; `CancellationError`.
-@discardableResult
+@discardableResult @_disfavoredOverload
 package func eventually<Value>(
     _ what: String = "condition",
     within limit: Duration = .seconds(120),
@@ -37,7 +37,7 @@ package func eventually<Value>(
         let attempt = clock.now
         var last: String?
         do {
-            if let value = try await body() { return value }
+            if let value = try await body(), value as? Bool != false { return value }
         } catch let error as CancellationError {
             throw error
         } catch {
@@ -47,4 +47,15 @@ package func eventually<Value>(
         let pause: Duration = max((clock.now - start) / 10, clock.now - attempt)
         try await clock.sleep(for: max(interval, min(pause, longestPause)))
     }
+}
+
+/// Polls until `condition` is true.
+package func eventually(
+    _ what: String = "condition",
+    within limit: Duration = .seconds(120),
+    every interval: Duration = .milliseconds(10),
+    isolation: isolated (any Actor)? = #isolation,
+    _ condition: () async throws -> Bool
+) async throws {
+    let _: Bool = try await eventually(what, within: limit, every: interval) { () -> Bool? in try await condition() }
 }

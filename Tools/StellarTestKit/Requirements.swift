@@ -136,7 +136,7 @@ extension Requirement {
         finds(["chromedriver", "curl"]) && access(axePath, R_OK) == 0
     }
 
-    package static let axePath = "\(#filePath.dropLast("Tools/StellarTestKit/Requirements.swift".count)).build/axe.js"
+    package static let axePath = Checkout.path(".build/axe.js")
 
     /// Prometheus, with its tool that checks metrics and rules.
     package static let prometheus = Requirement("prometheus", remedy: "apt-get install prometheus") {

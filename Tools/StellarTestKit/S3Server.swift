@@ -4,7 +4,7 @@ import StellarSystem
 /// An S3 server that checks credentials (`rclone serve s3`). It stops when it is released. Needs `Requirement.s3`.
 package struct S3Server: Sendable {
     /// Has rclone and a recent restic.
-    package static let programs = "\(#filePath.dropLast("Tools/StellarTestKit/S3Server.swift".count)).build/s3/bin"
+    package static let programs = Checkout.path(".build/s3/bin")
     /// The variables that a client needs.
     package static let credentials = ["AWS_ACCESS_KEY_ID": "stellar", "AWS_SECRET_ACCESS_KEY": "open-sesame"]
 
@@ -41,7 +41,7 @@ package struct S3Server: Sendable {
         process = try BackgroundProcess(command[0], Array(command.dropFirst()), log: "\(directory)/s3.log")
         let probe = wrapper + ["curl", "--silent", "--insecure", "--noproxy", "*", origin]
         try await eventually("an S3 server responds at \(address)") {
-            try await ChildProcess.run(probe[0], Array(probe.dropFirst())).status == 0 ? true : nil
+            try await ChildProcess.run(probe[0], Array(probe.dropFirst())).status == 0
         }
     }
 }

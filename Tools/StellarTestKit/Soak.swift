@@ -9,6 +9,15 @@ package enum Soak {
     /// Chooses the value of the short form or of the long form.
     package static func either<Value>(_ short: Value, long: Value) -> Value { minutes == nil ? short : long }
 
+    /// The share of `cases` that this job runs, if `STELLAR_SOAK_PART` has a value such as `2/8`. Otherwise all of them.
+    package static func part<Case>(of cases: some Sequence<Case>) -> [Case] {
+        let text = getenv("STELLAR_SOAK_PART").map { String(cString: $0) } ?? ""
+        let numbers = text.split(separator: "/").compactMap { Int($0) }
+        return cases.enumerated().filter { numbers.count != 2 || $0.offset % numbers[1] == numbers[0] - 1 }.map(
+            \.element
+        )
+    }
+
     /// Returns and prints the seed of a test: `STELLAR_SEED` if it is set, otherwise 1 in the short form and a new seed in the
     /// long form.
     package static func seed(_ what: String) -> UInt64 {

@@ -4,7 +4,7 @@ import SystemPackage
 
 /// A directory that exists as long as a test runs.
 package enum TemporaryDirectory {
-    /// Runs `body` with a new directory in `TMPDIR` or `/tmp`, and then removes the directory and its contents.
+    /// Runs `body` with a new directory, and then removes the directory and its contents.
     package static func with<R>(_ body: (String) async throws -> R) async throws -> R {
         let path = try make()
         do {
@@ -19,9 +19,10 @@ package enum TemporaryDirectory {
 
     /// Creates a directory that the caller must remove.
     ///
-    /// - Parameter parent: The parent directory. Defaults to `TMPDIR` or `/tmp`.
+    /// - Parameter parent: The parent directory. Defaults to `STELLAR_TEST_TMP`, which the test runner removes even after a
+    ///   crash, or else to `TMPDIR` or `/tmp`.
     package static func make(in parent: String? = nil) throws -> String {
-        let base = parent ?? getenv("TMPDIR").map { String(cString: $0) } ?? "/tmp"
+        let base = parent ?? (getenv("STELLAR_TEST_TMP") ?? getenv("TMPDIR")).map { String(cString: $0) } ?? "/tmp"
         var template = Array("\(base)/stellar-test-XXXXXX".utf8CString)
         guard mkdtemp(&template) != nil else { throw FileFailure(path: base, operation: "mkdtemp", number: errno) }
         return template.withUnsafeBufferPointer {

@@ -52,7 +52,7 @@ package final class TestContainerd: Sendable {
     ) throws {
         self.directory = directory
         address = "\(directory)/containerd.sock"
-        self.namespace = namespace ?? "stellar-test-\(getpid())-\(UInt32.random(in: 0..<1_000_000))"
+        self.namespace = namespace ?? "stellar-test-\(uniqueName())"
         let disabled = (["io.containerd.grpc.v1.cri", "io.containerd.internal.v1.opt"] + disabling).map { "\"\($0)\"" }
         let configuration = """
             version = 2
@@ -93,8 +93,10 @@ package final class TestContainerd: Sendable {
             wrapper: wrapper
         )
         do {
-            try await containerd.start()
-            let value = try await body(containerd)
+            let value = try await FailureLogs.showing([containerd.log]) {
+                try await containerd.start()
+                return try await body(containerd)
+            }
             await containerd.remove()
             return value
         } catch {
@@ -106,13 +108,13 @@ package final class TestContainerd: Sendable {
     /// Starts containerd, for the first time or again, and waits until it responds.
     package func start() async throws {
         try await server.start()
-        try await eventually("containerd responds at \(address)") { () -> Bool? in
+        try await eventually("containerd responds at \(address)") {
             if let status = await server.ended {
                 throw FileFailure(path: "containerd, see \(directory)/containerd.log", operation: "run", number: status)
             }
             // Starting ctr takes CPU time from the containerd that is starting.
-            guard access(address, F_OK) == 0 else { return nil }
-            return try await ChildProcess.run("ctr", ["-a", address, "version"]).status == 0 ? true : nil
+            guard access(address, F_OK) == 0 else { return false }
+            return try await ChildProcess.run("ctr", ["-a", address, "version"]).status == 0
         }
     }
 

@@ -1,4 +1,5 @@
 import ArgumentParser
+import SimulatedGossip
 import StellarGossip
 
 struct Decode: ParsableCommand {

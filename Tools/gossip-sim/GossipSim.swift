@@ -1,5 +1,5 @@
 import ArgumentParser
-import StellarTestKit
+import SimulatedGossip
 
 /// Runs simulated clusters: for `make sim`, `make sim-report`, and the figures of Benchmarks/sim.sh.
 @main

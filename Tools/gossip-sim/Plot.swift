@@ -1,3 +1,5 @@
+import SimulatedGossip
+
 /// A plot of lines over the number of nodes, on a logarithmic axis: a small SVG for light and dark pages.
 struct Plot {
     struct Line {

@@ -1,4 +1,5 @@
 import Glibc
+import SimulatedGossip
 
 /// CPU time of this process in seconds, which does not depend on the load of the machine.
 enum ProcessTime {

@@ -1,7 +1,7 @@
 import ArgumentParser
 import Glibc
+import SimulatedGossip
 import StellarGossip
-import StellarTestKit
 import SystemPackage
 
 /// Plots how fast clusters of growing size converge and notice a crash, beside the formulas.

@@ -1,5 +1,5 @@
 import ArgumentParser
-import StellarTestKit
+import SimulatedGossip
 
 struct RunSeeds: ParsableCommand {
     static let configuration = CommandConfiguration(

@@ -1,6 +1,6 @@
 import ArgumentParser
+import SimulatedGossip
 import StellarGossip
-import StellarTestKit
 
 struct Speed: ParsableCommand {
     static let configuration = CommandConfiguration(

@@ -1,5 +1,5 @@
 import ArgumentParser
-import StellarTestKit
+import SimulatedGossip
 
 struct Store: ParsableCommand {
     static let configuration = CommandConfiguration(

@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # debug.sh [ARGUMENT...]: builds debug binaries in .build/debug (`make build`). The arguments go to `swift build`.
+# To build only some targets, list them in STELLAR_TARGETS.
 #
 # Every debug build goes through this script, because SwiftPM recompiles everything when a flag changes.
 set -euo pipefail
@@ -9,5 +10,5 @@ cd "$(dirname "$0")/../.."
 scripts/build/swift-version.sh
 # Only releases report their commit, so that committing does not cause a rebuild.
 unset STELLAR_COMMIT
-# Only editors need the index, and they build their own.
-swift_build --disable-index-store "$@"
+# lld links twice as fast as the default linker.
+swift_build -Xswiftc -use-ld=lld "$@"

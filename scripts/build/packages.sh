@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# packages.sh SET...: installs the missing Debian packages in each SET (build, unit, run, demo, package, servers, test, vm, bench).
+# packages.sh SET...: installs the missing Debian packages in each SET (build, unit, run, demo, package, servers, test, full, vm, bench).
 #
 # Does not run apt if everything is already installed. The packages' services (such as Redis, the registry and Serf) are not
 # started or enabled, because the demo and the tests start their own instances.
@@ -11,18 +11,21 @@ cd "$(dirname "$0")/../.."
 # First the packages that the Swift toolchain needs to start and to link, then the C libraries.
 build="binutils ca-certificates git libc6-dev libjemalloc2 libncurses6 libstdc++-12-dev libuuid1 libxml2 zlib1g
     libcurl4-openssl-dev libnghttp2-dev libseccomp-dev libsqlite3-dev libssl-dev libyaml-dev pkg-config zlib1g-dev"
-# Programs that unit tests start without checking that they are installed.
-unit="bubblewrap curl iproute2 openssl procps python3 restic rsync tzdata zstd"
+# Programs that lint and the unit tests start without checking that they are installed.
+unit="bubblewrap curl iproute2 openssl procps python3 restic rsync shellcheck tzdata zstd"
 run="bubblewrap ca-certificates containerd containernetworking-plugins iproute2 iptables nftables openssh-client pigz procps restic rsync runc tini tzdata zstd"
 demo="busybox-static caddy curl dnsutils docker-registry redis-server redis-tools"
 package="binutils dpkg-dev libnghttp2-dev libyaml-dev openssh-client python3"
 servers="$demo apt-utils dnsmasq-base e2fsprogs iproute2 jq mmdebstrap nginx openssh-client openssl pebble procps python3 runc skopeo"
-test="$servers $package buildah chromium chromium-driver fish golang-github-hashicorp-memberlist-dev golang-go golang-golang-x-net-dev gunicorn jq knot knot-dnsutils ldnsutils libnss3-tools lintian musl-tools
-    libprotobuf-dev protobuf-compiler protobuf-compiler-grpc nghttp2-client nginx openssh-client openssh-server openssl pebble postgresql prometheus python3 python3-croniter python3-flask python3-grpcio python3-grpc-tools python3-jsonschema python3-pip python3-pkg-resources python3-protobuf python3-psycopg2 serf sqlite3 systemd
-    lego rsyslog wireguard-go wireguard-tools zsh zstd"
+# `make test`, and `make test FULL=1`.
+test="$unit $run $demo buildah e2fsprogs fish libprotobuf-dev openssh-server postgresql python3-croniter python3-grpcio
+    python3-grpc-tools python3-jsonschema python3-pkg-resources python3-protobuf sqlite3 wireguard-go wireguard-tools zsh"
+full="$test $servers $package chromium chromium-driver golang-github-hashicorp-memberlist-dev golang-go golang-golang-x-net-dev
+    gunicorn knot knot-dnsutils ldnsutils lego libnss3-tools lintian musl-tools nghttp2-client prometheus protobuf-compiler
+    protobuf-compiler-grpc python3-flask python3-pip python3-psycopg2 rsyslog serf systemd"
 vm="apt-utils buildah busybox-static curl e2fsprogs mmdebstrap nftables openssh-client openssl python3 qemu-system-x86 qemu-utils
     redis-server redis-tools"
-bench="$test dnsperf iperf3 unbound wrk xfsprogs"
+bench="$full dnsperf iperf3 unbound wrk xfsprogs"
 # Packages that Debian starts as services.
 services="caddy docker-registry knot nginx postgresql prometheus redis-server rsyslog serf unbound"
 
@@ -37,11 +40,12 @@ for set in "$@"; do
         run) wanted+=" $run" ;;
         demo) wanted+=" $demo" ;;
         test) wanted+=" $test" ;;
+        full) wanted+=" $full" ;;
         package) wanted+=" $package" ;;
         servers) wanted+=" $servers" ;;
         vm) wanted+=" $vm" ;;
         bench) wanted+=" $bench" ;;
-        *) fail "unknown set '$set'; the sets are build, unit, run, demo, package, servers, test, vm and bench" ;;
+        *) fail "unknown set '$set'; the sets are build, unit, run, demo, package, servers, test, full, vm and bench" ;;
     esac
 done
 

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # release.sh [PRODUCT...]: builds stripped release binaries in bin/, with the Swift libraries linked statically (`make`). The
 # products are stellar, sctl and stellar-simulator; the default is the first two.
+# release.sh --build-tests: builds all three, and links the tests against the same object files (`make test FULL=1`).
 #
 # The C libraries (OpenSSL, nghttp2, libcurl, SQLite, libseccomp, zlib) are linked dynamically, so that they get the
 # distribution's security updates.
@@ -27,13 +28,16 @@ link=(
     -Xlinker "--version-script=$PWD/scripts/build/exported-symbols.map"
     --pkg-config-path "$static" -Xswiftc "-L$static" -Xswiftc -Xclang-linker -Xswiftc -static-libgcc
     -Xswiftc -Xfrontend -Xswiftc -function-sections
+    # Otherwise the linker must keep every public symbol, and with -enable-testing every internal one.
+    -Xswiftc -Xfrontend -Xswiftc -internalize-at-link
 )
 
-# build PRODUCT: leaves a stripped copy in .build-release/PRODUCT. -Osize also compiles faster than -O.
+# -Osize also compiles faster than -O.
 build() {
-    swift_build -c release -Xswiftc -Osize --static-swift-stdlib "${no_tail_calls[@]}" "${link[@]}" --scratch-path .build-release --product "$1"
-    strip -o ".build-release/$1" ".build-release/release/$1"
+    STELLAR_RELEASE=1 swift_build -c release -Xswiftc -Osize "${no_tail_calls[@]}" "${link[@]}" --scratch-path .build-release "$@"
 }
+
+strip_copy() { strip -o ".build-release/$1" ".build-release/release/$1"; }
 
 # Adds the daemon's function names to its stripped copy, for crash reports. CStellarCrash.c describes the format.
 add_symbols() {
@@ -44,12 +48,18 @@ add_symbols() {
 }
 
 [ $# -gt 0 ] || set -- stellar sctl
+if [ "$1" = --build-tests ]; then
+    set -- stellar sctl stellar-simulator
+    STELLAR_TARGETS=${STELLAR_TARGETS:+$STELLAR_TARGETS $* stellar-log} build --build-tests
+else
+    STELLAR_TARGETS="$* stellar-log" build
+fi
 mkdir -p bin
 for product in "$@"; do
-    build "$product"
+    strip_copy "$product"
     if [ "$product" = stellar ]; then
         add_symbols
-        build stellar-log
+        strip_copy stellar-log
         scripts/build/bundle.sh .build-release/stellar .build-release/stellar-log bin/stellar
         # The daemon does not need this link, but the original Stellar's installation instructions copy it.
         ln -sf stellar bin/stellar-cni-ipam

@@ -4,7 +4,7 @@
 set -uo pipefail
 source "$(dirname "$0")/../lib.sh"
 help_if_requested "$@"
-cd "$(dirname "$0")/../.."
+cd "$(dirname "$0")/../.." || exit
 . scripts/demo/demo-lib.sh
 [ "$(id -u)" = 0 ] || fail "needs root; run: sudo make demo-clean"
 lock
@@ -78,10 +78,10 @@ delete_network() {
     local tool table chain
     for tool in iptables ip6tables; do
         for table in nat filter mangle; do
-            "$tool-save" -t "$table" 2> /dev/null | sed -n "s/^-A \([A-Z]* .*-j STELLAR-$bridge[a-z-]*\)\$/\1/p" | while read -r rule; do
+            "$tool-save" -t "$table" 2> /dev/null | sed -n "s/^-A \([A-Z]* .*-j STELLAR-${bridge}[a-z-]*\)\$/\1/p" | while read -r rule; do
                 "$tool" -t "$table" -D $rule
             done
-            "$tool-save" -t "$table" 2> /dev/null | sed -n "s/^:\(STELLAR-$bridge[a-z-]*\) .*/\1/p" | while read -r chain; do
+            "$tool-save" -t "$table" 2> /dev/null | sed -n "s/^:\(STELLAR-${bridge}[a-z-]*\) .*/\1/p" | while read -r chain; do
                 "$tool" -t "$table" -F "$chain"
                 "$tool" -t "$table" -X "$chain"
             done

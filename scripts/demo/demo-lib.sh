@@ -6,6 +6,7 @@
 #
 # test-demo.sh sets two variables. STELLAR_DEMO_NAME replaces `stellar-demo` in these paths and in containerd.
 # STELLAR_DEMO_BIN is a directory with prebuilt binaries.
+# shellcheck shell=bash disable=SC2034 # The scripts that source this file use its variables.
 
 namespace=${STELLAR_DEMO_NAME:-stellar-demo}
 prebuilt=${STELLAR_DEMO_BIN:-}

@@ -42,8 +42,7 @@ get_programs() {
     step "Build (the first one takes some minutes)"
     scripts/build/swift-version.sh
     # A debug build compiles faster than a release build, and `make test` reuses it.
-    local product
-    for product in stellar sctl stellar-log; do scripts/build/debug.sh --product $product 8>&-; done
+    STELLAR_TARGETS='stellar sctl stellar-log' scripts/build/debug.sh 8>&-
 }
 
 prepare_directories() {
@@ -164,10 +163,10 @@ talk_to_redis() {
 
 # The proxy's internal CA issues certificates for names such as hello.test.
 visit_page() {
-    local authority="$demo/data/proxy/storage/pki/authorities/local/root.crt" port="" number
+    local authority="$demo/data/proxy/storage/pki/authorities/local/root.crt" port=""
     [ "$https" = 443 ] || port=":$https"
     show "$bin/sctl" --addr "$api" proxy list
-    for number in 1 2; do
+    for _ in 1 2; do
         show curl --silent --show-error --retry 5 --retry-all-errors --max-time 20 --cacert "$authority" \
             --resolve "hello.test:$https:127.0.0.1" "https://hello.test$port/"
     done

@@ -120,7 +120,7 @@ push_blob() {
         | tr -d '\r' | sed -n 's/^[Ll]ocation: *//p')
     [ -n "$location" ] || fail "registry $registry does not accept uploads"
     case $location in /*) location=$url$location ;; esac
-    case $location in *\?*) location=$location\&digest=$digest ;; *) location=$location?digest=$digest ;; esac
+    case $location in *\?*) location=$location\&digest=$digest ;; *) location="$location?digest=$digest" ;; esac
     "${curl[@]}" --upload-file "$file" --header 'Content-Type: application/octet-stream' "$location" \
         || fail "registry $registry does not accept the blob $digest"
 }

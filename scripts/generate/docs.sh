@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# docs.sh: builds the documentation of the public libraries into .build/docs, from the debug build. Warnings, such as broken
+# docs.sh: builds the documentation of the public libraries into .build/docs, from $STELLAR_BUILD (.build/debug). Warnings, such as broken
 # links, are errors.
 set -euo pipefail
 source "$(dirname "$0")/../lib.sh"
@@ -15,7 +15,7 @@ rm -rf "$out"
 for catalog in Sources/*/*.docc; do
     module=$(basename "$catalog" .docc)
     mkdir -p "$out/symbols/$module"
-    swift-symbolgraph-extract -module-name "$module" -I .build/debug/Modules -target "$(target_info triple)" \
+    swift-symbolgraph-extract -module-name "$module" -I "$STELLAR_BUILD/Modules" -target "$(target_info triple)" \
         -minimum-access-level public -skip-synthesized-members -output-dir "$out/symbols/$module" "${maps[@]}"
     docc convert "$catalog" --warnings-as-errors --fallback-display-name "$module" --fallback-bundle-identifier "io.stellar.$module" \
         --additional-symbol-graph-dir "$out/symbols/$module" --output-path "$out/$module.doccarchive"

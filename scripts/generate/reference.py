@@ -1,12 +1,13 @@
 #!/usr/bin/env python3
 """reference.py [--check] [DIRECTORY]: generates the pages in Docs/Reference from the code.
 
-DIRECTORY contains the sctl and stellar binaries (default: .build/debug). With --check, nothing is written, and the exit
+DIRECTORY contains the sctl and stellar binaries (default: $STELLAR_BUILD or .build/debug). With --check, nothing is written, and the exit
 status is 1 if a page is out of date. `make reference` also builds the binaries and the app file's schema first.
 
 Each page has a template in scripts/generate/templates with its hand-written text. A function below fills in its {{placeholders}}.
 """
 import json
+import os
 import re
 import subprocess
 import sys
@@ -344,7 +345,7 @@ def main(arguments):
     if len(arguments) > 1 or any(argument.startswith("-") for argument in arguments):
         print(__doc__.strip())
         return 0 if arguments in (["-h"], ["--help"]) else 1
-    binaries = Path(arguments[0]).resolve() if arguments else ROOT / ".build/debug"
+    binaries = Path(arguments[0]).resolve() if arguments else ROOT / os.environ.get("STELLAR_BUILD", ".build/debug")
 
     status = 0
     for name in PAGES:

@@ -24,10 +24,7 @@ case ${1:-} in
     up)
         [[ ${2:-3} =~ ^[0-9]+$ ]] || fail "N must be a number of nodes, not '$2'"
         scripts/build/packages.sh build run demo
-        for product in stellar sctl stellar-log stellar-lab; do
-            [ "$product" = stellar-lab ] || [ -z "${STELLAR_PROGRAMS:-}" ] || continue
-            scripts/build/debug.sh --product "$product" 8>&-
-        done
+        STELLAR_TARGETS='stellar sctl stellar-log stellar-lab' scripts/build/debug.sh ${STELLAR_PROGRAMS:+--product stellar-lab} 8>&-
         # shellcheck disable=SC2086
         .build/debug/stellar-lab up --nodes "${2:-3}" --containerd "${LAB_CONTAINERD:-each}" ${LAB_FLAGS:-} 8>&-
         printf '\nmake lab-clean removes the lab.\n'

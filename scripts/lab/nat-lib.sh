@@ -1,5 +1,6 @@
 # The NAT gateways of servers.sh, which sources this file. A gateway is a network namespace with a bridge `lan` and a device
 # `uplink`. Its state is in $dir/gateways/NAME.
+# shellcheck shell=bash disable=SC2154 # The script that sources this file sets the variables.
 
 # place N: prints where server N is: public, cloud or siteS.
 place() { sed -n "$1p" "$dir/places"; }
@@ -89,6 +90,7 @@ site() {
 
 remove_gateways() {
     local name
+    # shellcheck disable=SC2045 # The names have no spaces.
     for name in $(ls "$dir/gateways" 2> /dev/null); do
         # Deleting a site's link also stops its uplink.py.
         in_network router ip link delete "$name" 2> /dev/null || true

@@ -288,7 +288,7 @@ down() {
     remove_gateways
     for machine in "$dir"/{server*,laptop,router}; do [ ! -d "$machine" ] || destroy "${machine##*/}"; done
     # The hidden marker goes last, so that an interrupted run can be repeated.
-    rm -rf --one-file-system "$dir"/* "/run/$lab-runc" "$dir"
+    rm -rf --one-file-system "${dir:?}"/* "/run/$lab-runc" "$dir"
 }
 
 [ "$(id -u)" = 0 ] || fail "needs root for containers and network namespaces"

@@ -4,7 +4,7 @@
 set -uo pipefail
 source "$(dirname "$0")/../lib.sh"
 help_if_requested "$@"
-cd "$(dirname "$0")/../.."
+cd "$(dirname "$0")/../.." || exit
 # Run the last command of each pipeline in this shell, so that `breach` can set `bad`.
 shopt -s lastpipe
 bad=0
@@ -36,6 +36,11 @@ grep -rnE '\.(split\(separator: |contains\()"/"\)' Sources/StellarCore/AppFile S
 mapfile -t tests < <(project_files 'Tests/*.swift')
 grep -nE '\.now - [a-z]+ <|within: \.(milliseconds\([0-9]+|seconds\([0-2]?[0-9])\)|timeLimit\(\.minutes\([1-4]\)\)' "${tests[@]}" |
     breach 'tests must not depend on machine speed (Docs/Internals/Testing.md); use the default timeout, or a long one'
+# A condition can start on the next line, so this reads whole files.
+perl -0777 -ne 'print "$ARGV:", 1 + ($` =~ tr/\n//), "\n" while
+    /#(expect|require)\(\s*(?!throws:)[^"{\n]*\b(try|await) ("[^"\n]*"|[^"{\n])*( ([=!]=|[<>]=?) |\.(contains|isEmpty|hasPrefix|hasSuffix)\b)/g' "${tests[@]}" |
+    breach '#expect prints no values with try or await; use expectEqual or another function in Expectations.swift'
+grep -nE '\bassert(ionFailure)?\(' "${sources[@]}" | breach 'CI tests the release build, which has no assertions; use invariant()'
 wc -l "${sources[@]}" | awk '$2 != "total" && $1 > 700 {print $2 ": " $1 " lines"}' |
     breach 'no source file over 700 lines'
 

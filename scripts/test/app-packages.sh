@@ -59,7 +59,8 @@ unpack_postgres() {
 }
 
 shift
-for name in ${*:-wordpress mariadb}; do
+[ $# -gt 0 ] || set -- wordpress mariadb
+for name in "$@"; do
     case $name in
         wordpress)
             unpack wordpress $(with_libraries apache2-bin libapache2-mod-php php-mysql) \

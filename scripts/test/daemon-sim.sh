@@ -9,6 +9,7 @@ source "$(dirname "$0")/../lib.sh"
 help_if_requested "$@"
 cd "$(dirname "$0")/../.."
 quietly scripts/build/release.sh stellar-simulator
+export STELLAR_CHECK_INVARIANTS=1
 first=$(((RANDOM << 15) + RANDOM))
 ranges=${1:-$first-$((first + 63))}
 [[ $ranges =~ ^[0-9]+(-[0-9]+)?(,[0-9]+(-[0-9]+)?)*$ ]] || { echo "$0: '$ranges' is not a list of seeds such as 7,9,100-200" >&2; exit 1; }

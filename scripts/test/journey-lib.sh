@@ -3,6 +3,7 @@
 #   checkout   the root of the repository, if the machines are those of servers.sh
 #   host       the servers' host name, without its number
 #   work       a directory that the laptop can read
+# shellcheck shell=bash disable=SC2154 # The script that sources this file sets the variables.
 
 laptop() { "$machines" run "$@" < /dev/null; }
 on() { laptop ssh -o ConnectTimeout=10 -o ServerAliveInterval=5 "root@$host$1" "${@:2}"; }
@@ -51,7 +52,7 @@ serves() { for number in 1 2; do eventually has first post $number check; done; 
 write_project() {
     local file
     mkdir -p "$work"/shop/root/{bin,srv/cgi-bin}
-    cd "$work/shop"
+    cd "$work/shop" || return
     cp /bin/busybox /usr/bin/redis-server /usr/bin/redis-cli root/bin
     for file in $(ldd root/bin/redis-* | grep -oE ' /[^ ]+|/lib64/[^ ]+' | sort -u); do install -D "$file" "root$file"; done
     cat > root/srv/cgi-bin/add << 'END'

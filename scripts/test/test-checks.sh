@@ -13,7 +13,7 @@ failures=0
 mkdir -p "$work/copy/.build"
 project_files | tar --create --files-from - | tar --extract --directory "$work/copy"
 cd "$work/copy"
-ln -s "$checkout"/.build/{debug,checkouts} .build
+export STELLAR_BUILD=$checkout/$STELLAR_BUILD
 [ ! -e "$checkout/.build/tidy" ] || cp -p "$checkout/.build/tidy" .build
 git init -q
 git add --all
@@ -47,6 +47,8 @@ rule 'finish it' Sources/StellarNet '// TODO: this'
 rule 'use ProcFile' Sources/StellarNet 'let text = files.contents(atPath: "/proc/mounts")'
 rule 'a combining mark' Sources/StellarNet 'let parts = path.split(separator: "/")'
 rule 'machine speed' Tests 'try await eventually(within: .seconds(2)) { true }'
+rule 'prints no values' Tests '#expect(try await node.run("ps").status == 0)'
+rule 'use invariant' Sources/StellarNet 'assert(count > 0)'
 rule 'over 700 lines' Sources/StellarNet "$(lines 701)"
 rule 'StellarCore imports nothing' Sources/StellarCore 'import Dispatch'
 rule 'special-case the local node' $daemon/Apps 'let isLocal = node.isSelf'
@@ -54,6 +56,10 @@ rule 'long has 71 lines' Sources/StellarNet "func long() {"$'\n'"$(lines 69)"$'\
 echo 'let  value=1' > Sources/Planted.swift
 detects '[Spacing]' scripts/lint/format.sh --lint
 detects 'found no' env GIT_DIR=/nonexistent scripts/lint/tidy.sh
+git rm -qf --cached '*.sh'
+printf '%s\n' '*.sh' '!planted.sh' >> .git/info/exclude
+printf '#!/bin/sh\ncd /nowhere\n' > planted.sh
+detects SC2164 scripts/lint/check-shell.sh
 
 : > .git/info/exclude
 git add --all
@@ -88,11 +94,12 @@ detects 'FAIL  fails early' bash -ec 'work=$0 machines=true; source scripts/test
 
 # The test runner
 
-# runner COMMAND...: runs the command as a job with a time limit of $limit minutes.
-runner() {
-    PYTHONPATH=scripts/test python3 -c 'import sys; from test_runner import *
-runner = Runner(10); runner.stage("stage", [Job("job", sys.argv[2:], float(sys.argv[1]))]); runner.finish()' "${limit:-10}" "$@"
+# plan CODE ARGUMENT...: runs Python code that uses `runner`, and then prints the summary.
+plan() {
+    PYTHONPATH=scripts/test python3 -c "from test_runner import *; runner = Runner(Path('$work/logs')); $1; runner.finish()" "${@:2}"
 }
+# runner COMMAND...: runs the command as a job with a time limit of $limit minutes.
+runner() { plan "runner.allows_flaky = ${allows_flaky:-True}; runner.stage_with_reruns('stage', [Job('job', sys.argv[1:], ${limit:-10})])" "$@"; }
 cat > "$work/Planted.swift" << 'END'
 import Testing
 @Test func passes() {}
@@ -109,4 +116,22 @@ detects 'found no tests' runner "${tests[@]}" misspelled
 detects 'exited with status 1' runner false
 detects '0 passed, 1 failed' runner echo 'FAIL  but exits with 0'
 limit=0.01 detects 'timed out' runner sleep 600
+fails_once=(sh -c 'if mkdir "$0"; then echo first output; exit 1; fi; echo "ok    second"')
+check "a flaky job passes with its first output" has $'FLAKY  job: exited with status 1\n    first output' runner "${fails_once[@]}" "$work/a"
+allows_flaky=False detects 'job: FLAKY' runner "${fails_once[@]}" "$work/b"
+detects '1 passed, 1 failed' plan 'runner.stage("a", [Job("a", ["false"])]); runner.stage("b", [Job("b", ["echo", "ok    b"])])'
+
+# soak BUILD: runs three jobs. The second fails, and the third interrupts the first run.
+soak() {
+    plan "runner.resume('soak', [Job(name, ['sh', '-c', sys.argv[1], name, str(os.getpid())]) for name in 'abc'], Path('$work/$1'))" "
+        printf \$0 >> $work/ran
+        case \$0 in b) exit 1 ;; c) if mkdir $work/interrupted; then kill \$1; sleep 600; fi ;; esac
+        echo 'ok    done'"
+}
+detects '0 of 3 jobs' soak one
+detects '2 passed, 1 failed' soak one
+detects '0 of 3 jobs' soak two
+check "the soak repeats only an interrupted job, or all for a new build" grep -x abccabc "$work/ran"
+check "a suite cannot see other processes" refused 'No such process' scripts/test/isolate.sh sh -c "kill -0 $$"
+check "a suite's mounts do not reach the host" sh -c "scripts/test/isolate.sh mount -t tmpfs none $work/a && rmdir $work/a"
 [ $failures = 0 ]

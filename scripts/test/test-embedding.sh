@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
-# test-embedding.sh: builds the Examples/Embedding package, and checks the output of its StellarCore programs. The suites named
-# *ExampleProgramTests run the others. Also checks that each Swift code block in the README and the libraries' documentation
-# matches a snippet from that package.
+# test-embedding.sh: builds the StellarCore programs of Examples/Embedding as a package that depends on Stellar, and checks
+# their output. The suites named *ExampleProgramTests run the other programs. Also checks that each Swift code block in the
+# README and the libraries' documentation matches a snippet from that package.
 set -euo pipefail
 source "$(dirname "$0")/../lib.sh"
 help_if_requested "$@"
@@ -32,13 +32,15 @@ for document in Sources/*/*.docc/*.md README.md; do
 done
 [ $failed = 0 ] || exit 1
 
-scripts/build/examples.sh
+for program in Embedding AppInCode; do
+    quietly scripts/build/debug.sh --package-path Examples/Embedding --scratch-path "$PWD/.build-examples" --product $program
+done
 
 # expect NAME STATUS EXPECTED PROGRAM ARGUMENT...: runs an example program, and checks its exit status and its combined
 # stdout and stderr.
 expect() {
     local name=$1 status=$2 expected=$3 output got=0
-    local program=../../.build-examples/$4
+    local program=../../.build-examples/debug/$4
     shift 4
     output=$("$program" "$@" 2>&1) || got=$?
     if [ "$got" = "$status" ] && [ "$output" = "$expected" ]; then

@@ -2,7 +2,7 @@
 # test-servers.sh JOURNEY [BINARIES]: installs Stellar over SSH on the bare servers of servers.sh, and uses it from the laptop.
 # It makes a release of the binaries in BINARIES (default: bin), and serves it to the laptop over HTTP. The journeys are:
 #
-#   readme      damaged downloads, the README's path to an HTTPS page, a second server and a CI job (`make test`)
+#   readme      damaged downloads, the README's path to an HTTPS page, a second server and a CI job (`make test FULL=1`)
 #   installer   sudo, firewalls and a dropped connection (`make soak`)
 #   lifecycle   Docker on a node, upgrades under load, and removing a node (`make soak`)
 #
@@ -260,12 +260,9 @@ installer() {
 
 # Uses the previous release, if there is one.
 installs_an_older_version() {
-    local tag
-    if tag=$(git -C "$checkout" describe --tags --abbrev=0 --match 'v*' HEAD^ 2> /dev/null); then
-        git clone -q --branch "$tag" "$checkout" "$work/previous"
-        env -u STELLAR_COMMIT "$work/previous/scripts/build/release.sh" stellar
-        cp "$work/previous/bin/stellar" "$work/other"
-    fi
+    local previous
+    previous=$("$checkout/scripts/test/previous-release.sh")
+    [ -z "$previous" ] || cp "$previous" "$work/other"
     enable_ufw 2
     sctl cluster init root@server1 --binary "$work/other"
     sctl node add root@server2 --binary "$work/other"

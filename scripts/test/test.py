@@ -1,20 +1,28 @@
 #!/usr/bin/env python3
 """test.py PLAN: builds Stellar and runs tests. The plans are:
 
-  unit         the quick unit tests (`make test-unit`)
-  check        also lint, short simulations and a few end-to-end tests, on debug binaries (`make check`)
-  all          everything but the longest suites, with the integration tests on release binaries (`make test`)
-  long         the suites that `all` leaves out (part of `make soak`)
-  soak [REGEX] the long forms of the fault tests, or of the matching tests, one suite at a time (part of `make soak`)
-  asan         the unit and integration tests, built with AddressSanitizer (`make test-asan`)
-  only REGEX   the tests whose names match; set STELLAR_PROGRAMS=$PWD/bin to run them on release binaries
+  quick         lint, unit tests, short simulations and the main end-to-end tests, on the debug build (`make test`)
+  full          every test, on the release build (`make test FULL=1`)
+  unit          the unit tests of `quick` (`make test-unit`)
+  only REGEX    the tests whose names, TARGET.SUITE/FUNCTION, match. It builds only their targets. Set FULL=1 to use
+                the release build, and REPEAT=N to run each suite N times.
+  soak [REGEX]  the soak jobs, or the matching ones, that have no result for this build yet (`make soak`)
+  asan          the unit and integration tests, built with AddressSanitizer (`make test-asan`)
+
+A suite's tags decide which plans run it (Tools/StellarTestKit/Tiers.swift).
 
 With `unit` and `only`, a test is skipped if it needs root or a program that is missing. With the other plans it fails.
 
-`all` repeats the compatibility tests with the newest Caddy, containerd and CNI plugins. If those cannot be
-downloaded, it skips that part, or fails with STELLAR_REQUIRE_NEWEST=1. The same goes for the S3 server.
+`quick`, `unit` and `full` run a failed suite once more, alone. If it then passes, it is listed as FLAKY, which only
+`full` counts as a failure. The output of failed suites and their daemons' logs are saved in .build/test-logs.
+
+`full` needs the newest Caddy, containerd and CNI plugins, and an S3 server. If those cannot be downloaded, it skips
+their tests, or fails with STELLAR_REQUIRE_NEWEST=1.
 """
 
+import functools
+import hashlib
+import json
 import os
 import re
 import subprocess
@@ -22,200 +30,263 @@ import sys
 import tempfile
 from pathlib import Path
 
-from test_runner import EVENTS, Job, Runner, say
+from test_runner import EVENTS, Job, Runner
 
-INTEGRATION = r"^IntegrationTests\."
-SIMULATIONS = r"^SimulationTests\."
-# These start other programs, flood sockets or wait for real timeouts.
-SLOW_UNIT = r"^GossipPeerTests\.|^Stellar\w+\.(Interop\w*|Hostile\w*|LogFile|StoppedProcess|StoreExchangeDriver|SubnetClaimsProperty)Tests/|\.CompletionTests/"
-SHORT_SIMULATIONS = SIMULATIONS + r"(Membership|Partition|DeployOrder|ScheduledJob|Traffic|Moving|VolumeSafety)Tests/"
-# The end-to-end tests of `make check`: a short suite for each main feature.
-SMOKE = INTEGRATION + (
-    r"(Compatibility|ComposeExtension|ContainerOptions|ContainerSecurity|DeployOutcome|DeployRole|ExampleApp|ImageBuild"
-    r"|JobCommand|Rollout|Secrets|Shutdown|Store)Tests/"
-)
-# The suites outside IntegrationTests that run a shipped binary.
-BINARIES = r"^SctlTests\.(Process|Context)Tests/|\.(IPAMPluginTLS|ContainerNetwork|Script|DaemonSeed)Tests/"
-# These run the programs that scripts/build/examples.sh builds.
-EXAMPLES = r"ExampleProgramTests/"
-NEWEST = INTEGRATION + r"(NewestPrograms|Compatibility|Docker\w+)Tests/|\.(ProxyConfiguration|ComposeOracle)Tests/"
-# The suites of the plan `long`. With them, `make test` would take over 90 minutes on two slow cores.
-LONG_SUITES = (
-    INTEGRATION + r"(\w*Fault|HealingOnNodes|Recipe|Shop|Tutorial|ProxyProtocol|ManyCommands|Outage|Crash|StreamInterruption|WordPress"
-    r"|CertificateOrder|Database|Lab|Monitoring|RoundTrip)Tests/|"
-    + SIMULATIONS + r"(DaemonSeed|DeployRule|\w*Scenario)Tests/"
-)
-# Only `long` repeats these with the newest programs.
-LONG_SUITES_NEWEST = INTEGRATION + r"(Proxy\w*|CertificateOrder|BuiltCode)Tests/"
-# The tests of the plan `soak`. STELLAR_SOAK gives the minutes for each randomized test (Soak.swift).
-SOAK_TESTS = (
-    INTEGRATION + r"((Store|Stranger|Join|Overlay|DatabaseMove|App\w*)Fault|StreamInterruption|Rollout|DeployOutcome|DeployedFiles"
-    r"|Shop|WordPress|Health|HealingOnNodes|ProxyProtocol|Outage|ManyCommands|Crash|HostileRequest|RawClient)Tests/|"
-    + INTEGRATION + r"ClusterTests/partitionHeals|"
-    + SIMULATIONS + r"((Lease|Rollout|Healing)Fault|DeployRule)Tests/|^StellarSystemTests\.LogFileTests/"
-)
-# These suites start first, so that all workers finish at about the same time.
-START_FIRST = r"Fault|Proxy|Database|Shop|Tutorial|Guide|Port|Ending|Certificate|Attack|Healing|Dashboard|Monitoring|GossipPeer|Interop|Pull|Seed|Secured|Volume|Isolation|Deploy"
-
-# Most tests spend their time waiting, so there are more workers than cores.
-UNIT_WORKERS = 4
-INTEGRATION_WORKERS = 7
-# The long forms take hours, and have their own time limits.
-SOAK_TIMEOUT_MINUTES = 48 * 60
-# `nice` would have no effect, because Dispatch resets the priority of its threads.
-LOW_PRIORITY = ["chrt", "--idle", "0"]
+INTEGRATION = "IntegrationTests"
+SIMULATIONS = "SimulationTests"
+# CI stops a run after 90 minutes, so end it in time to report.
+FULL_MINUTES = 88
+# The number of jobs for a test with the tag `soakInParts`.
+SOAK_PARTS = 6
+# The default and the maximum for each randomized test, which leaves half of its job's 20 minutes for the rest.
+SOAK_MINUTES = 10
+SOAK_JOURNEYS = [
+    *(f"scripts/test/test-servers.sh {journey}" for journey in ("installer", "lifecycle")),
+    *(f"scripts/test/test-nat.sh {journey}" for journey in ("replace", "hidden", "relay")),
+    *(f"scripts/test/test-apps.sh bin {app}" for app in "etcd rabbitmq mongo redis patroni prometheus wordpress media".split()),
+    "scripts/test/test-restore.sh",
+    "env DEPLOYS=40 scripts/test/test-small-server.sh",
+    "scripts/test/test-package.sh",
+]
 
 
 def script(command, *arguments, minutes=20):
     return Job(command, command.split() + list(arguments), minutes)
 
 
-RELEASE = script("scripts/build/release.sh", "stellar", "sctl", "stellar-simulator", minutes=45)
+def lint():
+    return [script(f"scripts/lint/{name}") for name in ("format.sh --lint", "tidy.sh", "check-shell.sh")]
 
 
-def low_priority(jobs):
-    return [Job(job.name, LOW_PRIORITY + job.command, minutes=45) for job in jobs]
+def all_targets(without=()):
+    return sorted(path.name for path in Path("Tests").glob("*Tests") if path.name not in without)
+
+
+def declares(target, pattern):
+    """Whether a target may have a test that matches. This reads its sources, because nothing is built yet."""
+    for file in Path("Tests", target).rglob("*.swift"):
+        text = file.read_text("utf-8")
+        functions = re.findall(r"@Test\b.*?\bfunc (\w+)", text, re.DOTALL)
+        suites = re.findall(r"\b(?:struct|class|enum|actor|extension) (\w+)", text)
+        if any(re.search(pattern, f"{target}.{suite}/{function}") for suite in suites for function in functions):
+            return True
+    return False
+
+
+def is_quick(name, tags):
+    return not tags & {"full", "needsNewest"}
 
 
 class Build:
-    """Builds the tests, and makes a job for each of their suites."""
+    """Builds test targets and the programs that they run, and makes jobs of their tests."""
 
-    def __init__(self, runner, directory=".build", flags=(), downloads=()):
-        build = script("scripts/build/debug.sh", "--build-tests", "--scratch-path", directory, *flags, minutes=45)
-        runner.stage("build", [build, *downloads], workers=2)
+    def __init__(self, runner, targets, is_release=False, directory=".build", flags=(), beside=()):
+        if is_release:
+            build = script("scripts/build/release.sh --build-tests", minutes=FULL_MINUTES)
+            self.products = ".build-release/release"
+            os.environ["STELLAR_PROGRAMS"] = str(Path("bin").resolve())
+        else:
+            build = script("scripts/build/debug.sh --build-tests", "--scratch-path", directory, *flags, minutes=FULL_MINUTES)
+            self.products = f"{directory}/debug"
+        build.is_prerequisite = True
+        build.environment["STELLAR_TARGETS"] = " ".join(targets)
+        runner.stage("build", [build, *beside], workers=2)
+        os.environ.update(STELLAR_BUILD=self.products, STELLAR_CHECK_INVARIANTS="1")
         # Run the test binary directly, because concurrent `swift test` commands overwrite each other's build description.
-        self.command = [f"{directory}/debug/stellarPackageTests.xctest", "--testing-library", "swift-testing", "--no-parallel"]
-        self.tests = subprocess.check_output(self.command + ["--list-tests"], text=True).splitlines()
+        self.command = [f"{self.products}/stellarPackageTests.xctest", "--testing-library", "swift-testing", "--no-parallel"]
+        self.command += ["--event-stream-version", "0", "--event-stream-output-path"]
+        self.tags = self.list_tests()
 
-    def suites(self, pattern="", skip=(), label="", **environment):
-        names = {
-            test.split("/")[0]
-            for test in self.tests
-            if re.search(pattern, test) and not any(re.search(other, test) for other in skip)
-        }
-        if not names:
-            sys.exit(f"test: no test matches {pattern}")
-        jobs = []
-        for name in sorted(names, key=lambda name: (not re.search(START_FIRST, name), name)):
-            command = ["env", "NO_COLOR=1"] + [f"{key}={value}" for key, value in environment.items()]
-            if re.search(SIMULATIONS, name):
-                # This fixes the iteration order of sets, so that a seed reproduces a run.
-                command += ["SWIFT_DETERMINISTIC_HASHING=1"]
-            if re.search(INTEGRATION, name) and os.getuid() == 0:
-                # The leak checks cover the whole network namespace.
-                command += ["unshare", "--net", "sh", "-c", 'ip link set lo up && exec "$@"', "-"]
-            command += self.command + ["--event-stream-version", "0", "--event-stream-output-path", EVENTS]
-            jobs.append(Job(name + label, command + ["--filter", f"^(?={re.escape(name)}/).*(?:{pattern})"]))
-        return jobs
+    def list_tests(self):
+        """Maps the name of each test to its tags and those of its suites."""
+        with tempfile.NamedTemporaryFile() as events:
+            subprocess.check_output(self.command + [events.name, "--list-tests"])
+            records = [json.loads(line)["payload"] for line in events]
+        declared = {record["id"]: {tag.lstrip(".") for tag in record.get("_tags", [])} for record in records}
+        tests = {}
+        for parts in (record["id"].split("/") for record in records if record["kind"] == "function"):
+            levels = [declared.get("/".join(parts[: depth + 1]), ()) for depth in range(len(parts))]
+            tests["/".join(parts).split("(")[0]] = set().union(*levels)
+        return dict(sorted(tests.items()))
 
-    def quick_unit_tests(self):
-        return self.suites(skip=[INTEGRATION, SIMULATIONS, SLOW_UNIT, EXAMPLES])
+    def job(self, name, tests, **environment):
+        command = self.command + [EVENTS, "--filter", "^(?:" + "|".join(map(re.escape, tests)) + r")\("]
+        if name.startswith(SIMULATIONS):
+            # This fixes the iteration order of sets, so that a seed reproduces a run.
+            environment["SWIFT_DETERMINISTIC_HASHING"] = "1"
+        if can_isolate():
+            command = ["scripts/test/isolate.sh"] + command
+        return Job(name, command, environment={"NO_COLOR": "1", **environment})
+
+    def suites(self, is_wanted, label="", **environment):
+        """One job for each suite, with those of its tests for which `is_wanted(name, tags)` is true."""
+        suites = {}
+        # The longest kinds start first, so that short suites fill the end of the run.
+        def order(name):
+            return not name.startswith(INTEGRATION), not name.startswith(SIMULATIONS), -len(self.tags[name])
+
+        for name in sorted(self.tags, key=order):
+            if is_wanted(name, self.tags[name]):
+                suites.setdefault(name.split("/")[0], []).append(name)
+        return [self.job(suite + label, tests, **environment) for suite, tests in suites.items()]
+
+    def checks(self):
+        binaries = [f"{self.products}/{name}" for name in ("stellar", "sctl", "stellar-log")]
+        return [
+            script("Fuzz/typecheck.sh"),
+            script("scripts/generate/reference.py --check"),
+            script("scripts/lint/check-foundation.sh", *binaries),
+        ]
 
 
-def require_everything():
+class Downloads:
+    """The programs that some tests need, but that cannot be installed from Debian 12."""
+
+    def __init__(self):
+        # This directory is outside the checkout, which the proxy's unprivileged user may be unable to read.
+        self.directory = tempfile.TemporaryDirectory()
+        self.newest = script("scripts/test/newest-programs.sh", self.directory.name)
+        s3 = script("scripts/test/fetch-s3.sh")
+        self.newest.is_optional = s3.is_optional = os.environ.get("STELLAR_REQUIRE_NEWEST") != "1"
+        os.environ["STELLAR_WORDPRESS"] = f"{self.directory.name}/apps"
+        apps = script("scripts/test/app-packages.sh", os.environ["STELLAR_WORDPRESS"])
+        self.jobs = [self.newest, s3, apps, script("scripts/test/fetch-axe.sh"), script("scripts/lab/servers.sh image")]
+
+    def suites(self, build, wanted_tags):
+        """The suites with one of these tags, run with the newest programs."""
+        if self.newest.skipped or self.newest.failed:
+            return []
+        return with_newest(build, self.directory.name, lambda name, tags: tags & wanted_tags)
+
+
+def with_newest(build, directory, is_wanted):
+    path = f"{directory}/usr/bin:{os.environ['PATH']}"
+    return build.suites(is_wanted, " with the newest programs", STELLAR_NEWEST=directory, PATH=path)
+
+
+@functools.cache
+def can_isolate():
+    return subprocess.run(["scripts/test/isolate.sh", "true"], capture_output=True).returncode == 0
+
+
+def install(*package_sets):
+    """Installs Debian packages, after which a test fails if the machine lacks something that it needs."""
     if os.getuid() != 0:
         sys.exit('test: needs root for network namespaces and containers; run make with: sudo env "PATH=$PATH" make')
+    if subprocess.call(["scripts/build/packages.sh", "build", *package_sets]) != 0:
+        sys.exit(1)
+    if not can_isolate():
+        sys.exit("test: cannot create namespaces; use a machine or a privileged container. For the reason, run: scripts/test/isolate.sh true")
     os.environ.setdefault("STELLAR_REQUIRE", "all")
 
 
-def lint(runner):
-    runner.stage("lint", [script("scripts/lint/format.sh --lint"), script("scripts/lint/tidy.sh")], workers=2)
-
-
-def build_checks():
-    binaries = [f".build/debug/{name}" for name in ("stellar", "sctl", "stellar-log")]
-    return [script("scripts/lint/check-foundation.sh", *binaries), script("scripts/generate/reference.py --check"), script("Fuzz/typecheck.sh")]
+def quick(runner):
+    install("test")
+    build = Build(runner, all_targets(), beside=lint())
+    runner.stage_with_reruns("tests", build.suites(is_quick) + build.checks())
 
 
 def unit(runner):
-    runner.stage("unit tests", Build(runner).quick_unit_tests(), UNIT_WORKERS)
+    runner.stage_with_reruns("tests", Build(runner, all_targets(without=[INTEGRATION, SIMULATIONS])).suites(is_quick))
+
+
+def full(runner):
+    runner.deadline = runner.start + FULL_MINUTES * 60
+    runner.allows_flaky = False
+    install("full")
+    downloads = Downloads()
+    build = Build(runner, all_targets(), is_release=True, beside=lint() + downloads.jobs + [script("scripts/test/test-embedding.sh")])
+    jobs = [script("scripts/test/test-servers.sh readme"), script("scripts/test/test-demo.sh"), script("scripts/test/test-checks.sh")]
+    jobs += downloads.suites(build, {"needsNewest", "alsoNewest"})
+    jobs += build.suites(lambda name, tags: "needsNewest" not in tags)
+    jobs += [script("scripts/lint/check-tail-calls.sh", f"{build.products}/stellar", f"{build.products}/sctl")]
+    runner.stage_with_reruns("tests", jobs + [script("scripts/generate/docs.sh")] + build.checks())
+    cited = set(re.findall(r"`(\w+Tests)\b", Path("Docs/Concepts/Guarantees.md").read_text("utf-8")))
+    for job in jobs:
+        if job.name.split(".")[-1] in cited:
+            job.failed += [f"{test} was skipped, but Guarantees.md cites its suite" for test in job.skipped]
 
 
 def only(runner, pattern):
-    jobs = Build(runner).suites(pattern)
-    if os.getuid() == 0 and any(re.search(EXAMPLES, job.name + "/") for job in jobs):
-        runner.stage("examples", [script("scripts/build/examples.sh")])
-    runner.stage("tests", jobs, UNIT_WORKERS)
-
-
-def check(runner):
-    require_everything()
-    lint(runner)
-    build = Build(runner)
-    runner.stage("unit tests", build_checks() + build.quick_unit_tests(), UNIT_WORKERS)
-    runner.stage("end-to-end tests and short simulations", build.suites(f"{SMOKE}|{SHORT_SIMULATIONS}"), UNIT_WORKERS)
+    targets = [target for target in all_targets() if declares(target, pattern)]
+    no_match = f"test: no test matches {pattern}; names have the form StellarCoreTests.IPv4Tests/FUNCTION"
+    if not targets:
+        sys.exit(no_match)
+    repeats = number("REPEAT", default=1, maximum=1000)
+    build = Build(runner, targets, is_release=os.environ.get("FULL") == "1")
+    names = {name for name in build.tags if re.search(pattern, name)}
+    if not names:
+        sys.exit(no_match)
+    newest = {name for name in names if "needsNewest" in build.tags[name]}
+    with tempfile.TemporaryDirectory() as directory:
+        if newest:
+            runner.stage("downloads", [script("scripts/test/newest-programs.sh", directory)])
+        jobs = build.suites(lambda name, tags: name in names - newest) + with_newest(build, directory, lambda name, tags: name in newest)
+        runner.stage("tests", [job.again() for _ in range(repeats) for job in jobs])
 
 
 def asan(runner):
-    require_everything()
+    install("full")
     options = Path(".build-asan/options.o").resolve()
     options.parent.mkdir(exist_ok=True)
     subprocess.check_call(["clang", "-c", "-fPIC", "-o", options, "scripts/test/asan-options.c"])
-    build = Build(runner, ".build-asan", ["--sanitize=address", "-Xlinker", options], downloads=[script("scripts/test/fetch-axe.sh")])
-    runner.stage("tests with AddressSanitizer", build.suites(skip=[SIMULATIONS, EXAMPLES]), INTEGRATION_WORKERS)
+    flags = ["--sanitize=address", "-Xlinker", options]
+    build = Build(runner, all_targets(without=[SIMULATIONS]), directory=".build-asan", flags=flags, beside=[script("scripts/test/fetch-axe.sh")])
+    runner.stage("tests with AddressSanitizer", build.suites(lambda name, tags: True))
 
 
-def everything(runner):
-    require_everything()
-    lint(runner)
-    # This directory is outside the checkout, which the proxy's unprivileged user may be unable to read.
-    with tempfile.TemporaryDirectory() as newest:
-        download = script("scripts/test/newest-programs.sh", newest)
-        s3 = script("scripts/test/fetch-s3.sh")
-        if os.environ.get("STELLAR_REQUIRE_NEWEST") != "1":
-            s3.command = ["sh", "-c", '"$0" || rm -rf .build/s3'] + s3.command
-            download.command = ["sh", "-c", '"$0" "$1" || rm -rf "$1/usr"'] + download.command
-        build = Build(runner, downloads=[download, s3, script("scripts/test/fetch-axe.sh"), script("scripts/lab/servers.sh image")])
-        if not Path(".build/s3").exists():
-            say("skip  the tests with an S3 server, which is not available; scripts/test/fetch-s3.sh shows why")
-        runner.stage("unit tests", build.suites(skip=[INTEGRATION, SIMULATIONS, EXAMPLES]) + build_checks(), UNIT_WORKERS)
-
-        # The release build often uses only one core. Fill the other with checks that do not depend on timing.
-        others = build.suites(SIMULATIONS, skip=[BINARIES, LONG_SUITES])
-        others += [script("scripts/test/test-checks.sh"), script("scripts/test/test-embedding.sh"), script("scripts/generate/docs.sh")]
-        runner.stage("release build and simulations", [RELEASE] + low_priority(others), workers=2)
-
-        os.environ["STELLAR_PROGRAMS"] = str(Path("bin").resolve())
-        jobs = [script("scripts/test/test-servers.sh readme")]
-        if Path(newest, "usr").exists():
-            path = f"{newest}/usr/bin:{os.environ['PATH']}"
-            jobs += build.suites(NEWEST, label=" with the newest programs", STELLAR_NEWEST=newest, PATH=path)
-        else:
-            say("skip  the tests with the newest programs, which are not available; scripts/test/newest-programs.sh shows why")
-        jobs += [script("scripts/test/test-demo.sh")]
-        jobs += build.suites(f"{INTEGRATION}|{BINARIES}|{EXAMPLES}", skip=[LONG_SUITES])
-        jobs += [script("scripts/lint/check-tail-calls.sh", ".build-release/release/stellar", ".build-release/release/sctl")]
-        runner.stage("integration tests on release binaries", jobs, INTEGRATION_WORKERS)
+def soak(runner, pattern=""):
+    minutes = str(number("SOAK", default=SOAK_MINUTES, maximum=SOAK_MINUTES))
+    install("full")
+    downloads = Downloads()
+    previous = script("scripts/test/previous-release.sh", minutes=FULL_MINUTES)
+    build = Build(runner, all_targets(), is_release=True, beside=downloads.jobs + [previous])
+    # Do not record a failed download as the result of the jobs that need it.
+    if any(job.failed for job in runner.jobs):
+        return
+    jobs = [script(journey) for journey in SOAK_JOURNEYS] + downloads.suites(build, {"soakNewest"})
+    for name, tags in build.tags.items():
+        if "soakInParts" in tags:
+            parts = [f"{part + 1}/{SOAK_PARTS}" for part in range(SOAK_PARTS)]
+            jobs += [build.job(f"{name} {part}", [name], STELLAR_SOAK=minutes, STELLAR_SOAK_PART=part) for part in parts]
+        elif "soak" in tags:
+            jobs += [build.job(name, [name], STELLAR_SOAK=minutes)]
+    selected = [job for job in jobs if re.search(pattern, job.name)]
+    if not selected:
+        sys.exit("\n  ".join([f"test: no soak job matches {pattern}; the jobs are:", *(job.name for job in jobs)]))
+    runner.resume("soak", selected, Path(".build/soak", f"{fingerprint(build)}-{minutes}min"))
 
 
-def long(runner):
-    require_everything()
-    runner.stage("release build", [RELEASE])
-    with tempfile.TemporaryDirectory() as newest:
-        build = Build(runner, downloads=[script("scripts/test/newest-programs.sh", newest), script("scripts/test/fetch-s3.sh")])
-        os.environ["STELLAR_PROGRAMS"] = str(Path("bin").resolve())
-        path = f"{newest}/usr/bin:{os.environ['PATH']}"
-        jobs = build.suites(LONG_SUITES_NEWEST, label=" with the newest programs", STELLAR_NEWEST=newest, PATH=path)
-        jobs += [script("scripts/test/test-package.sh")]
-        runner.stage("long tests on release binaries", jobs + build.suites(LONG_SUITES), INTEGRATION_WORKERS)
+def fingerprint(build):
+    """Identifies a build by its binaries, and by the scripts and files that its tests use."""
+    listing = ["git", "ls-files", "-z", "--cached", "--others", "--exclude-standard", "scripts", "Examples", "Packaging", "Tests"]
+    files = ["bin/stellar", "bin/sctl", build.command[0], *subprocess.check_output(listing, text=True).split("\0")]
+    digest = hashlib.sha256()
+    for file in sorted(filter(os.path.isfile, files)):
+        digest.update(Path(file).read_bytes())
+    return digest.hexdigest()[:12]
 
 
-def soak(runner, pattern=SOAK_TESTS):
-    require_everything()
-    jobs = Build(runner).suites(pattern, STELLAR_SOAK=os.environ.get("STELLAR_SOAK", 10))
-    for job in jobs:
-        job.minutes = SOAK_TIMEOUT_MINUTES
-    runner.stage("long forms", jobs)
+def number(variable, default, maximum):
+    text = os.environ.get(variable) or str(default)
+    if not text.isdecimal() or not 1 <= int(text) <= maximum:
+        sys.exit(f"test: {variable} must be a number from 1 to {maximum}, not '{text}'")
+    return int(text)
 
 
-def main(name="", *arguments):
-    plan = {"unit": unit, "check": check, "all": everything, "long": long, "soak": soak, "asan": asan, "only": only}.get(name)
-    if not plan or len(arguments) not in {only: [1], soak: [0, 1]}.get(plan, [0]):
+def main(name="", *patterns):
+    plan = {plan.__name__: plan for plan in (quick, full, unit, only, soak, asan)}.get(name)
+    if not plan or len(patterns) not in {only: [1], soak: [0, 1]}.get(plan, [0]) or {"-h", "--help"} & set(patterns):
         print(__doc__.strip())
-        sys.exit(0 if name in ("-h", "--help") else 2)
+        sys.exit(0 if {"-h", "--help"} & {name, *patterns} else 2)
+    for pattern in patterns:
+        try:
+            re.compile(pattern)
+        except re.error as error:
+            sys.exit(f"test: {pattern} is not a valid regular expression: {error}")
     os.chdir(Path(__file__).resolve().parents[2])
-    runner = Runner(minutes=SOAK_TIMEOUT_MINUTES if plan is soak else 88)
-    plan(runner, *arguments)
+    runner = Runner(logs=Path(".build/test-logs"))
+    plan(runner, *patterns)
     runner.finish()
 
 

@@ -1,24 +1,31 @@
 """Runs test commands in parallel, and reports their results and times. test.py decides what to run."""
 
 import json
+import math
 import os
 import re
+import shutil
 import signal
 import subprocess
 import sys
 import tempfile
 import time
 from concurrent.futures import ThreadPoolExecutor
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 
 # In a command, this stands for the file that Swift Testing writes its events to.
 EVENTS = "{events}"
 # The exit status of timeout(1) when it has stopped its command.
 TIMED_OUT = 124
+# The fields of a job that `Runner.resume` saves.
+RECORDED = ("passed", "failed", "skipped", "reasons", "seconds", "cpu_seconds", "output")
+CORES = len(os.sched_getaffinity(0))
+# Most suites spend their time waiting, so there are more workers than cores.
+WORKERS = min(5 * CORES, 24)
 
 
-@dataclass
+@dataclass(eq=False)
 class Job:
     """One command. Its tests are its Swift Testing events, or else its output lines that start with `ok` or `FAIL`."""
 
@@ -26,12 +33,26 @@ class Job:
     command: list
     # A generous limit, meant only to catch hangs.
     minutes: float = 20
+    environment: dict = field(default_factory=dict)
+    # If an optional job fails, it counts as skipped.
+    is_optional: bool = False
+    # If a prerequisite fails, no further job starts.
+    is_prerequisite: bool = False
+    output: str = ""
     passed: list = field(default_factory=list)
     failed: list = field(default_factory=list)
     skipped: list = field(default_factory=list)
     reasons: list = field(default_factory=list)
     seconds: float = 0
     cpu_seconds: float = 0
+
+    def again(self):
+        """The same job, without its results."""
+        return Job(self.name, self.command, self.minutes, self.environment)
+
+    @property
+    def file_name(self):
+        return re.sub(r"[^\w.]+", "-", self.name)
 
     def read_events(self, text):
         """Reads version 0 of the event stream (Documentation/ABI/JSON.md in swiftlang/swift-testing)."""
@@ -48,7 +69,7 @@ class Job:
                 skipped.add(test)
             elif payload["kind"] == "issueRecorded" and not payload["issue"]["isKnown"]:
                 failed.add(test)
-                self.reasons += [message["text"][:600] for message in payload["messages"][:1]]
+                self.reasons += [": ".join(message["text"] for message in payload["messages"][:2])[:600]]
         self.passed = sorted(tests & ended - failed)
         self.skipped = sorted(tests & skipped)
         self.failed = sorted(failed) + [f"{test} did not finish" for test in sorted(tests - ended - skipped - failed)]
@@ -70,12 +91,39 @@ def say(text):
     sys.stdout.flush()
 
 
+class Load:
+    """A moving average of the number of runnable threads. The kernel's load average reacts too slowly to schedule by."""
+
+    INTERVAL_SECONDS = 0.05
+    WINDOW_SECONDS = 2
+
+    def __init__(self):
+        self.threads = 0
+
+    def sample(self):
+        time.sleep(self.INTERVAL_SECONDS)
+        # The fourth field is RUNNABLE/TOTAL, and counts this thread too (proc_loadavg(5)).
+        runnable = int(Path("/proc/loadavg").read_text().split()[3].split("/")[0]) - 1
+        self.threads += (runnable - self.threads) * self.INTERVAL_SECONDS / self.WINDOW_SECONDS
+
+    def admit(self):
+        """Whether there is CPU time for another job. If so, the job counts at once, before the samples show it."""
+        has_room = self.threads < 2 * CORES
+        self.threads += has_room
+        return has_room
+
+
 class Runner:
-    def __init__(self, minutes):
-        """After `minutes`, the remaining jobs fail, so that a run that hangs still reports its results."""
+    def __init__(self, logs):
+        """`logs` is the directory for the output of failed jobs."""
+        self.logs = logs
         self.start = time.monotonic()
-        self.deadline = self.start + minutes * 60
+        # After this time the remaining jobs fail, so that a run that hangs still reports its results.
+        self.deadline = math.inf
+        self.allows_flaky = True
         self.jobs = []
+        # The first runs of the jobs that passed only the second time.
+        self.flaky = []
         self.stages = []
         self.running = set()
         self.is_interrupted = False
@@ -87,71 +135,141 @@ class Runner:
         for pid in list(self.running):
             os.kill(pid, signal.SIGTERM)
 
-    def stage(self, name, jobs, workers=1):
-        """Runs the jobs in order, `workers` at a time. If one fails, the run ends after this stage."""
+    def stage(self, name, jobs, workers=WORKERS, run=None):
+        """Starts the jobs in order. Beyond one for each core, a job waits for free CPU time, because daemons have real timers."""
         say(f"\n== {name}")
         start = time.monotonic()
+        load, started = Load(), []
         with ThreadPoolExecutor(workers) as pool:
-            list(pool.map(self.run, jobs))
+
+            def has_room():
+                active = sum(not future.done() for future in started)
+                return active < workers and (active < CORES or load.admit())
+
+            for job in jobs:
+                while not self.is_interrupted and not has_room():
+                    load.sample()
+                if not self.is_interrupted and not self.lacks_prerequisite():
+                    self.jobs.append(job)
+                    started.append(pool.submit(run or self.run, job))
+        for future in started:
+            future.result()
         self.stages.append((name, time.monotonic() - start))
         if self.is_interrupted:
             sys.exit(130)
-        if any(job.failed for job in self.jobs):
+        if self.lacks_prerequisite():
             self.finish()
 
+    def lacks_prerequisite(self):
+        return any(job.is_prerequisite and job.failed for job in self.jobs)
+
+    def stage_with_reruns(self, name, jobs):
+        """Runs the jobs, and then each failed one again, alone."""
+        self.stage(name, jobs)
+        pairs = [(job, job.again()) for job in jobs if job.failed]
+        if pairs:
+            self.stage("failed suites again, one at a time", [second for _, second in pairs], workers=1)
+        for first, second in pairs:
+            self.jobs.remove(second if second.failed else first)
+            if not second.failed:
+                self.flaky.append(first)
+
+    def resume(self, name, jobs, results):
+        """Runs the jobs that have no result in the directory `results`, one at a time, and records their results there.
+
+        A failure stays on record, because a randomized test would probably pass with its next seed.
+        """
+        results.mkdir(parents=True, exist_ok=True)
+
+        def record_of(job):
+            return results / f"{job.file_name}.json"
+
+        def run_and_record(job):
+            self.run(job)
+            if not self.is_interrupted:
+                draft = results / "draft"
+                draft.write_text(json.dumps({key: getattr(job, key) for key in RECORDED}, indent=2))
+                draft.replace(record_of(job))
+
+        pending = [job for job in jobs if not record_of(job).exists()]
+        self.jobs += [replace(job, **json.loads(record_of(job).read_text())) for job in jobs if job not in pending]
+        say(f"\n{len(jobs) - len(pending)} of {len(jobs)} jobs already have a result in {results}. To repeat one, delete its file.")
+        self.stage(name, pending, workers=1, run=run_and_record)
+
     def run(self, job):
-        if self.is_interrupted:
-            return
-        self.jobs.append(job)
-        start = time.monotonic()
-        limit = min(job.minutes * 60, self.deadline - start)
+        limit = min(job.minutes * 60, self.deadline - time.monotonic())
         if limit <= 0:
             job.failed.append("not started, because the run is out of time")
             return
         with tempfile.TemporaryDirectory() as directory:
-            log, events = Path(directory, "log"), Path(directory, "events")
-            # A shell makes its background commands ignore these signals, which some tests send.
-            command = ["env", "--default-signal=INT,QUIT", "timeout", "--kill-after=30", str(limit)]
-            command += [events if word == EVENTS else word for word in job.command]
-            with log.open("wb") as file:
-                process = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=file, stderr=file)
+            self.execute(job, limit, Path(directory))
+            if self.is_interrupted:
+                return
+            verdict, details = "skip" if job.skipped and not job.passed else "ok  ", []
+            if job.failed and job.is_optional:
+                job.failed, job.skipped = [], [f"the tests that need {job.name}"]
+                verdict, details = "skip", [job.output]
+            elif job.failed:
+                saved = self.logs / f"{job.file_name}-{time.strftime('%m%d-%H%M%S')}"
+                shutil.copytree(directory, saved, dirs_exist_ok=True)
+                job.output += f"\n    The full output and logs are in {saved}"
+                verdict, details = "FAIL", [job.output]
+        count = f" ({len(job.passed)})" if job.passed and not job.failed else ""
+        say("\n".join([f"{verdict}  {duration(job.seconds)}  {duration(job.cpu_seconds)} CPU  {job.name}{count}", *details]))
+
+    def execute(self, job, limit, directory):
+        """Runs a job for at most `limit` seconds, with its output and logs in `directory`."""
+        start = time.monotonic()
+        log, events = directory / "output", directory / "events"
+        # A shell makes its background commands ignore these signals, which some tests send.
+        command = ["env", "--default-signal=INT,QUIT", "timeout", "--kill-after=30", str(limit)]
+        command += [events if word == EVENTS else word for word in job.command]
+        # The name is short, because the path of a Unix socket has at most 107 bytes.
+        with log.open("wb") as file, tempfile.TemporaryDirectory(prefix="", ignore_cleanup_errors=True) as scratch:
+            os.chmod(scratch, 0o755)
+            environment = {**os.environ, **job.environment}
+            if EVENTS in job.command:
+                environment["STELLAR_TEST_LOGS"] = str(directory)
+                if "STELLAR_TEST_KEEP" not in environment:
+                    environment["STELLAR_TEST_TMP"] = scratch
+            process = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=file, stderr=file, env=environment)
             self.running.add(process.pid)
+            if self.is_interrupted:
+                os.kill(process.pid, signal.SIGTERM)
             _, status, usage = os.wait4(process.pid, 0)
             self.running.discard(process.pid)
-            process.returncode = os.waitstatus_to_exitcode(status)
-            output = log.read_text("utf-8", "replace").replace("\0", "")
-            if EVENTS in job.command:
-                job.read_events(events.read_text("utf-8", "replace") if events.exists() else "")
-            else:
-                job.read_lines(output)
+        process.returncode = os.waitstatus_to_exitcode(status)
+        output = log.read_text("utf-8", "replace").replace("\0", "")
+        if EVENTS in job.command:
+            job.read_events(events.read_text("utf-8", "replace") if events.exists() else "")
+        else:
+            job.read_lines(output)
+        # Leave out passing tests and the build's progress.
+        job.output = "\n".join(f"    {line}" for line in output.splitlines() if not re.match(r"◇|✔|\[\d+/\d+\] ", line))
         job.seconds = time.monotonic() - start
         job.cpu_seconds = usage.ru_utime + usage.ru_stime
         if process.returncode == TIMED_OUT:
             job.failed.append(f"timed out after {limit:.0f} s")
         elif process.returncode != 0 and not job.failed:
             job.failed.append(f"exited with status {process.returncode}")
-        times = f"{duration(job.seconds)}  {duration(job.cpu_seconds)} CPU"
-        if job.failed:
-            # Leave out passing tests and the build's progress.
-            details = [line for line in output.splitlines() if not re.match(r"◇|✔|\[\d+/\d+\] ", line)]
-            say("\n    ".join([f"FAIL  {times}  {job.name}", *details]))
-        else:
-            verdict = "skip" if job.skipped and not job.passed else "ok  "
-            say(f"{verdict}  {times}  {job.name}" + (f" ({len(job.passed)})" if job.passed else ""))
 
     def finish(self):
         """Prints the summary, and exits with status 1 if anything failed."""
-        say("\n== slowest suites (elapsed, CPU)")
-        for job in sorted((job for job in self.jobs if job.passed), key=lambda job: -job.seconds)[:20]:
-            say(f"{duration(job.seconds)}  {duration(job.cpu_seconds)}  {job.name}")
-        say("\n== stages")
-        for name, seconds in self.stages + [("total", time.monotonic() - self.start)]:
-            say(f"{duration(seconds)}  {name}")
+        slowest = sorted((job for job in self.jobs if job.passed), key=lambda job: -job.seconds)[:20]
+        stages = self.stages + [("total", time.monotonic() - self.start)]
         passed = [test for job in self.jobs for test in job.passed]
-        skipped = sorted({test for job in self.jobs for test in job.skipped} - set(passed))
         failed = [f"{job.name}: {test}" for job in self.jobs for test in job.failed]
-        reasons = [f"{job.name}: {reason}" for job in self.jobs for reason in job.reasons[:2]]
-        for title, lines in (("skipped", skipped), ("errors", reasons), ("failed", failed)):
+        if not self.allows_flaky:
+            failed += [f"{job.name}: FLAKY: {test}" for job in self.flaky for test in job.failed]
+        sections = {
+            "slowest suites (elapsed, CPU)": [f"{duration(job.seconds)}  {duration(job.cpu_seconds)}  {job.name}" for job in slowest],
+            "stages": [f"{duration(seconds)}  {name}" for name, seconds in stages],
+            "skipped": sorted({test for job in self.jobs for test in job.skipped} - set(passed)),
+            "failed first, then passed alone": [f"FLAKY  {job.name}: {', '.join(job.failed)}\n{job.output}" for job in self.flaky],
+            "errors": [f"{job.name}: {reason}" for job in self.jobs for reason in job.reasons[:2]],
+            "failed": failed,
+        }
+        for title, lines in sections.items():
             if lines:
                 say("\n".join([f"\n== {title}", *lines]))
         say(f"\n{len(passed)} passed, {len(failed)} failed")

@@ -1,5 +1,6 @@
 import Logging
 package import StellarCore
+import StellarInvariants
 import StellarState
 import StellarSystem
 
@@ -45,7 +46,7 @@ extension Reconciler {
         for effect in effects {
             switch effect {
             case .perform(let step, let tokens):
-                assert(pendingStep == nil, "\(id): two steps at once")
+                invariant(pendingStep == nil, "\(id): two steps at once")
                 pendingStep = PendingStep(step: step, tokens: tokens)
             case .endPull: pulls.end(id)
             case .publish(let slot, let address, let since):

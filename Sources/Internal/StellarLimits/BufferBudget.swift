@@ -1,3 +1,5 @@
+import StellarInvariants
+
 /// Tracks buffered bytes per holder (connection) and picks one to drop if the total exceeds the limit.
 ///
 /// The largest holder is dropped. Rejecting new allocations instead would let one greedy client lock out the others.
@@ -31,6 +33,6 @@ package struct BufferBudget<Holder: Hashable & Comparable & Sendable>: Sendable 
     package mutating func remove(_ holder: Holder) {
         total -= held.removeValue(forKey: holder) ?? 0
         // A drifting total would shed honest connections, or none.
-        assert(total == held.values.reduce(0, +), "the total is the sum of the holders")
+        invariant(total == held.values.reduce(0, +), "the total is the sum of the holders")
     }
 }

@@ -1,3 +1,5 @@
+import StellarInvariants
+
 /// A queue of messages to gossip. Each is sent a limited number of times, least-sent first (SWIM section 4.1).
 ///
 /// A message replaces any older one with the same subject. If the queue exceeds its size limit, it drops the most-sent
@@ -142,27 +144,30 @@ struct BroadcastQueue: Sendable {
     /// - Returns: Always `true`, so that the call can be wrapped in `assert` and omitted from release builds.
     func checkInvariants() -> Bool {
         // Untrusted messages must not exhaust memory.
-        assert(byteCount <= limit, "\(byteCount) bytes are queued, over the limit of \(limit)")
+        invariant(byteCount <= limit, "\(byteCount) bytes are queued, over the limit of \(limit)")
         // An item without a subject would be sent, and never be replaced by a newer one.
-        assert(items.count == itemOfSubject.count + freeItems.count, "an item is lost")
+        invariant(items.count == itemOfSubject.count + freeItems.count, "an item is lost")
         return true
     }
 
     /// Asserts that the tiers hold each item once and in order.
     func checkTiers() -> Bool {
         // An item that is in no tier is never sent, and a leave message never finished.
-        assert(tiers.reduce(0) { $0 + $1.count } == itemOfSubject.count, "an item is in no tier, or in two")
+        invariant(tiers.reduce(0) { $0 + $1.count } == itemOfSubject.count, "an item is in no tier, or in two")
         var bytes = 0
         for (transmits, tier) in tiers.enumerated() {
             for (index, place) in tier.enumerated() {
                 // Binary search requires sorted tiers.
-                assert(index == 0 || tier[index - 1].rank < place.rank, "tier \(transmits) is out of order")
+                invariant(index == 0 || tier[index - 1].rank < place.rank, "tier \(transmits) is out of order")
                 let item = items[Int(place.item)]
-                assert(item?.rank == place.rank && item?.transmits == transmits, "tier \(transmits) has a stale item")
+                invariant(
+                    item?.rank == place.rank && item?.transmits == transmits,
+                    "tier \(transmits) has a stale item"
+                )
                 bytes += place.length
             }
         }
-        assert(bytes == byteCount, "\(bytes) bytes are queued, \(byteCount) are counted")
+        invariant(bytes == byteCount, "\(bytes) bytes are queued, \(byteCount) are counted")
         return true
     }
 

@@ -1,4 +1,5 @@
 import StellarCore
+import StellarInvariants
 
 /// Handles alive, suspect and dead messages (SWIM section 4.2; memberlist, `state.go`). Their order of precedence is:
 ///
@@ -229,7 +230,7 @@ extension MembershipMachine {
             if index < probeIndex { probeIndex -= 1 }
         }
         remove(slot)
-        assert(checkInvariants())
+        invariant(checkInvariants())
         return true
     }
 
@@ -291,7 +292,7 @@ extension MembershipMachine {
         me.incarnation = Incarnation.after(me.incarnation)
         self[ownSlot] = me
         announce(me)
-        assert(checkInvariants())
+        invariant(checkInvariants())
         return true
     }
 
@@ -304,7 +305,7 @@ extension MembershipMachine {
         isLeaving = true
         receive(Dead(node: name, incarnation: own.incarnation, from: name), now: now)
         if presentCount == 0 { effects.append(.event(.leaveSent)) }
-        assert(checkInvariants())
+        invariant(checkInvariants())
     }
 }
 

@@ -1,3 +1,5 @@
+import StellarInvariants
+
 /// Disseminates membership updates, called news in this module (SWIM section 4.1).
 ///
 /// Updates are piggybacked on pings and acknowledgements, and also sent to a few random nodes in every gossip interval.
@@ -65,7 +67,7 @@ extension MembershipMachine {
             - Compound.overheadPerPart
         guard bytes.count <= most else { return false }
         userQueue.insert(bytes, about: subject)
-        assert(checkInvariants())
+        invariant(checkInvariants())
         return true
     }
 }

@@ -1,4 +1,5 @@
 import StellarCore
+import StellarInvariants
 
 /// Fast failure detection, an extension to SWIM.
 ///
@@ -106,7 +107,7 @@ extension MembershipMachine {
         if probe?.sequence == sequence { probe?.evidence.connection = connection }
         if inquiry?.sequence == sequence { inquiry?.evidence.connection = connection }
         concludeIfRefused(now: now)
-        assert(checkInvariants())
+        invariant(checkInvariants())
     }
 
     /// Ends the probe early if the connection was refused and the helpers confirm the failure.
@@ -142,7 +143,7 @@ extension MembershipMachine {
         else { return }
         doubted.append(name)
         if probe == nil { nextProbe = min(nextProbe, now) }
-        assert(checkInvariants())
+        invariant(checkInvariants())
     }
 
     /// The maximum number of nodes queued for an early probe. Many can fail at once, for example in a power outage.

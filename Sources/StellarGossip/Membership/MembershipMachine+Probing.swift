@@ -1,4 +1,5 @@
 import StellarCore
+import StellarInvariants
 
 /// Failure detection by round-robin probing (SWIM section 3.1).
 extension MembershipMachine {
@@ -109,7 +110,7 @@ extension MembershipMachine {
                 removeExpiredMembers(now: now)
                 order.shuffle(using: &random)
                 probeIndex = 0
-                assert(checkTables())
+                invariant(checkTables())
             }
             let slot = order[probeIndex]
             probeIndex += 1
@@ -220,7 +221,7 @@ extension MembershipMachine {
         if probe?.sequence == sequence { probe?.hasStreamAck = true }
         if inquiry?.sequence == sequence { inquiry = nil }
         if let name = candidateNames[sequence] { candidates[name]?.hasStreamAck = true }
-        assert(checkInvariants())
+        invariant(checkInvariants())
     }
 
     // MARK: Incoming pings and acknowledgements

@@ -1,3 +1,5 @@
+import StellarInvariants
+
 /// Push/pull: a full state exchange with one other node, used to join a cluster and to repair missed updates.
 extension MembershipMachine {
     mutating func startPushPull(using random: inout some RandomNumberGenerator) {
@@ -72,7 +74,7 @@ extension MembershipMachine {
         now: GossipTime,
         using random: inout some RandomNumberGenerator
     ) throws(MergeError) {
-        defer { assert(checkInvariants() && checkTables()) }
+        defer { invariant(checkInvariants() && checkTables()) }
         noticeSleep(now: now, using: &random)
         try checkVersions(remote.nodes)
         for node in remote.nodes {

@@ -1,3 +1,5 @@
+import StellarInvariants
+
 /// A state machine that tracks cluster membership and detects failures, compatible with memberlist's protocol.
 ///
 /// It implements SWIM (Das, Gupta, Motivala: "SWIM: scalable weakly-consistent infection-style process group membership
@@ -198,7 +200,7 @@ package struct MembershipMachine: Sendable {
 
     /// Runs the timers that are due.
     package mutating func advance(now: GossipTime, using random: inout some RandomNumberGenerator) {
-        defer { assert(checkInvariants()) }
+        defer { invariant(checkInvariants()) }
         noticeSleep(now: now, using: &random)
         endSuspicions(now: now)
         endContests(now: now)
@@ -227,7 +229,7 @@ package struct MembershipMachine: Sendable {
         now: GossipTime,
         using random: inout some RandomNumberGenerator
     ) {
-        defer { assert(checkInvariants()) }
+        defer { invariant(checkInvariants()) }
         noticeSleep(now: now, using: &random)
         switch message {
         case .ping(let ping):
@@ -250,7 +252,7 @@ package struct MembershipMachine: Sendable {
     subscript(slot: Int) -> Member {
         get {
             guard let member = slots[slot] else {
-                assertionFailure("slot \(slot) is free")
+                invariantFailure("slot \(slot) is free")
                 return slots[ownSlot] ?? Member.nobody
             }
             return member

@@ -1,3 +1,5 @@
+import StellarInvariants
+
 /// The timer within which a suspected node must refute. Each independent confirmation shortens it (Lifeguard section
 /// IV.B).
 struct Suspicion: Sendable, Hashable {
@@ -54,7 +56,7 @@ struct Suspicion: Sendable, Hashable {
         guard confirmations < expected, !accusers.contains(node) else { return false }
         accusers.append(node)
         // More confirmations than expected would shorten the time below the minimum, in which the node can refute.
-        assert(confirmations <= expected && deadline >= start + minimum, "the suspicion ends too early")
+        invariant(confirmations <= expected && deadline >= start + minimum, "the suspicion ends too early")
         return true
     }
 }

@@ -1,3 +1,5 @@
+import StellarInvariants
+
 /// A state machine that schedules reconnection attempts to configured peers and former members.
 ///
 /// memberlist forgets a dead node after 30 seconds, so a longer network partition never heals by itself. This machine
@@ -80,7 +82,7 @@ package struct Rejoin: Sendable {
         self.declared = declared.map { .declared($0) }
         pause = now
         for address in declared { add(.declared(address), address, next: now) }
-        assert(checkInvariants())
+        invariant(checkInvariants())
     }
 
     private mutating func add(_ key: Target.Key, _ address: PeerAddress, next: GossipTime?) {
@@ -132,7 +134,7 @@ package struct Rejoin: Sendable {
         running += due.count
         pause = now + configuration.spacing * due.count
         findDeadline()
-        assert(checkInvariants())
+        invariant(checkInvariants())
         return due
     }
 
@@ -181,7 +183,7 @@ package struct Rejoin: Sendable {
         targets[attempt.target] = target
         // The finished attempt may also allow a waiting one to start.
         findDeadline()
-        assert(checkInvariants())
+        invariant(checkInvariants())
     }
 
     /// The delay before the next attempt: `first × factor ^ (failures - 1)`, up to the longest, less the jitter.
@@ -203,7 +205,7 @@ package struct Rejoin: Sendable {
     /// Records that a node joined, or that its address or metadata changed.
     package mutating func saw(_ member: Member) {
         guard member.name != ownName else { return }
-        defer { assert(checkInvariants()) }
+        defer { invariant(checkInvariants()) }
         let before = known[member.name]
         let node = Known(
             endpoint: member.endpoint,
@@ -263,7 +265,7 @@ package struct Rejoin: Sendable {
             targets[key] = target
         }
         findDeadline()
-        assert(checkInvariants())
+        invariant(checkInvariants())
     }
 
     /// Loads the saved peers and schedules an immediate attempt for each one that had not left.
@@ -282,7 +284,7 @@ package struct Rejoin: Sendable {
             )
             add(.known(peer.name), PeerAddress(peer.endpoint), next: peer.hasLeft ? nil : now)
         }
-        assert(checkInvariants())
+        invariant(checkInvariants())
     }
 
     /// The maximum age of a saved peer in seconds (100 years), in case the clock was never set.
@@ -310,7 +312,7 @@ package struct Rejoin: Sendable {
         guard known.removeValue(forKey: name) != nil else { return false }
         removeTarget(.known(name))
         version += 1
-        assert(checkInvariants())
+        invariant(checkInvariants())
         return true
     }
 
@@ -345,28 +347,31 @@ package struct Rejoin: Sendable {
     /// - Returns: Always `true`, so that the call can be wrapped in `assert` and omitted from release builds.
     private func checkInvariants() -> Bool {
         // Each known node is searched exactly when it is not alive, so it needs exactly one target.
-        assert(order.count == targets.count, "a target has no place in the order")
-        assert(targets.count == known.count + Set(declared).count, "a known node has no target, or a forgotten one has")
+        invariant(order.count == targets.count, "a target has no place in the order")
+        invariant(
+            targets.count == known.count + Set(declared).count,
+            "a known node has no target, or a forgotten one has"
+        )
         // Peers announced by untrusted hosts must not exhaust memory or disk space.
-        assert(known.count <= max(configuration.maximumKnown, 0), "too many known nodes")
+        invariant(known.count <= max(configuration.maximumKnown, 0), "too many known nodes")
         var (runningTargets, earliest) = (0, GossipTime?.none)
         for (key, target) in targets {
             if target.isRunning { runningTargets += 1 }
             if !target.isRunning, let next = target.next { earliest = earliest.map { min($0, next) } ?? next }
             guard case .known(let name) = key else { continue }
-            assert(known[name] != nil, "\(name) is searched, but not known")
-            assert(target.isReached == isPresent(name), "\(name) is reached, and not alive, or the other way round")
+            invariant(known[name] != nil, "\(name) is searched, but not known")
+            invariant(target.isReached == isPresent(name), "\(name) is reached, and not alive, or the other way round")
             // Attempts to reach an alive or a left node would never end.
             let mayHaveNext = !isPresent(name) && known[name]?.state != .left
-            assert(target.next == nil || mayHaveNext, "an attempt for \(name) is planned, which is alive or left")
+            invariant(target.next == nil || mayHaveNext, "an attempt for \(name) is planned, which is alive or left")
             // Without a scheduled attempt, a dead node would stay lost and a partition would never heal.
-            assert(target.next != nil || target.isRunning || !mayHaveNext, "no attempt for \(name) is planned")
+            invariant(target.next != nil || target.isRunning || !mayHaveNext, "no attempt for \(name) is planned")
         }
         // A leak in the running count would eventually block all attempts.
-        assert(running == runningTargets && running <= configuration.maximumAttempts, "attempts are miscounted")
+        invariant(running == runningTargets && running <= configuration.maximumAttempts, "attempts are miscounted")
         // A missed deadline would stop the search silently.
         let expected = running < configuration.maximumAttempts ? earliest.map { max(pause, $0) } : nil
-        assert(deadline == expected, "the deadline is not that of the next attempt")
+        invariant(deadline == expected, "the deadline is not that of the next attempt")
         return true
     }
 }

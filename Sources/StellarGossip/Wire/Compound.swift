@@ -1,3 +1,5 @@
+import StellarInvariants
+
 /// A compound message: `07 count length×count message×count`, lengths in two bytes, big-endian.
 enum Compound {
     /// The count is one byte.
@@ -13,7 +15,7 @@ enum Compound {
     }
 
     static func append(_ parts: [[UInt8]], to bytes: inout [UInt8]) {
-        assert(parts.count <= maximumParts && parts.allSatisfy { $0.count <= Int(UInt16.max) })
+        invariant(parts.count <= maximumParts && parts.allSatisfy { $0.count <= Int(UInt16.max) })
         bytes.append(MessageType.compound.rawValue)
         bytes.append(UInt8(truncatingIfNeeded: parts.count))
         for part in parts {

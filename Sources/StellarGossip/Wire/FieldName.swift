@@ -1,3 +1,5 @@
+import StellarInvariants
+
 /// A message field name of up to 15 bytes, packed into two words for fast comparison during decoding.
 package struct FieldName: Sendable, Equatable, ExpressibleByStringLiteral {
     private let high: UInt64
@@ -24,7 +26,7 @@ package struct FieldName: Sendable, Equatable, ExpressibleByStringLiteral {
     @inline(__always)
     package init(stringLiteral name: StaticString) {
         let bytes = UnsafeBufferPointer(start: name.utf8Start, count: name.utf8CodeUnitCount)
-        assert(bytes.count <= Self.maximumLength)
+        invariant(bytes.count <= Self.maximumLength)
         var high: UInt64 = 0
         var low: UInt64 = 0
         for byte in bytes {

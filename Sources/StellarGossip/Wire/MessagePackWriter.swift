@@ -1,3 +1,5 @@
+import StellarInvariants
+
 /// Writes msgpack as go-msgpack with its defaults does, so that peers of every version can read it: strings and byte
 /// arrays are both "raw" (never str8, never bin). Callers write the fields of a map sorted by name.
 package struct MessagePackWriter: Sendable {
@@ -13,7 +15,7 @@ package struct MessagePackWriter: Sendable {
 
     /// Begins a map of `count` fields, at most 15: no message has more.
     package mutating func map(_ count: Int) {
-        assert(count < 16)
+        invariant(count < 16)
         bytes.append(0x80 | UInt8(truncatingIfNeeded: count))
     }
 

@@ -1,4 +1,5 @@
 import NIOCore
+import StellarInvariants
 
 /// The state of one call in the client's machine.
 struct ClientCallState {
@@ -55,7 +56,7 @@ struct ClientCallState {
     /// Resets the call for another stream or connection.
     mutating func rewind(maxMessageSize: Int) {
         // This count becomes the send buffer's count. If it were too high, the sender would be suspended forever.
-        assert(retainedBytes == retained.reduce(0) { $0 + $1.readableBytes + MessageFramer.prefixLength })
+        invariant(retainedBytes == retained.reduce(0) { $0 + $1.readableBytes + MessageFramer.prefixLength })
         place = nil
         hasFinishedSending = false
         machine = ClientStreamMachine(maxMessageSize: maxMessageSize, expectsSingleResponse: expectsSingleResponse)

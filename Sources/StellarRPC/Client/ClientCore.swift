@@ -1,6 +1,7 @@
 import Logging
 import NIOCore
 import NIOPosix
+import StellarInvariants
 
 /// A command sent from a calling task to the client's event loop.
 enum ClientCommand: Sendable {
@@ -161,7 +162,7 @@ final class ClientCore: LoopMailboxReceiver {
         )
         do throws(HTTP2Error) {
             let opened = try session.submitRequest(fields, gate: call.gate)
-            assert(opened == stream, "the machine counts streams as the session does")
+            invariant(opened == stream, "the machine counts streams as the session does")
         } catch {
             machine.cannotOpen(stream, on: connection, error.description, now: .now())
         }

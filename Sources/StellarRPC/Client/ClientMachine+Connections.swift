@@ -1,4 +1,5 @@
 package import NIOCore
+import StellarInvariants
 
 /// Connection events and lifecycle.
 extension ClientMachine {
@@ -10,7 +11,7 @@ extension ClientMachine {
 
     package mutating func receive(_ event: HTTP2Event, from id: ConnectionID, now: NIODeadline) {
         guard let index = connections.index(forKey: id) else { return }
-        defer { assert(hasConsistentTables, "each stream has its call, and each call its stream") }
+        defer { invariant(hasConsistentTables, "each stream has its call, and each call its stream") }
         switch event {
         case .headers(let stream, let fields, let endStream):
             guard let call = connections.values[index].streams[stream] else { return }
@@ -49,7 +50,7 @@ extension ClientMachine {
             }
         case .closed(let stream, let code):
             // Below zero the client would exceed the peer's limit of streams.
-            assert(connections.values[index].openStreams > 0, "a stream closes once, after it opened")
+            invariant(connections.values[index].openStreams > 0, "a stream closes once, after it opened")
             connections.values[index].openStreams = max(0, connections.values[index].openStreams - 1)
             if let call = connections.values[index].streams[stream] { change(call) { $0.receive(reset: code) } }
             startQueued(now: now)
@@ -65,7 +66,7 @@ extension ClientMachine {
         }
     }
 
-    /// Whether calls and connections refer to each other. Debug builds check it after each event.
+    /// Whether calls and connections refer to each other. Tests check it after each event.
     private var hasConsistentTables: Bool {
         connections.allSatisfy { id, connection in
             // A stream without its call would keep a drained connection open; one of another call would mix responses

@@ -1,5 +1,6 @@
 import DequeModule
 package import NIOCore
+import StellarInvariants
 
 /// The client's state machine, which queues, routes and retries calls and manages connections. It performs no I/O.
 ///
@@ -98,7 +99,7 @@ package struct ClientMachine {
 
     private mutating func enqueue(_ id: CallID, _ call: ClientCallState, now: NIODeadline) {
         // The replaced call would never end.
-        assert(calls[id] == nil, "the number of a call is unique")
+        invariant(calls[id] == nil, "the number of a call is unique")
         calls[id] = call
         queue.append(id)
         follow(connectivity.callQueued(), newest: id, now: now)
@@ -121,7 +122,7 @@ package struct ClientMachine {
     /// Returns `count` bytes of flow-control credit after the caller has read responses.
     package mutating func read(_ id: CallID, _ count: Int) {
         // Negative credit would shrink the stream's window for good.
-        assert(count > 0, "credit is a number of bytes read")
+        invariant(count > 0, "credit is a number of bytes read")
         guard let place = calls[id]?.place else { return }
         effects.append(.credit(place.connection, place.stream, count))
     }
@@ -226,7 +227,7 @@ package struct ClientMachine {
 
     private mutating func open(_ id: CallID, on connection: ConnectionID) {
         // An ended call in the queue would take the place of a waiting one.
-        assert(calls[id] != nil && calls[id]?.place == nil, "a queued call waits for a stream")
+        invariant(calls[id] != nil && calls[id]?.place == nil, "a queued call waits for a stream")
         guard let index = calls.index(forKey: id), let home = connections.index(forKey: connection) else { return }
         let stream = Int32(connections.values[home].nextStream)
         connections.values[home].nextStream += 2

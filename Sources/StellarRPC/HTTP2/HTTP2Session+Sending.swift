@@ -1,5 +1,6 @@
 import CNghttp2
 package import NIOCore
+import StellarInvariants
 
 /// Methods that queue frames for the next call to `produceOutput`.
 extension HTTP2Session {
@@ -89,7 +90,7 @@ extension HTTP2Session {
         guard let body = outbound.removeValue(forKey: stream) else { return }
         pendingBytes -= body.framer.pendingBytes
         // Below zero the session would hide unsent bytes from the server's memory limit.
-        assert(pendingBytes >= 0, "bytes leave the session once")
+        invariant(pendingBytes >= 0, "bytes leave the session once")
     }
 
     private func resume(_ stream: Int32, _ body: OutboundBody) {

@@ -1,5 +1,6 @@
 import Logging
 import NIOCore
+import StellarInvariants
 
 /// A command sent from a handler or the server to a connection's event loop.
 enum ServerCommand: Sendable {
@@ -139,7 +140,7 @@ final class ServerConnection: HTTP2Connection, LoopMailboxReceiver {
 
     func ended() {
         // A call left behind would keep its handler running without a client.
-        assert(streams.isEmpty, "the machine drops all calls of a lost connection")
+        invariant(streams.isEmpty, "the machine drops all calls of a lost connection")
         timer?.cancel()
         handler = nil
         mailbox.connect(nil)
@@ -211,7 +212,7 @@ final class ServerConnection: HTTP2Connection, LoopMailboxReceiver {
 
     private func accept(_ id: Int32, _ head: RequestHead, _ entry: MethodTable.Entry) {
         // The replaced call would lose its deadline and its cancellation.
-        assert(streams[id] == nil, "a stream has one call")
+        invariant(streams[id] == nil, "a stream has one call")
         let call = RPCServerCall(
             method: entry.method,
             head: head,

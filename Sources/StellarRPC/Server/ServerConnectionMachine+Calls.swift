@@ -1,4 +1,5 @@
 package import NIOCore
+import StellarInvariants
 
 /// The state of one call in a ``ServerConnectionMachine``.
 struct ServerCallState {
@@ -61,7 +62,7 @@ extension ServerConnectionMachine {
     /// Returns `count` bytes of flow-control credit after a handler has read requests.
     package mutating func read(_ id: Int32, _ count: Int) {
         // Negative credit would shrink the stream's window for good.
-        assert(count > 0, "credit is a number of bytes read")
+        invariant(count > 0, "credit is a number of bytes read")
         guard calls[id] != nil else { return }
         effects.append(.credit(id, count))
     }
@@ -69,7 +70,7 @@ extension ServerConnectionMachine {
     /// A handler is done: its response, if it returned one, and its status.
     package mutating func handlerDone(_ id: Int32, _ response: ByteBuffer?, _ error: RPCError?, trailers: RPCMetadata) {
         // Below zero the limit of running handlers would rise with each call.
-        assert(runningHandlers > 0, "a handler ends once, after its start")
+        invariant(runningHandlers > 0, "a handler ends once, after its start")
         runningHandlers -= 1
         if let response { change(id) { $0.send(response) } }
         change(id) { $0.finish(error, trailers: trailers) }
@@ -92,7 +93,7 @@ extension ServerConnectionMachine {
         _ index: Dictionary<Int32, ServerCallState>.Index
     ) {
         // Steps use the index of a call, which only stays valid while no call opens or closes.
-        assert(calls[index].key == id, "the table of calls has not changed")
+        invariant(calls[index].key == id, "the table of calls has not changed")
         for step in steps {
             switch step {
             case .accept(let head): accept(head, id, index)
@@ -188,11 +189,11 @@ extension ServerConnectionMachine {
         checkTotals()
     }
 
-    /// Checks in debug builds that the totals are the sums over all calls.
+    /// Checks the invariant that the totals are the sums over all calls.
     private func checkTotals() {
         // A total too high would fail honest calls, one too low would lift the memory limit.
-        assert(bufferedBytes == calls.values.reduce(0) { $0 + $1.countedBytes }, "bytes are counted once per call")
+        invariant(bufferedBytes == calls.values.reduce(0) { $0 + $1.countedBytes }, "bytes are counted once per call")
         // With a count too low, slow requests would never time out.
-        assert(waitingCalls == calls.values.count { $0.countedWaiting }, "waiting calls are counted once")
+        invariant(waitingCalls == calls.values.count { $0.countedWaiting }, "waiting calls are counted once")
     }
 }

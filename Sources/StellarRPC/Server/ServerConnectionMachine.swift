@@ -1,4 +1,5 @@
 package import NIOCore
+import StellarInvariants
 import StellarLimits
 
 /// The state machine for one server connection, which tracks calls, enforces limits and handles shutdown.
@@ -120,7 +121,7 @@ package struct ServerConnectionMachine {
             case .draining(.ready): state = .draining(.ready(newValue))
             case .opening, .serving(.handshaking), .draining(.handshaking), .closing:
                 // A keepalive lost here would leave a dead client connected. Optional chaining writes nil back.
-                assert(newValue == nil, "only a ready client has a keepalive")
+                invariant(newValue == nil, "only a ready client has a keepalive")
             }
         }
     }
@@ -159,7 +160,7 @@ package struct ServerConnectionMachine {
     /// responses.
     package mutating func measured(unread: Int, unsent: Int) {
         // A negative count would hide the bytes of other calls from the limits.
-        assert(unread >= 0 && unsent >= 0, "the driver counts bytes, not less than none")
+        invariant(unread >= 0 && unsent >= 0, "the driver counts bytes, not less than none")
         unreadBytes = unread
         unsentBytes = unsent
         let held = heldBytes
@@ -243,7 +244,7 @@ package struct ServerConnectionMachine {
 
     private mutating func open(_ id: Int32, now: NIODeadline) {
         // A second call under one number would replace the first one, whose handler would then run unseen.
-        assert(calls[id] == nil && !isClosing, "a call opens once, on an open connection")
+        invariant(calls[id] == nil && !isClosing, "a call opens once, on an open connection")
         if calls.isEmpty { timeouts.callsChanged(hasCalls: true, now: now) }
         calls[id] = ServerCallState(maxMessageSize: configuration.maxMessageSize, now: now)
     }

@@ -1,5 +1,6 @@
 import DequeModule
 package import NIOCore
+import StellarInvariants
 import Synchronization
 
 /// Queues messages from the event loop for the task that reads them, and manages their flow-control credit.
@@ -131,7 +132,7 @@ package final class MessageInbox: Sendable {
             }
             state.queuedBytes -= message.readableBytes
             // A drifting count would hide unread bytes from the server's memory limit.
-            assert(state.queue.isEmpty ? state.queuedBytes == 0 : state.queuedBytes >= 0, "each message counts once")
+            invariant(state.queue.isEmpty ? state.queuedBytes == 0 : state.queuedBytes >= 0, "each message counts once")
             unread?.add(-message.readableBytes)
             // No more bytes come after the end, so the peer needs no credit.
             guard state.end == nil else { return (.success(message), 0) }

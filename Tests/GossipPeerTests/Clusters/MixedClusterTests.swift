@@ -2,7 +2,7 @@ import StellarTestKit
 import Testing
 
 /// Interoperability tests for clusters that mix Stellar, memberlist and Serf nodes.
-@Suite(.requires(.memberlist, .serf))
+@Suite(.tags(.full), .requires(.memberlist, .serf))
 struct MixedClusterTests {
     private typealias Options = ClusterNode.Options
 
@@ -121,7 +121,7 @@ struct MixedClusterTests {
             try await ours[1].join(ours[0])
             try await Self.agree(ours)
             try await Self.agree([stranger])
-            for node in ours { #expect(try await node.reportedDead().isEmpty) }
+            for node in ours { try await expectEmpty(node.reportedDead()) }
         }
     }
 
@@ -138,7 +138,7 @@ struct MixedClusterTests {
             }
             try await Self.agree(others)
             for other in others {
-                #expect(try await other.reportedDead() == Set(victims.map(\.name)), "seen by \(other.name)")
+                try await expectEqual(other.reportedDead(), Set(victims.map(\.name)), "seen by \(other.name)")
             }
         }
     }
@@ -173,7 +173,7 @@ struct MixedClusterTests {
                     try await allReceiveFromAll("\(verb)-\(index)")
                 }
             }
-            for node in nodes { #expect(try await node.reportedDead().isEmpty, "seen by \(node.name)") }
+            for node in nodes { try await expectEmpty(node.reportedDead(), "seen by \(node.name)") }
             try await Self.agree(nodes)
         }
     }

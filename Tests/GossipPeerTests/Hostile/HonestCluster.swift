@@ -49,7 +49,7 @@ final class HonestCluster {
         let names = Set(([target] + others).map(\.name))
         for node in [target] + others {
             try await eventually("\(node.name) sees all honest nodes", every: .milliseconds(200)) {
-                try await node.present().isSuperset(of: names) ? true : nil
+                try await node.present().isSuperset(of: names)
             }
         }
     }
@@ -59,7 +59,7 @@ final class HonestCluster {
         let first = try await count(counter)
         try await eventually("\(counter) is counted", every: .milliseconds(50)) {
             socket.send(datagram, to: target.port)
-            return try await count(counter) > first ? true : nil
+            return try await count(counter) > first
         }
     }
 
@@ -73,7 +73,7 @@ final class HonestCluster {
         try await eventually("\(counter) is counted", every: .milliseconds(50)) {
             while !rest.isEmpty, let taken = stream.write(rest), taken > 0 { rest = rest.dropFirst(taken) }
             if case (.bytes(let more), _) = stream.receive() { response += more }
-            return try await count(counter) > first ? true : nil
+            return try await count(counter) > first
         }
         return response
     }

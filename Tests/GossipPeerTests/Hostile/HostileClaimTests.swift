@@ -4,7 +4,7 @@ import Testing
 @testable import StellarGossip
 
 /// Well-formed but forged messages, which the affected node must refute.
-@Suite(.requires(.memberlist))
+@Suite(.tags(.full), .requires(.memberlist))
 struct HostileClaimTests {
     private static func claims(about name: String, _ incarnation: UInt32) -> [[UInt8]] {
         [
@@ -33,8 +33,8 @@ struct HostileClaimTests {
                 Self.lie(to: cluster, [0, 1, UInt32(10 * round), UInt32(100 * round)])
                 try await cluster.agree()
             }
-            #expect(try await cluster.count("refutations") > 0)
-            #expect(try await cluster.count("staleClaims") > 0)
+            try await expectOrder(cluster.count("refutations"), >, 0)
+            try await expectOrder(cluster.count("staleClaims"), >, 0)
             try await cluster.isUnharmed()
         }
     }
@@ -63,7 +63,7 @@ struct HostileClaimTests {
                 metadata: Array("old".utf8)
             )
             for _ in 0..<10 { try await cluster.attack(old.encoded(), counts: "staleClaims") }
-            #expect(try !cluster.target.output().contains { $0.hasPrefix("update ") && $0.contains("old") })
+            try expectValue(cluster.target.output()) { !$0.contains { $0.hasPrefix("update ") && $0.contains("old") } }
             try await cluster.isUnharmed()
         }
     }
@@ -82,7 +82,7 @@ struct HostileClaimTests {
             let many = Compound.encode([[UInt8]](repeating: request.encoded(), count: 250))
             try await eventually("requests are refused", every: .milliseconds(1)) {
                 for _ in 0..<20 { cluster.socket.send(many, to: cluster.target.port) }
-                return try await cluster.count("refusedRelays") > 0 ? true : nil
+                return try await cluster.count("refusedRelays") > 0
             }
             for number in 0..<2000 {
                 let ghost = Alive(node: "ghost-\(number)", incarnation: 1, address: loopback, port: silent.port)

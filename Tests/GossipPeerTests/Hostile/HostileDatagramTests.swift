@@ -1,10 +1,11 @@
+import SeededRandom
 import StellarTestKit
 import Testing
 
 @testable import StellarGossip
 
 /// Datagrams that no honest node sends: each is dropped, counted with its reason, and logged once.
-@Suite(.requires(.memberlist))
+@Suite(.tags(.full), .requires(.memberlist))
 struct HostileDatagramTests {
     private static func alive(
         _ name: [UInt8],
@@ -66,7 +67,7 @@ struct HostileDatagramTests {
                 }
             }
             for reason in [DropReason.notGossip, .checksum, .label, .tooLarge] {
-                #expect(try cluster.logLines(reason).count == 1, "\(reason)")
+                try expectEqual(cluster.logLines(reason).count, 1, "\(reason)")
             }
             try await cluster.isUnharmed()
         }
@@ -88,8 +89,8 @@ struct HostileDatagramTests {
             let state = StreamMessage.pushPull(PushPull(nodes: [], isJoin: true)).encoded()
             let response = try await cluster.attack(stream: state, counts: "drop.key")
             #expect(response.isEmpty || response.first == MessageType.encrypted.rawValue)
-            #expect(try cluster.logLines(.key).count == 1)
-            for node in [cluster.target] + cluster.others { #expect(try await node.reportedDead().isEmpty) }
+            try expectEqual(cluster.logLines(.key).count, 1)
+            for node in [cluster.target] + cluster.others { try await expectEmpty(node.reportedDead()) }
             try await cluster.isUnharmed()
         }
     }

@@ -4,7 +4,7 @@ import Testing
 @testable import StellarGossip
 
 /// Streams that no honest node opens.
-@Suite(.requires(.memberlist))
+@Suite(.tags(.full), .requires(.memberlist))
 struct HostileStreamTests {
     private static func header(nodes: Int, state: Int = 0) -> [UInt8] {
         var writer = MessagePackWriter(.pushPull)
@@ -33,7 +33,7 @@ struct HostileStreamTests {
                 (Acknowledgement(sequence: 1).encoded(), "drop.unexpected"),
             ]
             for (bytes, counter) in attacks { try await cluster.attack(stream: bytes, counts: counter) }
-            #expect(try cluster.logLines(.notGossip).count == 1)
+            try expectEqual(cluster.logLines(.notGossip).count, 1)
             try await cluster.isUnharmed(growth: 96 << 20)
         }
     }
@@ -49,7 +49,7 @@ struct HostileStreamTests {
                 streams.append(stream)
             }
             try await eventually("too many are refused") {
-                try await cluster.count("drop.streamLimit") > 0 ? true : nil
+                try await cluster.count("drop.streamLimit") > 0
             }
             // A byte now and then does not extend the time-out.
             try await eventually("all are closed", every: .milliseconds(300)) {
@@ -57,9 +57,9 @@ struct HostileStreamTests {
                     if case (.end, _) = stream.receive() { return true }
                     return stream.write([0x80]) == nil
                 }
-                return streams.isEmpty ? true : nil
+                return streams.isEmpty
             }
-            #expect(try await cluster.count("drop.streamTimeout") > 0)
+            try await expectOrder(cluster.count("drop.streamTimeout"), >, 0)
             let newcomer = try await cluster.target.run("join 127.0.0.1:\(cluster.others[1].port)", output: "joined")
             #expect(newcomer.hasSuffix("<nil>"))
             try await cluster.isUnharmed()
@@ -83,7 +83,7 @@ struct HostileStreamTests {
             }
             try await eventually("the memory of all is limited", every: .milliseconds(10)) {
                 for stream in streams { _ = stream.write(piece[...]) }
-                return try await cluster.count("drop.tooLarge") > 0 ? true : nil
+                return try await cluster.count("drop.tooLarge") > 0
             }
             streams = []
             try await cluster.isUnharmed(growth: 160 << 20)

@@ -82,7 +82,7 @@ final class ClusterNode: Sendable {
     /// Waits for an output line that starts with `beginning` and contains `text`.
     func says(_ beginning: String, containing text: String = "") async throws {
         try await eventually("\(name) says \(beginning) \(text)", every: .milliseconds(100)) {
-            try output().contains { $0.hasPrefix(beginning) && $0.contains(text) } ? true : nil
+            try output().contains { $0.hasPrefix(beginning) && $0.contains(text) }
         }
     }
 
@@ -99,7 +99,7 @@ final class ClusterNode: Sendable {
     func join(_ other: ClusterNode) async throws {
         let target = "127.0.0.1:\(other.port)"
         try await eventually("\(name) joins \(other.name)", every: .milliseconds(500)) {
-            if kind == .serf { return try await serf("join", target).status == 0 ? true : nil }
+            if kind == .serf { return try await serf("join", target).status == 0 }
             let output = try await run("join \(target)", output: "joined")
             guard output.hasSuffix("<nil>") else { throw Refused(output: output) }
             return true
@@ -139,7 +139,7 @@ final class ClusterNode: Sendable {
     func describe(as text: String) async throws {
         if kind == .serf {
             try await eventually("\(name) has tags") {
-                try await serf("tags", "-set", "role=\(text)").status == 0 ? true : nil
+                try await serf("tags", "-set", "role=\(text)").status == 0
             }
         } else {
             try await run("meta \(text)", output: "updated")
@@ -186,7 +186,7 @@ extension ClusterNode {
     func sees(_ other: ClusterNode, describedAs text: String) async throws {
         if kind != .serf { return try await says("update \(other.name) ", containing: text) }
         try await eventually("\(name) sees that \(other.name) is \(text)", every: .milliseconds(300)) {
-            try await serfMembers().first { $0.name == other.name }?.tags["role"] == text ? true : nil
+            try await serfMembers().first { $0.name == other.name }?.tags["role"] == text
         }
     }
 
@@ -201,7 +201,7 @@ extension ClusterNode {
     /// Waits until this node reports another one dead.
     func sees(death other: ClusterNode) async throws {
         try await eventually("\(name) notices the death of \(other.name)", every: .milliseconds(300)) {
-            try await reportedDead().contains(other.name) ? true : nil
+            try await reportedDead().contains(other.name)
         }
     }
 }

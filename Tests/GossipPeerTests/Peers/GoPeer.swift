@@ -22,7 +22,7 @@ final class GoPeer: Sendable {
     /// Starts one and waits until it listens.
     static func start(_ name: String, in folder: String, _ options: Options = Options()) async throws -> GoPeer {
         let peer = try GoPeer(name, program: try await program(), in: folder, options)
-        try await eventually("\(name) listens") { try peer.output().contains("ready") ? true : nil }
+        try await eventually("\(name) listens") { try peer.output().contains("ready") }
         return peer
     }
 
@@ -73,7 +73,7 @@ final class GoPeer: Sendable {
 extension GoPeer {
     /// The peer binary, built once in the build directory.
     private static let built = Task<String, any Error> {
-        try await GoProgram.build("memberlist-peer", from: #filePath.replacing("/Peers/GoPeer.swift", with: "/peer"))
+        try await GoProgram.build("memberlist-peer", from: Checkout.path("Tests/GossipPeerTests/peer"))
     }
 
     static func program() async throws -> String { try await built.value }

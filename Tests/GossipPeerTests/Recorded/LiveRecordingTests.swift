@@ -5,7 +5,7 @@ import Testing
 
 /// Every kind of message of a memberlist peer, received from its sockets in this run: each decodes, and encodes to the
 /// same bytes.
-@Suite(.requires(.memberlist))
+@Suite(.tags(.full), .requires(.memberlist))
 struct LiveRecordingTests {
     struct Layers: Sendable, CustomTestStringConvertible {
         var compresses = true

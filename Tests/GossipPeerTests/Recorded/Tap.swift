@@ -1,3 +1,4 @@
+import SeededRandom
 import StellarTestKit
 import Testing
 
@@ -137,11 +138,11 @@ final class Tap {
         plain.packets.keyring = nil
         #expect(throws: Never.self) {
             guard let keyring = packets.keyring else {
-                #expect(try codec.encode(message.encoded()) { .init(using: &random) } == bytes)
+                try expectEqual(codec.encode(message.encoded()) { .init(using: &random) }, bytes)
                 return
             }
             let inner = try SealedBlock.open(bytes[5...], keys: keyring.keys, authenticating: Array(bytes[..<5]))
-            #expect(try plain.encode(message.encoded()) { .init(using: &random) } == inner)
+            try expectEqual(plain.encode(message.encoded()) { .init(using: &random) }, inner)
             guard !isPadded else { return }
             let sealed = try codec.encode(message.encoded()) { SealedBlock.Nonce(bytes: Array(bytes[6..<18])) }
             #expect(sealed == bytes)

@@ -3,8 +3,9 @@ import Testing
 
 /// A deploy runs the code that it has just built, whichever builder is used.
 @Suite(
+    .tags(.needsNewest),
     .requires(.root, .netns, .containerd, .cni, .registry, .busybox, .buildah),
-    .enabled(if: NewestPrograms.directory != nil, "needs STELLAR_NEWEST (make test sets it)"),
+    .enabled(if: NewestPrograms.directory != nil, "needs STELLAR_NEWEST (the test runner sets it)"),
     .timeLimit(.minutes(15))
 )
 struct BuiltCodeTests {
@@ -59,7 +60,7 @@ struct BuiltCodeTests {
             try await node.start()
             try await laptop.logIn(through: node, apps: "shop")
             let plugins = "ln -s \(programs)/libexec/docker/cli-plugins ~/.docker/"
-            try #require(try await laptop.asUser(Self.project + "\n" + plugins).status == 0)
+            try await requireStatus(laptop.asUser(Self.project + "\n" + plugins), 0)
             let docker = "STELLAR_BUILDER=docker DOCKER_HOST=\(laptop.dockerHost)"
             let buildah = "STELLAR_BUILDER=buildah BUILDAH_ISOLATION=chroot CONTAINERS_STORAGE_CONF=~/storage.conf"
             try await laptop.withDocker {

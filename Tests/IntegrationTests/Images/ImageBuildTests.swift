@@ -41,10 +41,10 @@ struct ImageBuildTests {
                 try await node.start()
             }
             try await eventually("the cluster has formed") {
-                try await nodes[0].listed().count { $0.health?.cpus != nil } == 3 ? true : nil
+                try await nodes[0].listed().count { $0.health?.cpus != nil } == 3
             }
             try await laptop.logIn(through: nodes[0], apps: "shop")
-            try #require(try await laptop.asUser(Self.project).status == 0)
+            try await requireStatus(laptop.asUser(Self.project), 0)
             func deploy(after change: String = "true") async throws -> ChildProcess.Result {
                 let builder = "STELLAR_BUILDER=buildah BUILDAH_ISOLATION=chroot CONTAINERS_STORAGE_CONF=~/storage.conf"
                 return try await laptop.asUser("cd shop; \(change); \(builder) sctl deploy")
@@ -56,13 +56,13 @@ struct ImageBuildTests {
 
             let first = try await deploy()
             try #require(first.status == 0, "\(first)")
-            #expect(Set(try await cluster.runs("shop", 3).map(\.node.name)).count == 3)
-            for node in nodes { #expect(try await response(of: node) == "hello one posted\n") }
-            #expect(try await nodes[1].sctl("ps", "shop", "-o", "json").contains("\"healthy\""))
+            try await expectEqual(Set(cluster.runs("shop", 3).map(\.node.name)).count, 3)
+            for node in nodes { try await expectEqual(response(of: node), "hello one posted\n") }
+            try await expectValue(nodes[1].sctl("ps", "shop", "-o", "json")) { $0.contains("\"healthy\"") }
 
             let unchanged = try await deploy()
             #expect(unchanged.status == 0 && unchanged.errors.contains("transferred 0 B)"), "\(unchanged)")
-            #expect(try await nodes[0].sctl("history", "shop", "-o", "name").split(separator: "\n").count == 1)
+            try await expectEqual(nodes[0].sctl("history", "shop", "-o", "name").split(separator: "\n").count, 1)
 
             let broken = try await deploy(after: "mv web/echo web/gone")
             #expect(broken.status != 0 && broken.errors.contains("nothing was deployed"), "\(broken)")
@@ -72,14 +72,14 @@ struct ImageBuildTests {
                 changed.status == 0 && changed.errors.contains(/size\s\S+\sMB,\stransferred\s[\d.]+\sk?B/),
                 "\(changed)"
             )
-            #expect(try await response(of: nodes[2]) == "hello two posted\n")
+            try await expectEqual(response(of: nodes[2]), "hello two posted\n")
 
             try await nodes[0].losePower()
             try await eventually("the other nodes run all replicas", within: .seconds(300)) {
-                try await cluster.places(of: "shop", among: [nodes[1], nodes[2]]).count == 3 ? true : nil
+                try await cluster.places(of: "shop", among: [nodes[1], nodes[2]]).count == 3
             }
             try await nodes[1].sctl("rollback", "shop")
-            #expect(try await response(of: nodes[2]) == "hello one posted\n")
+            try await expectEqual(response(of: nodes[2]), "hello one posted\n")
         }
     }
 }

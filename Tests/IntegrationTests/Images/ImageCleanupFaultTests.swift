@@ -1,7 +1,7 @@
 import StellarTestKit
 import Testing
 
-@Suite(.requires(.root, .netns, .containerd, .cni, .registry, .busybox), .timeLimit(.minutes(15)))
+@Suite(.tags(.full), .requires(.root, .netns, .containerd, .cni, .registry, .busybox), .timeLimit(.minutes(15)))
 struct ImageCleanupFaultTests {
     /// This takes about three minutes, because an image must have been unused for two.
     @Test func lowDiskSpaceRemovesOnlyUnusedImages() async throws {
@@ -13,14 +13,14 @@ struct ImageCleanupFaultTests {
             let used = try await cluster.push("used", .busybox())
             let unused = try await cluster.push("unused", .busybox(further: [[.init("data", .random(8_000_000))]]))
             try await node.sctl("images", "pull", unused)
-            try #require(try await node.deployIdle("app", image: used, on: [node]).status == 0)
+            try await requireStatus(node.deployIdle("app", image: used, on: [node]), 0)
             _ = try await ChildProcess.run("sh", ["-c", "cat /dev/zero > $0/filler", content])
 
             try await eventually("the unused image is gone", within: .seconds(600), every: .seconds(2)) {
-                try await node.images().map(\.apps) == [["app"]] ? true : nil
+                try await node.images().map(\.apps) == [["app"]]
             }
             try await eventually("its space is free") {
-                try await ChildProcess.run("fallocate", ["-l", "7M", "\(content)/more"]).status == 0 ? true : nil
+                try await ChildProcess.run("fallocate", ["-l", "7M", "\(content)/more"]).status == 0
             }
             try await node.sctl("restart", "app")
         }
@@ -38,7 +38,7 @@ struct ImageCleanupFaultTests {
                 try await node.sctl("exec", "hog", "--", "touch", "/go")
                 try await eventually("the disk is full") {
                     let free = try await ChildProcess.check("stat", ["-f", "-c", "%a", disk.path])
-                    return free == "0\n" ? true : nil
+                    return free == "0\n"
                 }
                 for _ in 1...12 { try await node.sctl("images", "prune") }
                 for _ in 1...3 {
@@ -46,7 +46,7 @@ struct ImageCleanupFaultTests {
                     try await node.start()
                 }
                 try await node.sctl("rm", "hog")
-                #expect(try await node.ctr("containers", "list", "-q").isEmpty)
+                try await expectEmpty(node.ctr("containers", "list", "-q"))
                 await node.stop()
                 await node.containerd?.stop()
             }
@@ -68,13 +68,15 @@ struct ImageCleanupFaultTests {
                     let large = try await cluster.randomImage("large", bytes: 110_000_000)
                     let push = try await node.run("images", "push", large.layout.directory, "--name", "large:1")
                     #expect(push.errors.contains("of free disk space"), "\(push)")
-                    #expect(try await !node.sctl("history", "shop").contains("image missing"))
+                    try await expectValue(node.sctl("history", "shop")) { !$0.contains("image missing") }
                 }
                 let history = try await node.sctl("history", "shop")
                 #expect(history.contains("1 (image missing)") && !history.contains("7 (image missing)"), "\(history)")
-                #expect(try await node.run("rollback", "shop", "1").errors.contains("push it again"))
+                try await expectValue(node.run("rollback", "shop", "1").errors) { $0.contains("push it again") }
                 try await node.sctl("rollback", "shop")
-                #expect(try await node.sctl("cluster", "health", "--disk", "-o", "json").contains(#""containers""#))
+                try await expectValue(node.sctl("cluster", "health", "--disk", "-o", "json")) {
+                    $0.contains(#""containers""#)
+                }
 
                 // A restart leaves no spare room in the write-ahead log.
                 await node.stop()

@@ -6,7 +6,7 @@ import StellarTestKit
 import SwiftProtobuf
 import Testing
 
-@Suite(.requires(.root, .netns, .containerd, .cni, .registry, .busybox), .timeLimit(.minutes(15)))
+@Suite(.tags(.full), .requires(.root, .netns, .containerd, .cni, .registry, .busybox), .timeLimit(.minutes(15)))
 struct ImagePushFaultTests {
     /// Pushes an image, and hangs up when it has sent `limit` bytes.
     ///
@@ -44,23 +44,23 @@ struct ImagePushFaultTests {
             let image = try await cluster.randomImage("cut", bytes: 12_000_000)
             // Before and within the manifest, within the configuration, and within the layers.
             for limit in [0, 100, image.target.size + 10, 1_000_000, 9_000_000] {
-                #expect(try await push(image, to: first, cutAfter: limit) == limit)
-                #expect(try await first.images().isEmpty)
+                try await expectEqual(push(image, to: first, cutAfter: limit), limit)
+                try await expectEmpty(first.images())
             }
             first.kill()
             try await first.start()
             try await cluster.seeEachOther()
             // A push from the start would need 14 MB.
-            #expect(try await push(image, to: first, cutAfter: 10_000_000) == nil)
+            try await expectNil(push(image, to: first, cutAfter: 10_000_000))
 
             try await first.losePower()
             let rest = Array(cluster.nodes.dropFirst())
             try await eventually("two nodes have the image again", within: .seconds(300), every: .milliseconds(500)) {
-                try await rest[0].images().map(\.nodes) == [rest.map(\.name)] ? true : nil
+                try await rest[0].images().map(\.nodes) == [rest.map(\.name)]
             }
             let deployed = try await rest[1].deployIdle("cut", image: "cut:1", on: rest)
             #expect(deployed.status == 0, "\(deployed)")
-            #expect(try await rest[0].sctl("exec", "cut", "--", "stat", "-c", "%s", "/data") == "12000000\n")
+            try await expectEqual(rest[0].sctl("exec", "cut", "--", "stat", "-c", "%s", "/data"), "12000000\n")
         }
     }
 
@@ -102,17 +102,17 @@ struct ImagePushFaultTests {
                 let result = try await node.asUser(script)
                 #expect(result.status != 0 && result.errors.contains(message), "\(damage): \(result)")
             }
-            #expect(try await node.images().isEmpty)
-            #expect(try await node.ctr("leases", "ls", "-q") + node.ctr("content", "ls", "-q") == "")
+            try await expectEmpty(node.images())
+            try await expectEqual(node.ctr("leases", "ls", "-q") + node.ctr("content", "ls", "-q"), "")
             try await node.sctl("images", "push", good.layout.directory, "--name", "good:1")
             // This image's base layer is compressed, and unpacks to the snapshot that the first image has made.
             let compressed = try await ImageBuilder.busybox().build(in: "\(cluster.directory)/compressed")
             try #require(compressed.diffIDs[0] == good.diffIDs[0] && compressed.layers[0] != good.layers[0])
             let name = "shop.pushed.stellar/compressed:1"
-            #expect(try await node.sctl("images", "push", compressed.layout.directory, "--name", name).contains(name))
-            #expect(
-                try await node.sctl("run", "--rm", "good:1", "--", "stat", "-c", "%s", "/data") == "100000\n"
-            )
+            try await expectValue(node.sctl("images", "push", compressed.layout.directory, "--name", name)) {
+                $0.contains(name)
+            }
+            try await expectEqual(node.sctl("run", "--rm", "good:1", "--", "stat", "-c", "%s", "/data"), "100000\n")
         }
     }
 
@@ -157,7 +157,7 @@ struct ImagePushFaultTests {
                 store(index["manifests"][0], json.dumps(manifest))
                 json.dump(index, open("index.json", "w"))
                 """
-            #expect(try await laptop.asUser(push + " --app shop").status == 0)
+            try await expectStatus(laptop.asUser(push + " --app shop"), 0)
             try await ChildProcess.check("python3", ["-c", claim, own.diffIDs[1], secret.diffIDs[1]])
             try await expectRefusal(push + " --app shop", saying: "is corrupt")
 
@@ -166,7 +166,9 @@ struct ImagePushFaultTests {
                 "shop.json",
                 shellApp("shop", "bank:1", "sleep 1000", #", "privileged": true"#)
             )
-            #expect(try await node.run("deploy", "-f", privileged).errors.contains("was pushed with the deploy role"))
+            try await expectValue(node.run("deploy", "-f", privileged).errors) {
+                $0.contains("was pushed with the deploy role")
+            }
             // The same holds when a service of that app starts later, beside a privileged one.
             let later = """
                 name: shop
@@ -175,8 +177,10 @@ struct ImagePushFaultTests {
                   - {name: root, image: "bank:1", replicas: 0, privileged: true}
                 """
             try await node.sctl("deploy", "-f", node.file("shop.yaml", later))
-            #expect(try await node.run("scale", "shop.main", "1").errors.contains("was pushed with the deploy role"))
-            #expect(try await node.images().first { $0.name.hasPrefix("bank.") }?.digest == secret.target.digest)
+            try await expectValue(node.run("scale", "shop.main", "1").errors) {
+                $0.contains("was pushed with the deploy role")
+            }
+            try await expectEqual(node.images().first { $0.name.hasPrefix("bank.") }?.digest, secret.target.digest)
         }
     }
 }

@@ -3,7 +3,7 @@ import Glibc
 import StellarTestKit
 import Testing
 
-@Suite(.requires(.root, .netns, .containerd, .cni, .registry, .busybox), .timeLimit(.minutes(15)))
+@Suite(.tags(.full), .requires(.root, .netns, .containerd, .cni, .registry, .busybox), .timeLimit(.minutes(15)))
 struct ImageSharingFaultTests {
     private static let size = 8_000_000
 
@@ -29,14 +29,14 @@ struct ImageSharingFaultTests {
             func deploy(_ image: String, on targets: [StellarCluster.Node]) async throws {
                 let result = try await targets[0].deployIdle("app", image: image, on: targets)
                 try #require(result.status == 0, "\(result)")
-                #expect(try await nodes[0].sctl("exec", "app", "--", "stat", "-c", "%s", "/data") == "\(Self.size)\n")
+                try await expectEqual(nodes[0].sctl("exec", "app", "--", "stat", "-c", "%s", "/data"), "\(Self.size)\n")
             }
 
             let shared = try await publish("shared")
             let before = try await registryBytes(cluster)
             try await deploy(shared.name, on: nodes)
             // Three separate pulls would take 30 MB.
-            #expect((Self.size..<2 * Self.size).contains(try await registryBytes(cluster) - before))
+            try await expectValue(registryBytes(cluster) - before) { (Self.size..<2 * Self.size).contains($0) }
 
             let wrong = try await publish("wrong")
             try await nodes[0].sctl("images", "pull", wrong.name)
@@ -85,18 +85,18 @@ struct ImageSharingFaultTests {
             _ = await pruning.result
             let used = try await node.images().filter { $0.apps == ["shop"] && $0.nodes.count == 2 }
             #expect(used.map(\.name) == versions)
-            #expect(try await node.run("images", "rm", versions[4]).errors.contains("is used by shop"))
+            try await expectValue(node.run("images", "rm", versions[4]).errors) { $0.contains("is used by shop") }
 
             try await node.sctl("rm", "shop")
             try await eventually("three versions are left as a cache", within: .seconds(300), every: .milliseconds(500))
             {
-                try await node.images().count { $0.name.contains("/shop:") } == 3 ? true : nil
+                try await node.images().count { $0.name.contains("/shop:") } == 3
             }
             try await node.sctl("images", "rm", versions[4])
-            #expect(try await node.sctl("images", "prune", "--dry-run").hasSuffix("Would remove 2 images\n"))
-            #expect(try await node.sctl("images", "prune").hasSuffix("Removed 2 images\n"))
-            #expect(try await node.images().map(\.name) == ["example.com/foreign:1"])
-            #expect(try await cluster.nodes[1].ctr("content", "ls", "-q") == "")
+            try await expectValue(node.sctl("images", "prune", "--dry-run")) { $0.hasSuffix("Would remove 2 images\n") }
+            try await expectValue(node.sctl("images", "prune")) { $0.hasSuffix("Removed 2 images\n") }
+            try await expectEqual(node.images().map(\.name), ["example.com/foreign:1"])
+            try await expectEqual(cluster.nodes[1].ctr("content", "ls", "-q"), "")
         }
     }
 
@@ -119,20 +119,20 @@ struct ImageSharingFaultTests {
                     refusal.contains(/node \S+:\s/) && refusal.contains("sctl registry login \(registry.host)"),
                     "\(refusal)"
                 )
-                #expect(try await logIn(with: "wrong").errors.contains("rejected the user name or password"))
-                #expect(try await logIn(with: TestRegistry.password).status == 0)
+                try await expectValue(logIn(with: "wrong").errors) { $0.contains("rejected the user name or password") }
+                try await expectStatus(logIn(with: TestRegistry.password), 0)
                 try await host.sctl("images", "pull", image)
-                #expect(try await host.sctl("registry", "list", "-o", "name") == registry.host + "\n")
+                try await expectEqual(host.sctl("registry", "list", "-o", "name"), registry.host + "\n")
                 let search = ["-rlsF", "--devices=skip", TestRegistry.password, host.dataDirectory, host.log]
-                #expect(try await ChildProcess.run("grep", search).output == "")
-                #expect(try await logIn(with: "other", as: "other").errors.contains("already logged in"))
+                try await expectEqual(ChildProcess.run("grep", search).output, "")
+                try await expectValue(logIn(with: "other", as: "other").errors) { $0.contains("already logged in") }
                 for path in ["/private", "/other"] {
-                    #expect(try await logIn(with: TestRegistry.password, path: path).status == 0)
+                    try await expectStatus(logIn(with: TestRegistry.password, path: path), 0)
                 }
                 try await host.sctl("registry", "logout", registry.host)
                 try await host.sctl("images", "pull", image)
                 try await host.sctl("registry", "logout", registry.host + "/private")
-                #expect(try await host.run("images", "pull", image).status != 0)
+                try await expectValue(host.run("images", "pull", image)) { $0.status != 0 }
             }
         }
     }

@@ -1,3 +1,4 @@
+import SimulatedGossip
 import StellarCore
 import StellarStore
 import StellarTestKit
@@ -11,6 +12,7 @@ import Testing
 @testable import StellarState
 
 /// Violates each invariant on purpose, to prove that its check can detect the violation.
+@Suite(.tags(.full))
 struct DaemonChecksTests {
     /// Starts an app of three networked replicas on three nodes, and tampers with it.
     ///
@@ -54,15 +56,15 @@ struct DaemonChecksTests {
     }
 
     @Test func nothingIsViolatedWithoutAFault() async throws {
-        #expect(try await violations { _ in }.isEmpty)
+        try await expectEmpty(violations { _ in })
     }
 
     @Test func detectsDaemonThatIsDown() async throws {
-        #expect(try await violations { $0.crash(1) } == [.start])
+        try await expectEqual(violations { $0.crash(1) }, [.start])
     }
 
     @Test func detectsExitedProcess() async throws {
-        #expect(try await violations { $0.hosts[1].end($0.hosts[1].running[0], 1) } == [.missing])
+        try await expectEqual(violations { $0.hosts[1].end($0.hosts[1].running[0], 1) }, [.missing])
     }
 
     @Test func detectsContainerWithOutdatedSpec() async throws {

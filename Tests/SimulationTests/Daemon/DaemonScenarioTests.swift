@@ -1,4 +1,5 @@
 import Glibc
+import SimulatedGossip
 import StellarTestKit
 import Testing
 
@@ -8,7 +9,8 @@ import Testing
 /// Seeded simulations of whole clusters. In every scenario, the invariants must hold after the faults end
 /// (``CommandLedger/Violation/Rule``).
 ///
-/// They run in the simulator's binary, so that `make soak` can use its much faster release build. `make sim` runs many more seeds.
+/// They run in the simulator's binary. `make sim` runs many more seeds.
+@Suite(.tags(.full))
 struct DaemonSeedTests {
     @Test(arguments: [(64, [String]()), (4, ["--rollouts"]), (6, ["--volumes"])])
     func invariantsHold(seeds: Int, focus: [String]) async throws {
@@ -21,6 +23,7 @@ struct DaemonSeedTests {
 }
 
 /// The scenarios are repeatable, and can find defects.
+@Suite(.tags(.full))
 struct DaemonScenarioTests {
     @Test(arguments: [
         (SimulatedVolumes.Defect.skipsFinalPass, CommandLedger.Violation.Rule.staleData), (.doesNotFreeze, .tornCopy),
@@ -49,7 +52,10 @@ struct DaemonScenarioTests {
 
     private static let hasStableSets = getenv("SWIFT_DETERMINISTIC_HASHING") != nil
 
-    @Test(.enabled(if: hasStableSets, "needs SWIFT_DETERMINISTIC_HASHING=1 (make test sets it)"), arguments: [3, 1105])
+    @Test(
+        .enabled(if: hasStableSets, "needs SWIFT_DETERMINISTIC_HASHING=1 (the test runner sets it)"),
+        arguments: [3, 1105]
+    )
     func sameSeedGivesTheSameRun(seed: UInt64) async throws {
         let (one, other) = (try await DaemonScenario(seed: seed).run(), try await DaemonScenario(seed: seed).run())
         #expect(one.trace == other.trace && one.jobs == other.jobs)

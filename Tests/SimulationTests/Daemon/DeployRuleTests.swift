@@ -1,3 +1,4 @@
+import SeededRandom
 import SimulatedGossip
 import StellarCore
 import StellarTestKit
@@ -9,6 +10,7 @@ import Testing
 @testable import StellarState
 
 /// A deploy succeeds only if the new version works, and a broken version ends with the previous one running.
+@Suite(.tags(.full))
 struct DeployRuleTests {
     enum Change: CaseIterable {
         case update, updateWithVolume, rename, addService
@@ -46,7 +48,7 @@ struct DeployRuleTests {
     }
 
     /// Each run of 120 seeds has every combination. The seed also decides the timing.
-    @Test(arguments: 0..<(Soak.minutes.map { $0 * 504 } ?? 20))
+    @Test(.tags(.soakInParts), arguments: Soak.part(of: 0..<(Soak.minutes.map { $0 * 504 } ?? 20)))
     func outcomeIsTrue(seed: Int) async throws {
         let (change, version) = (Change.allCases[seed % 4], Version.allCases[seed / 4 % 5])
         let fault = Fault.allCases[(seed % 4 + seed / 4 % 5 + seed / 20) % 6]

@@ -1,4 +1,5 @@
 import StellarCore
+import StellarTestKit
 import Testing
 
 @testable import StellarDaemon
@@ -7,6 +8,7 @@ import Testing
 @testable import StellarState
 
 /// Rescheduling tests on simulated daemons, with one fault each.
+@Suite(.tags(.full, .soak))
 struct HealingFaultTests {
     @Test(arguments: [false, true]) func theReschedulerSleepsUntilANodeChanges(isGlobal: Bool) async throws {
         let found = try await ClusterSimulation.with(1) { cluster in

@@ -1,4 +1,5 @@
 import StellarCore
+import StellarTestKit
 import Testing
 
 @testable import StellarDaemon
@@ -7,6 +8,7 @@ import Testing
 @testable import StellarState
 
 /// Replicas that have, or had, `availability: once`, on a node that is cut off by a network partition.
+@Suite(.tags(.full, .soak))
 struct LeaseFaultTests {
     private static let once = #""availability": "once""#
 

@@ -1,12 +1,14 @@
 import SimulatedGossip
 import StellarCore
 import StellarState
+import StellarTestKit
 import Testing
 
 @testable import StellarOrchestrator
 @testable import StellarSimulator
 
 /// Services that exit with status 0, and services of inactive profiles.
+@Suite(.tags(.full))
 struct LifeCycleTests {
     /// Each service is named after the first word of its command.
     private static func shop(_ commands: String...) -> App {

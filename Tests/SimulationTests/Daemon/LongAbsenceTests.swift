@@ -9,6 +9,7 @@ import Testing
 @testable import StellarState
 
 /// Tests for a node that is absent until the other nodes have purged a delete's tombstone.
+@Suite(.tags(.full))
 struct LongAbsenceTests {
     /// The state of a returning node whose app was deleted in its absence.
     private struct Outcome: Sendable {

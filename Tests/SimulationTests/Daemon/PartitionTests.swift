@@ -1,5 +1,6 @@
 import SimulatedGossip
 import StellarCore
+import StellarTestKit
 import Synchronization
 import Testing
 
@@ -52,12 +53,12 @@ struct PartitionTests {
     }
 
     @Test(arguments: ClusterSimulation.seeds) func anIsolatedRollbackDoesNotUndoADeploy(seed: UInt64) async throws {
-        #expect(try await rollOut(seed: seed, sickOn: [2]) == (true, ["1"], ["2", "2", "2"], 0))
+        try await expectValue(rollOut(seed: seed, sickOn: [2])) { $0 == (true, ["1"], ["2", "2", "2"], 0) }
     }
 
     @Test(arguments: ClusterSimulation.seeds)
     func anIsolatedSuccessDoesNotUndoAReportedRollback(seed: UInt64) async throws {
-        #expect(try await rollOut(seed: seed, sickOn: [0, 1]) == (false, ["2"], ["1", "1", "1"], 1))
+        try await expectValue(rollOut(seed: seed, sickOn: [0, 1])) { $0 == (false, ["2"], ["1", "1", "1"], 1) }
     }
 
     @Test(arguments: ClusterSimulation.seeds)

@@ -1,10 +1,12 @@
 import StellarCore
 import StellarState
+import StellarTestKit
 import Testing
 
 @testable import StellarOrchestrator
 @testable import StellarSimulator
 
+@Suite(.tags(.full))
 struct RestoreHoldTests {
     @Test func onlyTheRestoreReleasesItsServices() async throws {
         var app = DatabaseCluster.shop()

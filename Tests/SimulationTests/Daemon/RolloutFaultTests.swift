@@ -1,5 +1,6 @@
 import SimulatedGossip
 import StellarCore
+import StellarTestKit
 import Testing
 
 @testable import StellarDaemon
@@ -7,6 +8,7 @@ import Testing
 @testable import StellarState
 
 /// Rollout tests on simulated daemons, with one fault each.
+@Suite(.tags(.full, .soak))
 struct RolloutFaultTests {
     private static func checked(_ update: String = "") -> String {
         #""health_check": {"command": ["check"], "interval": "1s", "start_period": "1h"}, "update": {"progress_deadline": "20s"\#(update)}"#

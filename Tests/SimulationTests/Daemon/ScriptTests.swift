@@ -1,3 +1,4 @@
+import SimulatedGossip
 import StellarCore
 import StellarTestKit
 import Testing
@@ -7,6 +8,7 @@ import Testing
 @testable import StellarSimulator
 
 /// `sctl simulate`.
+@Suite(.tags(.full))
 struct ScriptTests {
     private static func app(_ version: Int, _ more: String = "") -> String {
         #"{"name": "shop", "services": [{"name": "web", "image": "shop:\#(version)", "replicas": 3\#(more)}]}"#
@@ -76,10 +78,7 @@ struct ScriptTests {
 
     @Test func theExampleGivesTheSameTimelineAndAPicture() async throws {
         try await TemporaryDirectory.with { directory in
-            let example = #filePath.replacing(
-                "Tests/SimulationTests/Daemon/ScriptTests.swift",
-                with: "Examples/Scenarios/rack-failure.json"
-            )
+            let example = Checkout.path("Examples/Scenarios/rack-failure.json")
             let command = [
                 "-u", "SWIFT_DETERMINISTIC_HASHING", BuiltProduct.path("sctl"), "simulate", "--svg",
                 "\(directory)/t.svg", example,

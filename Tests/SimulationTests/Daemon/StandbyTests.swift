@@ -1,11 +1,13 @@
 import StellarCore
 import StellarState
+import StellarTestKit
 import Testing
 
 @testable import StellarOrchestrator
 @testable import StellarSimulator
 
 /// Standby copies through reboots, promotions and full disks.
+@Suite(.tags(.full))
 struct StandbyTests {
     private static func shop(copies: Int) -> App {
         DatabaseCluster.shop { $0.standby = StandbyPolicy(copies: copies, every: .seconds(10)) }

@@ -1,3 +1,4 @@
+import SimulatedGossip
 import StellarGossip
 import StellarStore
 import StellarTestKit
@@ -8,6 +9,7 @@ import Testing
 @testable import StellarState
 
 /// Tests with forged nodes, and with nodes that do not respond to API calls.
+@Suite(.tags(.full))
 struct StrangerTests {
     /// Runs a body with three nodes that have an app.
     private func with<Outcome: Sendable>(

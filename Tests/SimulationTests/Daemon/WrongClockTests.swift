@@ -1,3 +1,4 @@
+import SimulatedGossip
 import StellarCore
 import StellarStore
 import StellarTestKit
@@ -10,6 +11,7 @@ import Testing
 @testable import StellarState
 
 /// Tests how commands are ordered after a node's clock was wrong.
+@Suite(.tags(.full))
 struct WrongClockTests {
     private static let days: Int64 = 24 * 3600
 

@@ -2,6 +2,7 @@ import FoundationEssentials
 import StellarAPI
 import StellarCore
 import StellarRPC
+import StellarTestKit
 import SwiftProtobuf
 import Testing
 
@@ -74,15 +75,15 @@ import Testing
 
     @Test func originalFormatRoundTrips() throws {
         let app = App(name: "shop", labels: ["env": "prod"], services: [Self.original])
-        #expect(try App(request: ApplicationCreateRequest(inOriginalFormat: app)) == app)
+        try expectEqual(App(request: ApplicationCreateRequest(inOriginalFormat: app)), app)
     }
 
     @Test func appRoundTripsThroughProtobuf() throws {
         let app = try AppFile.parse(Self.file)
         let bytes: [UInt8] = try ApplicationCreateRequest(app).serializedBytes()
-        #expect(try App(request: ApplicationCreateRequest(serializedBytes: bytes)) == app)
+        try expectEqual(App(request: ApplicationCreateRequest(serializedBytes: bytes)), app)
         for service in app.services {
-            #expect(try Service(ServiceExtension.decode(ServiceExtension.encode(service))) == service)
+            try expectEqual(Service(ServiceExtension.decode(ServiceExtension.encode(service))), service)
             #expect(ServiceExtension.encode(service) == ServiceExtension.encode(service))
         }
     }
@@ -103,7 +104,7 @@ import Testing
         let record = Record(type: .srv, name: "a", value: "b", options: options)
         let message = NameserverRecord(record)
         #expect(message.hasOptions && !message.typed.hasOptions)
-        #expect(try Record(message.typed) == record)
+        try expectEqual(Record(message.typed), record)
         var wrong = message
         wrong.srv.port = 65536
         #expect(throws: RecordError.self) { try Record(wrong) }
@@ -144,7 +145,7 @@ import Testing
                 )
         )
         request.services[0].clearProcess()
-        #expect(try App(request: request).services[0].process == Service.Process())
+        try expectEqual(App(request: request).services[0].process, Service.Process())
     }
 
     @Test func reschedulingSettingsRoundTrip() throws {
@@ -157,8 +158,8 @@ import Testing
         #expect(app.services.map(\.lostAfter) == [.seconds(90), .seconds(30), .zero])
         #expect(app.services.map(\.isGlobal) == [false, false, true])
         #expect(app.services.map(\.runsOnce) == [false, true, false])
-        #expect(try App(request: ApplicationCreateRequest(app)) == app)
-        #expect(try AppFile.parse(AppFile.node(of: app).text(indented: true)) == app)
+        try expectEqual(App(request: ApplicationCreateRequest(app)), app)
+        try expectEqual(AppFile.parse(AppFile.node(of: app).text(indented: true)), app)
     }
 
     @Test func typeURLIsBare() throws {
@@ -172,7 +173,7 @@ import Testing
         endpoint.endpointConfig.typeURL = "type.googleapis.com/" + endpoint.endpointConfig.typeURL
         var service = RuntimeService(inOriginalFormat: Self.original)
         service.endpoints[0] = endpoint
-        #expect(try Service(service) == Self.original)
+        try expectEqual(Service(service), Self.original)
     }
 
     @Test(arguments: [("transparent", true), ("websocket", true), ("fastcgi", false)])
@@ -243,12 +244,12 @@ import Testing
         #expect(message.options.typeURL == "stellar.io/services/nameserver/types.SRVOptions")
         let json = String(decoding: message.options.value, as: UTF8.self)
         #expect(json == #"{"Service":"web","Protocol":"http","Priority":0,"Weight":0,"Port":8080}"#)
-        #expect(try Record(message) == srv)
+        try expectEqual(Record(message), srv)
         for kind in Record.Kind.allCases {
             let record = Record(type: kind, name: "x", value: "y")
             #expect(!NameserverRecord(record).hasOptions)
-            #expect(try Record(NameserverRecord(record)) == record)
-            #expect(try Record.Kind(NameserverRecordType(kind)) == kind)
+            try expectEqual(Record(NameserverRecord(record)), record)
+            try expectEqual(Record.Kind(NameserverRecordType(kind)), kind)
         }
     }
 
@@ -266,15 +267,15 @@ import Testing
     }
 
     @Test func goodOptions() throws {
-        #expect(try Record.SRVOptions(goJSON: Array("{}".utf8)) == .init(service: "", protocol: "", port: 0))
+        try expectEqual(Record.SRVOptions(goJSON: Array("{}".utf8)), .init(service: "", protocol: "", port: 0))
         let loose = #"{"port":1,"PORT":2,"service":null,"Other":[1]}"#
-        #expect(try Record.SRVOptions(goJSON: Array(loose.utf8)).port == 2)
+        try expectEqual(Record.SRVOptions(goJSON: Array(loose.utf8)).port, 2)
         var message = NameserverRecord()
         #expect(throws: RecordError.self) { try Record(message) }
         message.type = .UNRECOGNIZED(9)
         #expect(throws: RecordError.self) { try Record(message) }
         message.type = .srv
-        #expect(try Record(message) == Record(type: .srv, name: "", value: ""))
+        try expectEqual(Record(message), Record(type: .srv, name: "", value: ""))
         message.options.typeURL = "x"
         #expect(throws: RecordError.self) { try Record(message) }
     }

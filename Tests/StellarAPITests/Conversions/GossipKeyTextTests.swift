@@ -1,4 +1,5 @@
 import StellarAPI
+import StellarTestKit
 import Testing
 
 @Suite struct GossipKeyTextTests {
@@ -6,9 +7,9 @@ import Testing
     func parsesEveryKeySizeInHexAndBase64(_ size: Int) throws {
         let key = (0..<size).map { UInt8(truncatingIfNeeded: $0 * 37 + 11) }
         let digits = key.map { ($0 < 16 ? "0" : "") + String($0, radix: 16) }.joined()
-        #expect(try GossipKeyText.read(digits) == key)
-        #expect(try GossipKeyText.read(digits.uppercased()) == key)
-        #expect(try GossipKeyText.read(" \(GossipKeyText.base64(key))\n") == key)
+        try expectEqual(GossipKeyText.read(digits), key)
+        try expectEqual(GossipKeyText.read(digits.uppercased()), key)
+        try expectEqual(GossipKeyText.read(" \(GossipKeyText.base64(key))\n"), key)
     }
 
     @Test(

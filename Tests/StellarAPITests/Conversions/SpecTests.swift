@@ -1,5 +1,6 @@
 import StellarAPI
 import StellarCore
+import StellarTestKit
 import SwiftProtobuf
 import Testing
 
@@ -53,7 +54,7 @@ import Testing
             """
         let spec = try AppSpec(request: request(services: services))
         #expect(spec.servicesWithoutReplicas == ["open", "null"])
-        #expect(try AppSpec(request: ApplicationCreateRequest(spec)) == spec)
-        #expect(try AppSpec(request: ApplicationCreateRequest(spec.app)).servicesWithoutReplicas == [])
+        try expectEqual(AppSpec(request: ApplicationCreateRequest(spec)), spec)
+        try expectEqual(AppSpec(request: ApplicationCreateRequest(spec.app)).servicesWithoutReplicas, [])
     }
 }

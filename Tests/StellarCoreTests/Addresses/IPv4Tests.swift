@@ -1,3 +1,4 @@
+import SeededRandom
 import StellarTestKit
 import Testing
 
@@ -125,7 +126,7 @@ import Testing
                 "10.0.0.0/26", "10.0.0.64/26", "10.0.0.128/26", "10.0.0.192/26",
             ]
         )
-        #expect(try IPv4Subnet.parse("10.0.0.0/8").divided(prefixLength: 25) == nil)
+        try expectNil(IPv4Subnet.parse("10.0.0.0/8").divided(prefixLength: 25))
         #expect(subnet.divided(prefixLength: .max) == nil && subnet.divided(prefixLength: .min + 100) == nil)
     }
 
@@ -152,7 +153,7 @@ import Testing
             #expect(subnet.contains(other) == (sharedBits >= length))
             #expect(subnet.contains(subnet.network) && subnet.contains(subnet.broadcast))
             #expect(Int(subnet.broadcast.rawValue) - Int(subnet.network.rawValue) + 1 == subnet.count)
-            #expect(try IPv4Subnet.parse(subnet.description) == subnet)
+            try expectEqual(IPv4Subnet.parse(subnet.description), subnet)
             let wider = try #require(
                 IPv4Subnet(containing: other, prefixLength: Int.random(in: 0...length, using: &random))
             )

@@ -1,3 +1,4 @@
+import StellarTestKit
 import Testing
 
 @testable import StellarCore
@@ -538,7 +539,7 @@ import Testing
         let large = try app(services: 1000, headers: 80).validated()
         let written = AppFile.encode(large)
         #expect(written.count > 3 * AppFile.maximumAppSize)
-        #expect(try AppFile.parse(written) == large)
+        try expectEqual(AppFile.parse(written), large)
         do {
             try app(services: 1000, headers: 120).validate()
             Issue.record("the app was accepted")

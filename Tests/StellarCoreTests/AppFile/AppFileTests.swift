@@ -1,3 +1,4 @@
+import StellarTestKit
 import Testing
 
 @testable import StellarCore
@@ -63,7 +64,7 @@ import Testing
             ]
         )
         #expect(service.resources.outOfMemoryScore == -5)
-        #expect(try AppFile.parse(AppFile.encode(app)) == app)
+        try expectEqual(AppFile.parse(AppFile.encode(app)), app)
     }
 
     @Test func parsesTheFileOfTheReadme() throws {
@@ -145,9 +146,9 @@ import Testing
         for text in [try Self.readme(), Self.full, #"{"name":"a","services":[{"name":"b","image":"c"}]}"#] {
             let app = try AppFile.parse(text)
             let written = AppFile.encode(app)
-            #expect(try AppFile.parse(written) == app)
-            #expect(AppFile.encode(try AppFile.parse(written)) == written)
-            #expect(try app.validated() == app)
+            try expectEqual(AppFile.parse(written), app)
+            try expectEqual(AppFile.encode(AppFile.parse(written)), written)
+            try expectEqual(app.validated(), app)
         }
     }
 
@@ -196,7 +197,7 @@ import Testing
         (#"{"delay":"2m"}"#, RestartPolicy(delay: .seconds(120), maxDelay: .seconds(120))),
     ])
     func restartForms(text: String, policy: RestartPolicy) throws {
-        #expect(try Self.service(#""restart": \#(text)"#).restart == policy)
+        try expectEqual(Self.service(#""restart": \#(text)"#).restart, policy)
     }
 
     @Test(
@@ -207,7 +208,7 @@ import Testing
         ] as [(String, UInt64)]
     )
     func cpuForms(text: String, millis: UInt64) throws {
-        #expect(try Self.service(#""resources": {"cpu": \#(text)}"#).resources.cpuMillis == millis)
+        try expectEqual(Self.service(#""resources": {"cpu": \#(text)}"#).resources.cpuMillis, millis)
     }
 
     @Test(
@@ -218,7 +219,7 @@ import Testing
         ] as [(String, UInt64)]
     )
     func memoryForms(text: String, bytes: UInt64) throws {
-        #expect(try Self.service(#""resources": {"memory": \#(text)}"#).resources.memory == bytes)
+        try expectEqual(Self.service(#""resources": {"memory": \#(text)}"#).resources.memory, bytes)
     }
 
     /// The numbers are the API's enum values, which appear in the output of some versions of `apps inspect`.
@@ -249,7 +250,7 @@ import Testing
         (#"{"type":"none"}"#, .none),
     ])
     func healthCheckForms(text: String, probe: HealthCheck.Probe) throws {
-        #expect(try Self.service(#""health_check": \#(text)"#).healthCheck == HealthCheck(probe: probe))
+        try expectEqual(Self.service(#""health_check": \#(text)"#).healthCheck, HealthCheck(probe: probe))
     }
 
     @Test(arguments: [
@@ -274,7 +275,7 @@ import Testing
         let service = try Self.service(#""placement_preference": \#(text)"#)
         #expect(service.placementPreference == preference)
         let app = App(name: "a", services: [service])
-        #expect(try AppFile.parse(AppFile.encode(app)) == app)
+        try expectEqual(AppFile.parse(AppFile.encode(app)), app)
     }
 
     @Test func emptyTextCountsAsMissing() throws {
@@ -293,13 +294,13 @@ import Testing
     }
 
     @Test func runtimeMayBeAPath() throws {
-        #expect(try Self.service(#""runtime":"/usr/local/bin/shim""#).runtime == "/usr/local/bin/shim")
+        try expectEqual(Self.service(#""runtime":"/usr/local/bin/shim""#).runtime, "/usr/local/bin/shim")
     }
 
     /// `apps inspect --format json` prints the file as the member `definition`.
     @Test func parsesTheDefinitionOfAnInspectedApp() throws {
         let text = #"{"name":"shown","definition":{"name":"a","services":[{"name":"b","image":"c"}]},"replicas":[]}"#
-        #expect(try AppFile.parse(text).name == "a")
+        try expectEqual(AppFile.parse(text).name, "a")
     }
 
     @Test func labelsOfAnAppMayHaveReservedKeys() throws {

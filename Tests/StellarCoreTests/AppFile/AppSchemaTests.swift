@@ -30,7 +30,7 @@ import Testing
 
     @Test func aFileCanNameItsSchema() throws {
         let members = #""name": "a", "services": [{"name": "b", "image": "c"}]"#
-        #expect(try AppFile.parse(#"{"$schema": "app.schema.json", \#(members)}"#) == AppFile.parse("{\(members)}"))
+        try expectEqual(AppFile.parse(#"{"$schema": "app.schema.json", \#(members)}"#), AppFile.parse("{\(members)}"))
         #expect(throws: AppFileErrors.self) { try AppFile.parse(#"{"$schema": 1, \#(members)}"#) }
     }
 
@@ -47,7 +47,7 @@ import Testing
         examples += try AppFileDocumentTests.examples().map { $0.text }
         examples += try examples.map { String(decoding: AppFile.encode(try AppFile.parse($0)), as: UTF8.self) }
         #expect(!examples.isEmpty)
-        #expect(Set(examples).subtracting(try await accepted(examples)) == [])
+        try await expectEqual(Set(examples).subtracting(accepted(examples)), [])
     }
 
     @Test(.requires(.jsonschema))
@@ -62,7 +62,7 @@ import Testing
                 #"{"name": "a", "services": []}"#, #"{"name": "a", "services": [{"name": "b"}]}"#,
                 #"{"name": "A", "services": [{"name": "b", "image": "c"}]}"#,
             ]
-        #expect(try await accepted(files) == [])
+        try await expectEqual(accepted(files), [])
         #expect(files.filter { (try? AppFile.parse($0)) != nil } == [])
     }
 }

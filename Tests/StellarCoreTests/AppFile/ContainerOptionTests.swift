@@ -1,3 +1,4 @@
+import StellarTestKit
 import Testing
 
 @testable import StellarCore
@@ -35,7 +36,7 @@ import Testing
 
     @Test func sidecarRunsBesideItsOwner() throws {
         let app = try parse(#""network": "service:db""#, #""replicas": 1"#)
-        #expect(try app.validated() == app)
+        try expectEqual(app.validated(), app)
         #expect(app.services[0].dependsOn == ["db": .started])
         #expect(app.services.map(\.startsFirst) == [false, false])
         #expect(app.servicesSharingNode(with: app.services[1]) == app.services)

@@ -1,3 +1,4 @@
+import StellarTestKit
 import Testing
 
 @testable import StellarCore
@@ -16,7 +17,7 @@ import Testing
         #expect(service.files.map(\.readOnly) == [true, false, false])
         #expect(service.files[2].mode == 0o440 && service.files[2].uid == 33 && service.files[2].gid == 34)
         let app = App(name: "a", services: [service])
-        #expect(try AppFile.parse(AppFile.encode(app)) == app)
+        try expectEqual(AppFile.parse(AppFile.encode(app)), app)
     }
 
     @Test(arguments: [

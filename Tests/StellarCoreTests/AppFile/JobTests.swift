@@ -1,3 +1,4 @@
+import StellarTestKit
 import Testing
 
 @testable import StellarCore
@@ -16,7 +17,7 @@ struct JobTests {
             #""depends_on": {"s0": {"condition": "service_completed_successfully"}, "s4": "service_healthy"}"#,
             #""pre_start": [{"command": ["m"], "user": "u", "workdir": "/w", "env": ["A=1"], "timeout": "5m"}]"#
         )
-        #expect(try AppFile.decode(AppFile.node(of: app).numbered()) == app)
+        try expectEqual(AppFile.decode(AppFile.node(of: app).numbered()), app)
         #expect(app.services.map(\.job?.runsOnDeploy) == [true, false, false, nil, nil])
         #expect(app.services[3].dependsOn == ["s0": .completed, "s4": .healthy])
         #expect(app.dependencies(of: "s2") == ["s0", "s3", "s4"])

@@ -1,3 +1,4 @@
+import StellarTestKit
 import Testing
 
 @testable import StellarCore
@@ -23,7 +24,7 @@ import Testing
         let unpinned = SpecificationHash(of: app.services[0])
         app.pinSecrets(to: ["one": "v1", "unused": "v2"])
         #expect(app.secretVersions == ["one": "v1"] && SpecificationHash(of: app.services[0]) != unpinned)
-        #expect(try AppFile.parse(AppFile.encode(app)) == app)
+        try expectEqual(AppFile.parse(AppFile.encode(app)), app)
     }
 
     @Test(arguments: [

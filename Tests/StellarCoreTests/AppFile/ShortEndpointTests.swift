@@ -1,4 +1,5 @@
 import StellarCore
+import StellarTestKit
 import Testing
 
 @Suite struct ShortEndpointTests {
@@ -12,7 +13,7 @@ import Testing
         ("shop.test/api/v1:80/https", #""host": "shop.test", "port": 80, "config": {"tls": true, "path": "/api/v1"}"#),
     ])
     func equalsTheLongForm(_ short: String, _ members: String) throws {
-        #expect(try app("\"\(short)\"") == app(#"{"service": "http", "protocol": "http", \#(members)}"#))
+        try expectEqual(app("\"\(short)\""), app(#"{"service": "http", "protocol": "http", \#(members)}"#))
     }
 
     @Test(arguments: [

@@ -1,4 +1,5 @@
 import FoundationEssentials
+import StellarTestKit
 import Testing
 
 @testable import StellarCore
@@ -12,8 +13,8 @@ import Testing
     @Test(arguments: ["Examples/immich.json", "Examples/mastodon.json"])
     func appRoundTripsThroughCodable(path: String) throws {
         let app = try AppFile.parse(AppFileDocumentTests.file(path))
-        #expect(try JSONDecoder().decode([App].self, from: JSONEncoder().encode([app])) == [app])
-        #expect(try JSONDecoder().decode([Service].self, from: JSONEncoder().encode(app.services)) == app.services)
+        try expectEqual(JSONDecoder().decode([App].self, from: JSONEncoder().encode([app])), [app])
+        try expectEqual(JSONDecoder().decode([Service].self, from: JSONEncoder().encode(app.services)), app.services)
     }
 
     @Test func limitsAndRulesAcrossFieldsDoNotApply() throws {
@@ -23,8 +24,8 @@ import Testing
         service.process.args = Array(repeating: "x", count: AppFile.maximumListLength + 1)
         let app = App(name: "a", services: [service])
         #expect(#expect(throws: AppFileErrors.self) { try app.validate() }?.errors.count == 3)
-        #expect(try JSONDecoder().decode(App.self, from: JSONEncoder().encode(app)) == app)
-        #expect(try AppFile.decodeStored(AppFile.document(Array(AppSpec(app).text.utf8))) == app)
+        try expectEqual(JSONDecoder().decode(App.self, from: JSONEncoder().encode(app)), app)
+        try expectEqual(AppFile.decodeStored(AppFile.document(Array(AppSpec(app).text.utf8))), app)
     }
 
     @Test(arguments: [[""], ["b", "b"]])
@@ -38,7 +39,7 @@ import Testing
         #""capabilities":{"drop":["CAP_FUTURE"]}"#, #""process":{"no_new_privileges":true}"#,
     ])
     func rejectsUnknownFieldsAndMalformedValues(members: String) throws {
-        #expect(try stored(#""networks":["back"]"#).services[0].networks.map(\.name) == ["back"])
+        try expectEqual(stored(#""networks":["back"]"#).services[0].networks.map(\.name), ["back"])
         #expect(throws: (any Error).self) { try stored(members) }
     }
 }

@@ -1,3 +1,4 @@
+import StellarTestKit
 import Testing
 
 @testable import StellarCore
@@ -6,16 +7,16 @@ struct VolumeTests {
     private func volumes(_ text: String, _ more: String = "") throws -> [Volume] {
         let file = #"{"name": "a", "services": [{"name": "db", "image": "i", "volumes": [\#(text)]\#(more)}]}"#
         let app = try AppFile.parse(Array(file.utf8))
-        #expect(try AppFile.decode(AppFile.node(of: app).numbered()) == app)
+        try expectEqual(AppFile.decode(AppFile.node(of: app).numbered()), app)
         return app.services[0].volumes
     }
 
     @Test func shortAndLongVolumeSyntaxAreEquivalent() throws {
         let long = #"{"name": "data", "destination": "/var/lib/mysql", "read_only": true}"#
         let expected = [Volume(name: "data", destination: "/var/lib/mysql", readOnly: true)]
-        #expect(try volumes(long) == expected)
-        #expect(try volumes(#""data:/var/lib/mysql:ro""#) == expected)
-        #expect(try volumes(#"{"name": "d", "destination": "/d", "subpath": "./a//b/"}"#)[0].subpath == "a/b")
+        try expectEqual(volumes(long), expected)
+        try expectEqual(volumes(#""data:/var/lib/mysql:ro""#), expected)
+        try expectEqual(volumes(#"{"name": "d", "destination": "/d", "subpath": "./a//b/"}"#)[0].subpath, "a/b")
     }
 
     /// Each invalid volume produces an error that names the field or the fix.
@@ -43,7 +44,7 @@ struct VolumeTests {
     @Test func allowsDisjointSubpathsOfOneVolume() throws {
         let pair =
             #"{"name": "a", "destination": "/d", "subpath": "x"}, {"name": "a", "destination": "/e", "subpath": "xy"}"#
-        #expect(try volumes(pair).count == 2)
+        try expectEqual(volumes(pair).count, 2)
     }
 
     @Test func volumeIDsRoundTripThroughStrings() throws {
@@ -73,7 +74,7 @@ struct VolumeTests {
         var input = PlacementInput(nodes: [Node(id: "x"), Node(id: "y")], unavailable: [Node(id: "z")])
         input.homes = [ids[0]: "z", ids[1]: "x"]
         let placed = { try Placement.assign(App(name: "a", services: [service]), to: input) }
-        #expect(try placed().entries.map(\.node) == ["z", "x"])
+        try expectEqual(placed().entries.map(\.node), ["z", "x"])
         // Pinning the service to another node fails, unless the pin was already there before the volume moved.
         service.node = "x"
         #expect { try placed() } throws: { error in
@@ -81,7 +82,7 @@ struct VolumeTests {
                 == .volumesElsewhere(ContainerID(app: "a", service: "db", replica: 0))
         }
         input.before = App(name: "a", services: [service])
-        #expect(try placed().entries.map(\.node) == ["z", "x"])
+        try expectEqual(placed().entries.map(\.node), ["z", "x"])
     }
 
     @Test func stoppedServiceReusesReplicaNumberThatHasData() throws {
@@ -107,12 +108,12 @@ struct VolumeTests {
         )
         var input = PlacementInput(nodes: ["x", "y", "z"].map { Node(id: $0) })
         func nodes() throws -> Set<String> { Set(try Placement.assign(app, to: input).entries.map(\.node)) }
-        #expect(try nodes() == ["x"])
+        try expectEqual(nodes(), ["x"])
         input.homes = [VolumeID(app: "a", name: "b"): "y"]
-        #expect(try nodes() == ["y"])
+        try expectEqual(nodes(), ["y"])
         input.homes = [:]
         app.services[2].node = "z"
-        #expect(try nodes() == ["z"])
+        try expectEqual(nodes(), ["z"])
     }
 
     @Test(arguments: [
@@ -146,7 +147,7 @@ struct VolumeTests {
         ])
         #expect(app.services[0].volumes.map(\.name) == ["a", "_data"])
         #expect(app.services[0].standby == StandbyPolicy(copies: 1, every: .seconds(300)))
-        #expect(try app.validated() == app)
+        try expectEqual(app.validated(), app)
     }
 
     /// After a delete, replicas of a global service are numbered again.

@@ -1,4 +1,5 @@
 import FoundationEssentials
+import StellarTestKit
 import Testing
 
 @testable import StellarCore
@@ -16,8 +17,8 @@ import Testing
     }
 
     static func expect<Value: Codable & Equatable>(_ value: Value, _ text: String) throws {
-        #expect(try coded(value) == text)
-        #expect(try decoded(text, as: Value.self) == value)
+        try expectEqual(coded(value), text)
+        try expectEqual(decoded(text, as: Value.self), value)
     }
 
     @Test func valuesAreCodedAsText() throws {

@@ -1,3 +1,4 @@
+import SeededRandom
 import StellarTestKit
 import Testing
 
@@ -76,7 +77,7 @@ import Testing
         ] as [(String, UInt64)]
     )
     func parsed(text: String, bytes: UInt64) throws {
-        #expect(try HumanSize.parse(text) == bytes)
+        try expectEqual(HumanSize.parse(text), bytes)
     }
 
     @Test(arguments: [

@@ -1,3 +1,4 @@
+import SeededRandom
 import StellarTestKit
 import Testing
 
@@ -30,7 +31,7 @@ import Testing
         (#""ä€😀""#, "ä€😀"), (#""\u0000""#, "\0"), (#""\uD83D\uDE00x""#, "😀x"),
     ])
     func strings(text: String, value: String) throws {
-        #expect(try Self.read(text).value == .string(value))
+        try expectEqual(Self.read(text).value, .string(value))
     }
 
     @Test(arguments: [

@@ -1,3 +1,4 @@
+import StellarTestKit
 import Testing
 
 @testable import StellarCore
@@ -12,19 +13,17 @@ import Testing
         ("eth1:80:8080/tcp", PublishedPort(80...80, to: 8080, on: .interface("eth1"))),
     ])
     func parsesPortMappings(_ text: String, _ port: PublishedPort) throws {
-        #expect(try PublishedPort.parse(text) == port)
-        #expect(try PublishedPort.parse(port.description) == port)
+        try expectEqual(PublishedPort.parse(text), port)
+        try expectEqual(PublishedPort.parse(port.description), port)
     }
 
     @Test func parsesBindAddressesAndSubnets() throws {
         let one = try PublishedPort.parse("127.0.0.1:5432:5432")
-        #expect(
-            one.place == .subnet(try #require(IPv4Subnet("127.0.0.1/32"))) && one.description == "127.0.0.1:5432:5432"
-        )
+        try expectEqual(one.place, .subnet(#require(IPv4Subnet("127.0.0.1/32"))))
+        #expect(one.description == "127.0.0.1:5432:5432")
         let many = try PublishedPort.parse("10.0.0.0/8:80:80/udp")
-        #expect(
-            many.place == .subnet(try #require(IPv4Subnet("10.0.0.0/8"))) && many.description == "10.0.0.0/8:80:80/udp"
-        )
+        try expectEqual(many.place, .subnet(#require(IPv4Subnet("10.0.0.0/8"))))
+        #expect(many.description == "10.0.0.0/8:80:80/udp")
     }
 
     @Test(arguments: [
@@ -79,7 +78,7 @@ import Testing
                 PublishedPort(81...81, to: 81),
             ]
         )
-        #expect(try AppFile.parse(AppFile.encode(app)) == app)
+        try expectEqual(AppFile.parse(AppFile.encode(app)), app)
         // A change of ports needs no new container.
         var other = app.services[0]
         other.ports = []
@@ -117,11 +116,11 @@ import Testing
         let app = App(name: "new", services: [service])
         var input = PlacementInput(nodes: [Node(id: "n1"), Node(id: "n2")], load: [:])
         input.takenPorts = ["n1": [.init(port: PublishedPort(80...80, to: 8080), service: "old.web")]]
-        #expect(try Placement.assign(app, to: input).entries.map(\.node) == ["n2"])
+        try expectEqual(Placement.assign(app, to: input).entries.map(\.node), ["n2"])
         // An existing replica also moves if its node has a conflict with the new port.
         var previous = Assignment()
         previous[ContainerID(app: "new", service: "web", replica: 0)] = "n1"
-        #expect(try Placement.assign(app, to: input, keeping: previous).entries.map(\.node) == ["n2"])
+        try expectEqual(Placement.assign(app, to: input, keeping: previous).entries.map(\.node), ["n2"])
         input.nodes.removeLast()
         let errors = #expect(throws: PlacementErrors.self) { try Placement.assign(app, to: input) }
         #expect(errors?.description.contains("old.web uses 80:8080") == true, "\(errors?.description ?? "")")

@@ -1,3 +1,4 @@
+import SeededRandom
 import StellarTestKit
 import Testing
 
@@ -115,7 +116,7 @@ import Testing
     func table(text: String, full: String) throws {
         let reference = try ImageReference.parse(text)
         #expect(reference.description == full)
-        #expect(try ImageReference.parse(full) == reference)
+        try expectEqual(ImageReference.parse(full), reference)
     }
 
     @Test(arguments: [

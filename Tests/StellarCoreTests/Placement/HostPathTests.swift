@@ -1,4 +1,5 @@
 import StellarCore
+import StellarTestKit
 import Testing
 
 @Suite struct HostPathTests {
@@ -32,48 +33,48 @@ import Testing
 
     @Test func overlappingPathsWithAWriterShareANode() throws {
         for path in ["/srv/a/", "/srv/a:ro", "/srv:ro", "/srv/a/b"] {
-            #expect(try nodes(service("a", path), service("b", "/srv/a", node: "n2")) == ["n2", "n2"])
+            try expectEqual(nodes(service("a", path), service("b", "/srv/a", node: "n2")), ["n2", "n2"])
         }
-        #expect(try nodes(service("a", "/a"), service("b", "/b"), service("c", "/a", "/b")) == ["n1", "n1", "n1"])
-        #expect(try nodes(service("a", "/a", replicas: 2)) == ["n1", "n1"])
+        try expectEqual(nodes(service("a", "/a"), service("b", "/b"), service("c", "/a", "/b")), ["n1", "n1", "n1"])
+        try expectEqual(nodes(service("a", "/a", replicas: 2)), ["n1", "n1"])
     }
 
     @Test func otherServicesSpread() throws {
         for (first, second) in [("/a", "/ab"), ("/a:ro", "/a:ro"), ("/a", "/:ro"), ("/dev/dri", "/dev/dri")] {
-            #expect(try nodes(service("a", first), service("b", second)) == ["n1", "n2"])
+            try expectEqual(nodes(service("a", first), service("b", second)), ["n1", "n2"])
         }
-        #expect(try nodes(service("a", "/a", node: "n3"), service("b", "/a", node: "n2")) == ["n3", "n2"])
+        try expectEqual(nodes(service("a", "/a", node: "n3"), service("b", "/a", node: "n2")), ["n3", "n2"])
     }
 
     @Test mutating func prefersFilesAndThenAnEmptyDirectory() throws {
         input.hostPaths.contents = ["n1": [:], "n2": ["/a": false, "/b": false], "n3": ["/a": true]]
-        #expect(try nodes(service("a", "/a"), service("b", "/b")) == ["n3", "n2"])
-        #expect(try nodes(service("a", "/a:ro", replicas: 2)) == ["n3", "n3"])
+        try expectEqual(nodes(service("a", "/a"), service("b", "/b")), ["n3", "n2"])
+        try expectEqual(nodes(service("a", "/a:ro", replicas: 2)), ["n3", "n3"])
     }
 
     @Test mutating func joinsAnotherAppUnlessTheFilesAreElsewhere() throws {
         input.hostPaths.others = used
-        #expect(try nodes(service("a", "/srv/a/b:ro")) == ["n3"])
+        try expectEqual(nodes(service("a", "/srv/a/b:ro")), ["n3"])
         input.hostPaths.contents = ["n2": ["/srv/a/b": true], "n3": [:]]
-        #expect(try nodes(service("a", "/srv/a/b:ro")) == ["n2"])
+        try expectEqual(nodes(service("a", "/srv/a/b:ro")), ["n2"])
     }
 
     @Test mutating func needsTheRememberedNodeUntilItIsRemovedOrOverridden() throws {
         input.hostPaths.own = used
         input.hostPaths.contents = ["n1": ["/srv/a": true]]
-        #expect(try nodes(service("a", "/srv/a")) == ["n3"])
+        try expectEqual(nodes(service("a", "/srv/a")), ["n3"])
         input.unavailable = [input.nodes.removeLast()]
         input.reasons = ["n3": "n3 is dead"]
         #expect(failure(service("a", "/srv/a")).contains("/srv/a is on n3; n3 is dead"))
-        #expect(try nodes(service("a", "/srv/a", node: "n2")) == ["n2"])
+        try expectEqual(nodes(service("a", "/srv/a", node: "n2")), ["n2"])
         input.unavailable = []
-        #expect(try nodes(service("a", "/srv/a")) == ["n1"])
+        try expectEqual(nodes(service("a", "/srv/a")), ["n1"])
     }
 
     @Test mutating func aParentNeedsAllWrittenSubdirectories() throws {
         input.hostPaths.others = used + [HostPathUse(path: "/srv/b", nodes: ["n2"], isWritten: true)]
         #expect(failure(service("a", "/srv:ro")).contains("/srv/a is on n3; /srv/b is on n2"))
-        #expect(try nodes(service("a", "/srv:ro", node: "n2")) == ["n2"])
+        try expectEqual(nodes(service("a", "/srv:ro", node: "n2")), ["n2"])
         let message = failure(service("a", "/srv/a"), service("b", "/srv:ro"))
         #expect(message.contains("/srv/b is on n2 (mounted by b)") && !message.contains("\n"))
     }

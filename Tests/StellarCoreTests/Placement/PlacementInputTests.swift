@@ -1,3 +1,4 @@
+import StellarTestKit
 import Testing
 
 @testable import StellarCore
@@ -33,12 +34,12 @@ import Testing
 
     @Test func prefersNodesWithFewestContainers() throws {
         let input = PlacementInput(nodes: Self.zones, load: ["a1": NodeLoad(slots: 5), "a2": NodeLoad(slots: 1)])
-        #expect(try Placement.assign(Self.app(2), to: input).entries.map(\.node) == ["a3", "b1"])
+        try expectEqual(Placement.assign(Self.app(2), to: input).entries.map(\.node), ["a3", "b1"])
         // Other services of the same app count towards the load.
         var two = Self.app(1)
         two.services.append(Service(name: "t", image: "i"))
         let even = PlacementInput(nodes: Self.zones)
-        #expect(try Placement.assign(two, to: even).entries.map(\.node) == ["a1", "a2"])
+        try expectEqual(Placement.assign(two, to: even).entries.map(\.node), ["a1", "a2"])
     }
 
     @Test func spreadCountsLabelsBeforeNodes() throws {
@@ -47,7 +48,7 @@ import Testing
         #expect(Self.counts(assignment) == ["a1": 1, "a2": 1, "b1": 2])
         // Nodes without the label are one group.
         let some = [Self.node("a1", ["zone": "a"]), Self.node("c"), Self.node("d")]
-        #expect(Self.counts(try Placement.assign(app, to: PlacementInput(nodes: some))) == ["a1": 2, "c": 1, "d": 1])
+        try expectEqual(Self.counts(Placement.assign(app, to: PlacementInput(nodes: some))), ["a1": 2, "c": 1, "d": 1])
         // Replicas that stay count.
         var previous = Assignment()
         previous[ContainerID(app: "x", service: "s", replica: 0)] = "b1"
@@ -59,9 +60,9 @@ import Testing
     @Test func respectsMaxReplicasPerNode() throws {
         let most = PlacementPreference(maxReplicasPerNode: 1)
         let four = Self.app(4) { $0.placementPreference = most }
-        #expect(
-            Self.counts(try Placement.assign(four, to: PlacementInput(nodes: Self.zones))).values.allSatisfy { $0 == 1 }
-        )
+        try expectValue(Self.counts(Placement.assign(four, to: PlacementInput(nodes: Self.zones))).values) {
+            $0.allSatisfy { $0 == 1 }
+        }
         do {
             _ = try Placement.assign(
                 Self.app(5) { $0.placementPreference = most },
@@ -80,8 +81,9 @@ import Testing
         let nodes = [Self.node("small", memory: 1 << 30), Self.node("large", memory: 4 << 30)]
         let app = Self.app(3) { $0.reservations.memory = 1 << 30 }
         let load = ["large": NodeLoad(slots: 1, memory: 2 << 30)]
-        #expect(
-            Self.counts(try Placement.assign(app, to: PlacementInput(nodes: nodes, load: load))) == [
+        try expectEqual(
+            Self.counts(Placement.assign(app, to: PlacementInput(nodes: nodes, load: load))),
+            [
                 "small": 1, "large": 2,
             ]
         )
@@ -99,7 +101,7 @@ import Testing
         }
         // Replicas that stay need no further room.
         let kept = try Placement.assign(app, to: PlacementInput(nodes: nodes, load: load))
-        #expect(try Placement.assign(app, to: PlacementInput(nodes: nodes, load: load), keeping: kept) == kept)
+        try expectEqual(Placement.assign(app, to: PlacementInput(nodes: nodes, load: load), keeping: kept), kept)
 
         let busy = ["a1": NodeLoad(cpuMillis: 2000), "a2": NodeLoad(cpuMillis: 1500)]
         let cpu = Self.app(3) { $0.reservations.cpuMillis = 1000 }
@@ -110,7 +112,7 @@ import Testing
     @Test func limitsAndJobsReserveNothing() throws {
         let app = Self.app(3) { $0.resources.memory = 400 << 20 }
         let input = PlacementInput(nodes: [Self.node("small", memory: 1 << 30)])
-        #expect(try Placement.assign(app, to: input).entries.count == 3)
+        try expectEqual(Placement.assign(app, to: input).entries.count, 3)
         var job = Service(name: "s", image: "i", reservations: Reservations(memory: 1 << 30))
         job.job = JobPolicy()
         var load = NodeLoad()
@@ -127,7 +129,7 @@ import Testing
         )
         let nodes = ["amd64", "arm64"].map { Self.node($0, platform: "linux/\($0)") }
         var input = PlacementInput(nodes: nodes, platforms: [app.services[1].image: ["linux/\(cpu)"]])
-        #expect(try Placement.assign(app, to: input).entries.map(\.node) == [cpu, cpu])
+        try expectEqual(Placement.assign(app, to: input).entries.map(\.node), [cpu, cpu])
         input.nodes.removeAll { $0.id == cpu }
         let failure = #expect(throws: PlacementErrors.self) { try Placement.assign(app, to: input) }
         #expect(failure?.errors.allSatisfy { $0.reason == .platformMismatch && $0.service == "b" } == true)
@@ -136,7 +138,7 @@ import Testing
     @Test func requiresNodeWithImagePlatform() throws {
         let nodes = [Self.node("x"), Self.node("arm", platform: "linux/arm64")]
         let input = PlacementInput(nodes: nodes, platforms: ["i": ["linux/arm64"]])
-        #expect(Self.counts(try Placement.assign(Self.app(2), to: input)) == ["arm": 2])
+        try expectEqual(Self.counts(Placement.assign(Self.app(2), to: input)), ["arm": 2])
         do {
             _ = try Placement.assign(Self.app(1), to: PlacementInput(nodes: nodes, platforms: ["i": ["linux/s390x"]]))
             Issue.record("it was placed")
@@ -157,7 +159,7 @@ import Testing
         #expect(assignment.entries.map(\.node) == ["down", "up", "up"])
         // Also without any other node.
         let alone = PlacementInput(nodes: [], unavailable: [Self.node("down")])
-        #expect(try Placement.assign(Self.app(1), to: alone, keeping: previous).entries.map(\.node) == ["down"])
+        try expectEqual(Placement.assign(Self.app(1), to: alone, keeping: previous).entries.map(\.node), ["down"])
         let error = #expect(throws: PlacementErrors.self) {
             try Placement.assign(Self.app(2), to: alone, keeping: previous)
         }
@@ -177,7 +179,7 @@ import Testing
     @Test func nodeWithUnknownCapacityAcceptsAnyService() throws {
         let app = Self.app(1) { $0.reservations = Reservations(cpuMillis: 64_000, memory: 1 << 50) }
         let input = PlacementInput(nodes: [Node(id: "n")], platforms: ["i": ["linux/s390x"]])
-        #expect(try Placement.assign(app, to: input).entries.map(\.node) == ["n"])
+        try expectEqual(Placement.assign(app, to: input).entries.map(\.node), ["n"])
     }
 
     /// A higher memory reservation must fit in the node's unreserved memory, just as for a new replica.
@@ -197,8 +199,8 @@ import Testing
             load: ["full": NodeLoad(slots: 1, memory: 6 << 30)]
         )
         input.before = app(1 << 30)
-        #expect(try Placement.assign(app(2 << 30), to: input, keeping: previous).entries.map(\.node) == ["full"])
-        #expect(try Placement.assign(app(3 << 30), to: input, keeping: previous).entries.map(\.node) == ["free"])
+        try expectEqual(Placement.assign(app(2 << 30), to: input, keeping: previous).entries.map(\.node), ["full"])
+        try expectEqual(Placement.assign(app(3 << 30), to: input, keeping: previous).entries.map(\.node), ["free"])
         #expect(throws: PlacementErrors.self) { try Placement.assign(app(9 << 30), to: input, keeping: previous) }
         // Its data is on that node.
         let bound = app(3 << 30, mounts: [Mount(source: "/data", destination: "/data")])
@@ -206,7 +208,7 @@ import Testing
         #expect(error?.description.contains("full (") == true && error?.description.contains("free (") == false)
         // A replica whose reservation is unchanged stays, even if its node is overcommitted.
         input.before = app(3 << 30)
-        #expect(try Placement.assign(bound, to: input, keeping: previous).entries.map(\.node) == ["full"])
+        try expectEqual(Placement.assign(bound, to: input, keeping: previous).entries.map(\.node), ["full"])
     }
 
     @Test func errorExplainsWhyPinnedNodeIsUnavailable() {

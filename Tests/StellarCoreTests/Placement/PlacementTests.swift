@@ -1,3 +1,4 @@
+import SeededRandom
 import StellarTestKit
 import Testing
 
@@ -90,7 +91,7 @@ import Testing
         let app = App(name: "x", services: [Service(name: "s", image: "i", replicas: 4)])
         let before = try Placement.assign(app, to: Self.nodes)
         // Another order of the same nodes moves nothing.
-        #expect(try Placement.assign(app, to: Self.nodes.reversed(), keeping: before) == before)
+        try expectEqual(Placement.assign(app, to: Self.nodes.reversed(), keeping: before), before)
         // The replicas of a lost node go to the nodes with the fewest; the others stay.
         let without = Self.nodes.filter { $0.id != "c" }
         let after = try Placement.assign(app, to: without, keeping: before)
@@ -99,14 +100,15 @@ import Testing
         // More replicas: only the new ones are placed.
         var larger = app
         larger.services[0].replicas = 6
-        #expect(
-            try Placement.assign(larger, to: Self.nodes, keeping: before).entries.map(\.node) == [
+        try expectEqual(
+            Placement.assign(larger, to: Self.nodes, keeping: before).entries.map(\.node),
+            [
                 "c", "a", "b", "c", "a", "b",
             ]
         )
         // Fewer replicas: the last ones are removed.
         larger.services[0].replicas = 2
-        #expect(try Placement.assign(larger, to: Self.nodes, keeping: before).entries.map(\.node) == ["c", "a"])
+        try expectEqual(Placement.assign(larger, to: Self.nodes, keeping: before).entries.map(\.node), ["c", "a"])
     }
 
     /// For random apps and nodes: each replica has a candidate, loads differ by at most one, and the result is always
@@ -129,7 +131,7 @@ import Testing
             return
         }
         let first = try Placement.assign(app, to: nodes)
-        #expect(first == (try Placement.assign(app, to: nodes)))
+        try expectEqual(first, (Placement.assign(app, to: nodes)))
         let survivors = nodes.filter { _ in Int.random(in: 0..<4, using: &random) > 0 }
         guard let second = try? Placement.assign(app, to: survivors, keeping: first) else { return }
         let left = Set(survivors.map(\.id)).intersection(candidates)

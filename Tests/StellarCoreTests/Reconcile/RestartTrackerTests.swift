@@ -1,3 +1,4 @@
+import SeededRandom
 import StellarTestKit
 import Testing
 

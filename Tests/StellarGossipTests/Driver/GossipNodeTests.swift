@@ -14,11 +14,11 @@ struct GossipNodeTests {
                 try await NodeBench.with(NodeBench.configuration("c", peers: ["\(first)"])) { c, _ in
                     for node in [a, b, c] { try await NodeBench.sees(node, ["a", "b", "c"]) }
                     #expect(await c.leave(within: .seconds(60)))
-                    try await eventually("c left") { await NodeBench.state("c", on: a) == .left ? true : nil }
+                    try await eventually("c left") { await NodeBench.state("c", on: a) == .left }
                 }
             }
             // It stops without a leave message.
-            try await eventually("b is dead") { await NodeBench.state("b", on: a) == .dead ? true : nil }
+            try await eventually("b is dead") { await NodeBench.state("b", on: a) == .dead }
             var reported: Set<String> = []
             for await item in events where reported.count < 4 {
                 switch item {
@@ -34,7 +34,7 @@ struct GossipNodeTests {
             #expect(dead.lastSeen >= dead.stateAge)
             await #expect(throws: StellarError.self) { try await a.forget("a") }
             try await a.forget("b")
-            #expect(await a.members().map(\.name) == ["a", "c"])
+            await expectEqual(a.members().map(\.name), ["a", "c"])
         }
     }
 
@@ -60,7 +60,7 @@ struct GossipNodeTests {
                 try await NodeBench.sees(b, ["a", "b"])
                 try await b.updateMetadata([1, 2, 3])
                 try await eventually("metadata") {
-                    await a.members().first { $0.name == "b" }?.metadata == [1, 2, 3] ? true : nil
+                    await a.members().first { $0.name == "b" }?.metadata == [1, 2, 3]
                 }
                 await #expect(throws: StellarError.self) {
                     try await b.updateMetadata([UInt8](repeating: 0, count: 513))
@@ -98,13 +98,13 @@ struct GossipNodeTests {
                 for node in [a, b] { try await node.useKey(new) }
                 await #expect(throws: StellarError.primaryKey) { try await a.removeKey(new) }
                 for node in [a, b] { try await node.removeKey(old) }
-                #expect(await a.keys() == [new])
+                await expectEqual(a.keys(), [new])
                 try await b.updateMetadata([1])
                 try await eventually("they still understand each other") {
-                    await a.members().first { $0.name == "b" }?.metadata == [1] ? true : nil
+                    await a.members().first { $0.name == "b" }?.metadata == [1]
                 }
-                #expect(try await b.join("\(endpoint)") == 2)
-                #expect(await a.counters().drops[.key] == nil)
+                try await expectEqual(b.join("\(endpoint)"), 2)
+                await expectNil(a.counters().drops[.key])
             }
         }
         try await NodeBench.with(NodeBench.configuration("plain")) { node, _ in
@@ -118,9 +118,9 @@ struct GossipNodeTests {
             try await NodeBench.with(NodeBench.configuration("same", peers: ["\(first)"]), log: two) { b, second in
                 for (node, log, other) in [(a, one, second), (b, two, first)] {
                     try await eventually("the log of \(other)'s rival") {
-                        log.lines.contains { $0.hasPrefix("error") && $0.contains("other=\(other)") } ? true : nil
+                        log.lines.contains { $0.hasPrefix("error") && $0.contains("other=\(other)") }
                     }
-                    #expect(await node.members().first?.conflict == other)
+                    await expectEqual(node.members().first?.conflict, other)
                 }
             }
         }
@@ -136,7 +136,7 @@ struct GossipNodeTests {
             try await NodeBench.with(NodeBench.configuration("b", peers: ["\(first)"]), log: log) { b, new in
                 #expect(new != old)
                 try await eventually("b is known at its new address") {
-                    await a.members().first { $0.name == "b" && $0.state == .alive }?.endpoint == new ? true : nil
+                    await a.members().first { $0.name == "b" && $0.state == .alive }?.endpoint == new
                 }
                 try await NodeBench.sees(b, ["a", "b"])
                 #expect(!log.lines.contains { $0.contains("two live nodes") }, "it was itself")
@@ -167,7 +167,7 @@ struct GossipNodeTests {
                 #expect(listed.map(\.name) == ["n0", "n1"] && listed[0].state == .dead)
                 try await NodeBench.with(configuration(0)) { a, _ in
                     for node in [a, b] { try await NodeBench.sees(node, ["n0", "n1"]) }
-                    try await eventually("reached") { await b.peers().first?.isReached == true ? true : nil }
+                    try await eventually("reached") { await b.peers().first?.isReached == true }
                 }
             }
         }
@@ -178,7 +178,7 @@ struct GossipNodeTests {
         var early = NodeBench.configuration("early", peers: ["localhost:\(port)", "no.such.host.invalid"])
         early.rejoin.longestDelay = .seconds(2)
         try await NodeBench.with(early) { a, _ in
-            try await eventually("both were tried") { await a.peers().allSatisfy { $0.lastError != nil } ? true : nil }
+            try await eventually("both were tried") { await a.peers().allSatisfy { $0.lastError != nil } }
             let errors = await a.peers().compactMap(\.lastError)
             #expect(errors[0].contains("127.0.0.1:\(port): Connection refused"), "\(errors[0])")
             #expect(errors[1].contains("no.such.host.invalid"), "\(errors[1])")
@@ -186,8 +186,8 @@ struct GossipNodeTests {
             late.bind.port = port
             try await NodeBench.with(late) { b, _ in
                 for node in [a, b] { try await NodeBench.sees(node, ["early", "late"]) }
-                try await eventually("it is reached") { await a.peers()[0].isReached ? true : nil }
-                #expect(await a.peers()[0].lastError == nil)
+                try await eventually("it is reached") { await a.peers()[0].isReached }
+                await expectNil(a.peers()[0].lastError)
             }
         }
     }
@@ -220,13 +220,13 @@ struct GossipNodeTests {
                 let sockets = try #require(await a.sockets())
                 try await (isDatagrams ? sockets.datagrams : sockets.streams).close()
                 try await eventually("it says so") {
-                    log.lines.contains { $0.contains("bound again") } ? true : nil
+                    log.lines.contains { $0.contains("bound again") }
                 }
-                #expect(await a.sockets()?.bound == first)
+                await expectEqual(a.sockets()?.bound, first)
                 try await b.send([1], to: "a", reliably: true)
                 try await b.updateMetadata([1])
                 try await eventually("datagrams arrive") {
-                    await a.members().first { $0.name == "b" }?.metadata == [1] ? true : nil
+                    await a.members().first { $0.name == "b" }?.metadata == [1]
                 }
             }
         }
@@ -276,7 +276,7 @@ struct GossipNodeTests {
             #expect(endpoint.address.description == "127.0.0.2" && endpoint.port > 0)
             try await NodeBench.with(NodeBench.configuration("b", peers: ["127.0.0.1:\(endpoint.port)"])) { b, _ in
                 try await NodeBench.sees(b, ["a", "b"])
-                #expect(await b.members().first?.endpoint == endpoint)
+                await expectEqual(b.members().first?.endpoint, endpoint)
                 try await eventually("it is reached there") { await b.roundTrips().first }
             }
         }

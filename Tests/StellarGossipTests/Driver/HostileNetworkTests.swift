@@ -20,11 +20,11 @@ struct HostileNetworkTests {
                 let error = try await eventually("the attempt fails") { await b.peers().first?.lastError }
                 #expect(error.contains("\(endpoint)"), "\(error)")
                 try await eventually("it is logged") {
-                    log.lines.contains { $0.contains("127.0.0.1") && $0.contains(reason.explanation) } ? true : nil
+                    log.lines.contains { $0.contains("127.0.0.1") && $0.contains(reason.explanation) }
                 }
-                #expect(await a.counters().drops[reason, default: 0] > 0)
-                #expect(await a.members().count == 1)
-                #expect(await b.members().count == 1)
+                await expectOrder(a.counters().drops[reason, default: 0], >, 0)
+                await expectEqual(a.members().count, 1)
+                await expectEqual(b.members().count, 1)
             }
         }
     }
@@ -57,7 +57,7 @@ struct HostileNetworkTests {
         let log = CapturedLog()
         try await NodeBench.with(NodeBench.configuration("a"), log: log) { a, endpoint in
             for _ in 0..<50 { try await NodeBench.send(Array("GET / HTTP/1.0".utf8), to: endpoint) }
-            try await eventually("all came") { await a.counters().drops[.notGossip] == 50 ? true : nil }
+            try await eventually("all came") { await a.counters().drops[.notGossip] == 50 }
             #expect(log.lines.count { $0.contains(DropReason.notGossip.explanation) } == 1)
         }
     }
@@ -77,10 +77,10 @@ struct HostileNetworkTests {
             let unsound = Alive(node: "d", incarnation: 1, address: NodeBench.loopback, port: 1, versions: versions)
             for claim in [odd, verbose, unsound] { try await NodeBench.send(claim.encoded(), to: endpoint) }
             for reason in [DropReason.name, .metadata, .unsound] {
-                try await eventually("\(reason)") { await a.counters().drops[reason] == 1 ? true : nil }
+                try await eventually("\(reason)") { await a.counters().drops[reason] == 1 }
                 #expect(log.lines.contains { $0.contains(reason.explanation) && $0.contains("127.0.0.1") })
             }
-            #expect(await a.members().count == 1)
+            await expectEqual(a.members().count, 1)
         }
     }
 
@@ -100,7 +100,7 @@ struct HostileNetworkTests {
             }
             try await eventually("they were known and could not be reached") {
                 let counters = await a.counters()
-                return counters.drops[.sendFailed, default: 0] > 3 ? true : nil
+                return counters.drops[.sendFailed, default: 0] > 3
             }
             // And a closed port: its "port unreachable" comes back on the socket.
             let refused = Alive(
@@ -113,13 +113,13 @@ struct HostileNetworkTests {
             try await NodeBench.with(NodeBench.configuration("b", peers: ["\(endpoint)"])) { b, _ in
                 try await eventually("a and b see each other") {
                     let states = [await NodeBench.state("b", on: a), await NodeBench.state("a", on: b)]
-                    return states == [.alive, .alive] ? true : nil
+                    return states == [.alive, .alive]
                 }
                 try await eventually("the ghosts are dead") {
                     let members = await a.members().filter { $0.name != "a" && $0.name != "b" }
-                    return members.allSatisfy { $0.state == .dead } ? true : nil
+                    return members.allSatisfy { $0.state == .dead }
                 }
-                #expect(await NodeBench.state("b", on: a) == .alive)
+                await expectEqual(NodeBench.state("b", on: a), .alive)
             }
         }
     }
@@ -130,7 +130,7 @@ struct HostileNetworkTests {
             // The beginning of a user message.
             try await stream.writeAndFlush(ByteBuffer(bytes: [8, 0x81]))
             try await stream.closeFuture.get()
-            #expect(await a.counters().drops[.streamTimeout] == 1)
+            await expectEqual(a.counters().drops[.streamTimeout], 1)
         }
     }
 
@@ -146,7 +146,7 @@ struct HostileNetworkTests {
                     for _ in 0..<200 { group.addTask { try await NodeBench.connect(to: endpoint) } }
                     return try await group.reduce(into: []) { $0.append($1) }
                 }
-                return await a.counters().drops[.streamLimit, default: 0] > 0 ? true : nil
+                return await a.counters().drops[.streamLimit, default: 0] > 0
             }
             // They send nothing and are closed; a peer that comes then is accepted.
             for stream in streams { try await stream.closeFuture.get() }
@@ -168,7 +168,7 @@ struct HostileNetworkTests {
                 try await stream.writeAndFlush(ByteBuffer(bytes: message.encoded()))
                 try await stream.closeFuture.get()
             }
-            #expect(await a.counters().drops[.unexpected] == 2)
+            await expectEqual(a.counters().drops[.unexpected], 2)
         }
     }
 }

@@ -45,7 +45,7 @@ enum NodeBench {
     /// Waits until a node sees exactly these nodes as alive.
     static func sees(_ node: GossipNode, _ names: [String]) async throws {
         try await eventually("alive: \(names)") {
-            await node.members().filter { $0.state == .alive }.map(\.name) == names ? true : nil
+            await node.members().filter { $0.state == .alive }.map(\.name) == names
         }
     }
 

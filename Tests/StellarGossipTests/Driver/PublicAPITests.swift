@@ -20,10 +20,10 @@ struct PublicAPITests {
     }
 
     private func expectNotRunning(_ node: GossipNode) async {
-        #expect(await code { try await node.join("127.0.0.1:1") } == .failedPrecondition)
-        #expect(await code { try await node.send([1], to: "node") } == .failedPrecondition)
-        #expect(await code { try await node.broadcast([1], about: "") } == .failedPrecondition)
-        #expect(await code { try await node.updateMetadata([1]) } == .failedPrecondition)
+        await expectEqual(code { try await node.join("127.0.0.1:1") }, .failedPrecondition)
+        await expectEqual(code { try await node.send([1], to: "node") }, .failedPrecondition)
+        await expectEqual(code { try await node.broadcast([1], about: "") }, .failedPrecondition)
+        await expectEqual(code { try await node.updateMetadata([1]) }, .failedPrecondition)
     }
 
     @Test(arguments: [true, false])
@@ -34,7 +34,7 @@ struct PublicAPITests {
         let running = Task { try await node.run() }
         async let first = node.start()
         let second = try await node.start()
-        #expect(try await first == second)
+        try await expectEqual(first, second)
         if leaves {
             #expect(await node.leave(within: .seconds(Int64.max)))
             await expectNotRunning(node)
@@ -42,8 +42,8 @@ struct PublicAPITests {
         running.cancel()
         try await running.value
         await expectNotRunning(node)
-        #expect(await code { try await node.run() } == .failedPrecondition)
-        #expect(await code { try await node.start() } == .failedPrecondition)
+        await expectEqual(code { try await node.run() }, .failedPrecondition)
+        await expectEqual(code { try await node.start() }, .failedPrecondition)
         for await _ in node.events() { Issue.record("an event after the node stopped") }
     }
 
@@ -52,10 +52,13 @@ struct PublicAPITests {
         for path in [
             \GossipTiming.probeInterval, \.probeTimeout, \.gossipInterval, \.pushPullInterval, \.streamTimeout,
         ] {
-            #expect(await code { _ = try makeNode { $0.timing[keyPath: path] = .seconds(value) } } == .invalidArgument)
+            await expectEqual(
+                code { _ = try makeNode { $0.timing[keyPath: path] = .seconds(value) } },
+                .invalidArgument
+            )
         }
         for path in [\GossipTiming.suspicionMultiplier, \.retransmitMultiplier] {
-            #expect(await code { _ = try makeNode { $0.timing[keyPath: path] = value } } == .invalidArgument)
+            await expectEqual(code { _ = try makeNode { $0.timing[keyPath: path] = value } }, .invalidArgument)
         }
     }
 
@@ -67,7 +70,7 @@ struct PublicAPITests {
             for member in [a, node] { try await NodeBench.sees(member, ["a", "node"]) }
             await group.triggerGracefulShutdown()
             try await running
-            try await eventually("the node left") { await NodeBench.state("node", on: a) == .left ? true : nil }
+            try await eventually("the node left") { await NodeBench.state("node", on: a) == .left }
         }
     }
 

@@ -36,7 +36,7 @@ struct StoppedProcessTests {
 
         func says(_ beginning: String, times: Int = 1) async throws {
             try await eventually("\(process.log) says \(beginning)") {
-                lines.count { $0.hasPrefix(beginning) } >= times ? true : nil
+                lines.count { $0.hasPrefix(beginning) } >= times
             }
         }
     }

@@ -1,3 +1,4 @@
+import SeededRandom
 import StellarTestKit
 
 @testable import StellarGossip

@@ -18,16 +18,16 @@ struct KnownPeersFileTests {
     @Test func savedPeersAreLoaded() async throws {
         try await TemporaryDirectory.with { folder in
             let store = KnownPeersFile(path: "\(folder)/peers")
-            #expect(try await store.load().isEmpty)
+            try await expectEmpty(store.load())
             let peers = [
                 try Self.peer("plain", "10.0.0.1:7946"),
                 try Self.peer("with space % and ü", "[fd00::1]:1", hasLeft: true),
             ]
             try await store.save(peers)
-            #expect(try await store.load() == peers)
+            try await expectEqual(store.load(), peers)
             try await store.save([])
-            #expect(try await store.load().isEmpty)
-            #expect(try FileManager.default.contentsOfDirectory(atPath: folder) == ["peers"])
+            try await expectEmpty(store.load())
+            try expectEqual(FileManager.default.contentsOfDirectory(atPath: folder), ["peers"])
         }
     }
 
@@ -40,7 +40,7 @@ struct KnownPeersFileTests {
             ]
             let text = (["stellar-peers 1"] + bad + [good, "10.0.0.1:79"]).joined(separator: "\n")
             try TemporaryDirectory.write(Array(text.utf8), to: path)
-            #expect(try await KnownPeersFile(path: path).load().map(\.name) == ["b"])
+            try await expectEqual(KnownPeersFile(path: path).load().map(\.name), ["b"])
         }
     }
 
@@ -61,7 +61,7 @@ struct KnownPeersFileTests {
             try await store.save([try Self.peer("old", "10.0.0.1:7946")])
             try FileManager.default.createDirectory(atPath: path + ".new", withIntermediateDirectories: false)
             await #expect(throws: KnownPeerStorageError.self) { try await store.save([]) }
-            #expect(try await store.load().map(\.name) == ["old"])
+            try await expectEqual(store.load().map(\.name), ["old"])
         }
     }
 }

@@ -1,3 +1,4 @@
+import SeededRandom
 import StellarTestKit
 import Testing
 
@@ -10,7 +11,7 @@ struct LempelZivWelchTests {
     ])
     func outputMatchesGo(text: String, hex: String) throws {
         #expect(Hex.encode(LempelZivWelch.compress(text.utf8)) == hex)
-        #expect(try LempelZivWelch.decompress(Hex.decode(hex)[...], limit: 100) == Array(text.utf8))
+        try expectEqual(LempelZivWelch.decompress(Hex.decode(hex)[...], limit: 100), Array(text.utf8))
     }
 
     /// Alphabets from one letter to all, and lengths that fill the table several times.
@@ -20,8 +21,9 @@ struct LempelZivWelchTests {
             for letters in [1, 2, 16, 256] {
                 let bytes = (0..<length).map { _ in UInt8(Int.random(in: 0..<letters, using: &random)) }
                 let compressed = LempelZivWelch.compress(bytes)
-                #expect(
-                    try LempelZivWelch.decompress(compressed[...], limit: length) == bytes,
+                try expectEqual(
+                    LempelZivWelch.decompress(compressed[...], limit: length),
+                    bytes,
                     "\(length) of \(letters)"
                 )
             }
@@ -31,7 +33,7 @@ struct LempelZivWelchTests {
     @Test func outputLimitIsExact() throws {
         let compressed = LempelZivWelch.compress([UInt8](repeating: 7, count: 100_000))
         #expect(compressed.count < 1000)
-        #expect(try LempelZivWelch.decompress(compressed[...], limit: 100_000).count == 100_000)
+        try expectEqual(LempelZivWelch.decompress(compressed[...], limit: 100_000).count, 100_000)
         #expect(throws: WireError.tooLarge) { try LempelZivWelch.decompress(compressed[...], limit: 99_999) }
     }
 

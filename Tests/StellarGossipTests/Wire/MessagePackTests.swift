@@ -1,3 +1,4 @@
+import SeededRandom
 import StellarTestKit
 import Testing
 
@@ -53,7 +54,7 @@ struct MessagePackTests {
     )
     func bytesOfEveryTypeAreDecoded(bytes: [UInt8]) throws {
         var reader = MessagePackReader(bytes)
-        #expect(try reader.byteArray(maximum: 10) == [0x68, 0x69])
+        try expectEqual(reader.byteArray(maximum: 10), [0x68, 0x69])
         #expect(reader.remaining == 0)
     }
 
@@ -64,7 +65,7 @@ struct MessagePackTests {
             + [0xA5, 0x53, 0x65, 0x71, 0x4E, 0x6F, 0x07]
             + [0xB7] + Array("Longer than any of ours".utf8) + [0xCB, 0x3F, 0xF8, 0, 0, 0, 0, 0, 0]
         var reader = MessagePackReader(bytes)
-        #expect(try NegativeAcknowledgement(from: &reader).sequence == 7)
+        try expectEqual(NegativeAcknowledgement(from: &reader).sequence, 7)
         #expect(reader.remaining == 0)
     }
 

@@ -1,3 +1,4 @@
+import StellarTestKit
 import Testing
 
 @testable import StellarGossip
@@ -20,7 +21,7 @@ struct MessageTests {
                 + "aa536f75726365506f7274 cd1f0a"
         )
         #expect(ping.encoded() == bytes)
-        #expect(try decoded(bytes) == .ping(ping))
+        try expectEqual(decoded(bytes), .ping(ping))
     }
 
     @Test func aliveEncodingMatchesMemberlist() throws {
@@ -30,7 +31,7 @@ struct MessageTests {
                 + "a356736e a6010502000000"
         )
         #expect(alive.encoded() == bytes)
-        #expect(try decoded(bytes) == .alive(alive))
+        try expectEqual(decoded(bytes), .alive(alive))
     }
 
     @Test func everyMessageSurvivesEncoding() throws {
@@ -54,7 +55,7 @@ struct MessageTests {
             ),
             .alive(Alive(node: "old", incarnation: 2, address: six, port: 1, versions: nil)), .user([0, 1, 2]),
         ]
-        for message in messages { #expect(try decoded(message.encoded()) == message) }
+        for message in messages { try expectEqual(decoded(message.encoded()), message) }
     }
 
     @Test func pushPullsSurviveEncoding() throws {
@@ -67,7 +68,7 @@ struct MessageTests {
             PushPull(nodes: many, isJoin: false, userState: [UInt8](repeating: 1, count: 200)),
         ] {
             let bytes = StreamMessage.pushPull(state).encoded()
-            #expect(try StreamMessage(bytes[...]) == .pushPull(state))
+            try expectEqual(StreamMessage(bytes[...]), .pushPull(state))
             for count in 0..<min(bytes.count, 300) {
                 #expect(throws: WireError.truncated) { try StreamMessage(bytes.prefix(count)) }
             }

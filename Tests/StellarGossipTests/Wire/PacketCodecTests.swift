@@ -1,3 +1,4 @@
+import SeededRandom
 import StellarCore
 import StellarTestKit
 import Testing
@@ -49,11 +50,11 @@ struct PacketCodecTests {
         let ping = messages[0].encoded()
         let sum = Checksum.crc32(ping)
         let crc = [24, 16, 8, 0].map { UInt8(truncatingIfNeeded: sum >> $0) }
-        #expect(try packet(codec, [messages[0]], hasChecksum: true) == [244, 1, 0x61, 12] + crc + ping)
+        try expectEqual(packet(codec, [messages[0]], hasChecksum: true), [244, 1, 0x61, 12] + crc + ping)
         codec.label = []
         let suspect = messages[1].encoded()
         let lengths = [0, UInt8(ping.count), 0, UInt8(suspect.count)]
-        #expect(try packet(codec, [messages[0], messages[1]]) == [7, 2] + lengths + ping + suspect)
+        try expectEqual(packet(codec, [messages[0], messages[1]]), [7, 2] + lengths + ping + suspect)
     }
 
     @Test func checksumIsTheCRC32OfEthernet() {
@@ -64,16 +65,16 @@ struct PacketCodecTests {
         let ours = PacketCodec(label: [1], keyring: Keyring(try key(16)))
         var theirs = ours
         theirs.label = [2]
-        #expect(ours.decode(try packet(theirs, messages)[...]).errors == [.label])
+        try expectEqual(ours.decode(packet(theirs, messages)[...]).errors, [.label])
         theirs.label = []
-        #expect(ours.decode(try packet(theirs, messages)[...]).errors == [.label])
+        try expectEqual(ours.decode(packet(theirs, messages)[...]).errors, [.label])
         theirs.label = [1]
         theirs.keyring = Keyring(try key(16, 9))
-        #expect(ours.decode(try packet(theirs, messages)[...]).errors == [.decryption])
+        try expectEqual(ours.decode(packet(theirs, messages)[...]).errors, [.decryption])
         theirs.keyring = nil
-        #expect(ours.decode(try packet(theirs, messages)[...]).errors == [.decryption])
+        try expectEqual(ours.decode(packet(theirs, messages)[...]).errors, [.decryption])
         // A node without a label refuses one.
-        #expect(PacketCodec().decode(try packet(theirs, messages)[...]).errors == [.label])
+        try expectEqual(PacketCodec().decode(packet(theirs, messages)[...]).errors, [.label])
     }
 
     @Test func alteredBytesAreNoticed() throws {
@@ -98,8 +99,8 @@ struct PacketCodecTests {
         var first = PacketCodec(keyring: Keyring(old))
         var second = first
         func bothReceive() throws {
-            #expect(first.decode(try packet(second, messages)[...]).errors.isEmpty)
-            #expect(second.decode(try packet(first, messages)[...]).errors.isEmpty)
+            try expectEmpty(first.decode(packet(second, messages)[...]).errors)
+            try expectEmpty(second.decode(packet(first, messages)[...]).errors)
         }
         try bothReceive()
         first.keyring?.add(new)
@@ -122,9 +123,9 @@ struct PacketCodecTests {
         #expect(codec.decode(plain[...]).messages.isEmpty)
         codec.verifiesIncoming = false
         #expect(codec.decode(plain[...]).messages == messages)
-        #expect(codec.decode(try packet(codec, messages)[...]).messages == messages)
+        try expectEqual(codec.decode(packet(codec, messages)[...]).messages, messages)
         codec.encryptsOutgoing = false
-        #expect(try packet(codec, messages) == plain)
+        try expectEqual(packet(codec, messages), plain)
     }
 
     @Test func completePartsOfATruncatedCompoundAreUsed() throws {
@@ -183,7 +184,7 @@ struct PacketCodecTests {
             let padded = text + [UInt8](repeating: UInt8(padding), count: padding)
             var block = try SealedBlock.seal(padded, key: key, nonce: .init(using: &random), authenticating: [])
             block[0] = 0
-            #expect(try SealedBlock.open(block[...], keys: [key], authenticating: []) == text)
+            try expectEqual(SealedBlock.open(block[...], keys: [key], authenticating: []), text)
         }
     }
 }

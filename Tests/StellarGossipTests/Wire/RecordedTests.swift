@@ -1,3 +1,4 @@
+import StellarTestKit
 import Testing
 
 @testable import StellarGossip
@@ -252,8 +253,8 @@ struct RecordedTests {
         for (compresses, hex) in [(false, plain), (true, compressed)] {
             codec.packets.compresses = compresses
             let bytes = Hex.decode(hex)
-            #expect(try codec.decode(bytes[...]) == .message(message))
-            #expect(try codec.encode(message.encoded()) { SealedBlock.Nonce(using: &random) } == bytes)
+            try expectEqual(codec.decode(bytes[...]), .message(message))
+            try expectEqual(codec.encode(message.encoded()) { SealedBlock.Nonce(using: &random) }, bytes)
         }
     }
 
@@ -273,7 +274,7 @@ struct RecordedTests {
             state: .alive
         )
         let state = StreamMessage.pushPull(PushPull(nodes: [real], isJoin: true))
-        #expect(try StreamMessage(bytes[...]) == state)
+        try expectEqual(StreamMessage(bytes[...]), state)
         #expect(state.encoded() == bytes)
     }
 
@@ -284,7 +285,7 @@ struct RecordedTests {
             726365506f7274cd461a
             """
         )
-        #expect(try StreamMessage(bytes[...]) == .ping(Self.ping(6)))
+        try expectEqual(StreamMessage(bytes[...]), .ping(Self.ping(6)))
         #expect(StreamMessage.ping(Self.ping(6)).encoded() == bytes)
     }
 }

@@ -1,3 +1,4 @@
+import SeededRandom
 import StellarTestKit
 import Testing
 
@@ -37,9 +38,9 @@ struct StreamCodecTests {
     @Test func everyCombinationDecodesOnlyWhenComplete() throws {
         for codec in try codecs() {
             let bytes = try stream(codec)
-            #expect(try codec.decode(bytes[...]) == .message(message))
+            try expectEqual(codec.decode(bytes[...]), .message(message))
             for count in stride(from: 0, to: bytes.count, by: 7) {
-                #expect(try codec.decode(bytes.prefix(count)) == .incomplete, "\(count) of \(bytes.count)")
+                try expectEqual(codec.decode(bytes.prefix(count)), .incomplete, "\(count) of \(bytes.count)")
             }
         }
     }
@@ -48,8 +49,8 @@ struct StreamCodecTests {
         let codec = StreamCodec(PacketCodec(label: Array("prod".utf8)))
         let bytes = codec.preamble + [1, 2]
         #expect(codec.preamble == [244, 4] + Array("prod".utf8))
-        #expect(try codec.withoutPreamble(bytes[...]) == [1, 2])
-        for count in 0..<6 { #expect(try codec.withoutPreamble(bytes.prefix(count)) == nil) }
+        try expectEqual(codec.withoutPreamble(bytes[...]), [1, 2])
+        for count in 0..<6 { try expectNil(codec.withoutPreamble(bytes.prefix(count))) }
         #expect(throws: WireError.label) { try codec.withoutPreamble([6, 1]) }
         #expect(throws: WireError.label) { try codec.withoutPreamble([244, 4, 0x70, 0x71]) }
         #expect(throws: WireError.label) { try StreamCodec(PacketCodec()).withoutPreamble(bytes[...]) }
@@ -80,7 +81,7 @@ struct StreamCodecTests {
             let message = StreamMessage.user([UInt8](repeating: 0, count: zeros)).encoded()
             return try codec.encode(message) { SealedBlock.Nonce(bytes: []) }
         }
-        #expect(try codec.decode(try stream(60_000)[...]) == .message(.user([UInt8](repeating: 0, count: 60_000))))
+        try expectEqual(codec.decode(stream(60_000)[...]), .message(.user([UInt8](repeating: 0, count: 60_000))))
         #expect(throws: WireError.tooLarge) { try codec.decode(try stream(1 << 20)[...]) }
     }
 
@@ -92,7 +93,7 @@ struct StreamCodecTests {
         }
         let state = StreamMessage.pushPull(PushPull(nodes: nodes, isJoin: false))
         let bytes = try codec.encode(state.encoded()) { SealedBlock.Nonce(bytes: []) }
-        #expect(try codec.decode(bytes[...]) == .message(state))
+        try expectEqual(codec.decode(bytes[...]), .message(state))
         #expect(state.encoded().count < WireLimits.decompressedRatio / 4 * bytes.count)
     }
 
@@ -101,7 +102,7 @@ struct StreamCodecTests {
             StreamMessage.ping(Ping(sequence: 1, node: "x")), .acknowledgement(Acknowledgement(sequence: 1)),
             .user([UInt8](repeating: 1, count: 1000)), .user([]), .failure(RemoteFailure("no")),
         ] {
-            #expect(try StreamMessage(message.encoded()[...]) == message)
+            try expectEqual(StreamMessage(message.encoded()[...]), message)
         }
     }
 }

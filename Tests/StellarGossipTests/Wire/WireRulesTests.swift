@@ -1,3 +1,4 @@
+import SeededRandom
 import StellarTestKit
 import Testing
 
@@ -92,15 +93,15 @@ struct WireRulesTests {
         func first(_ message: [UInt8]) throws -> UInt8? {
             try PacketCodec().encode([message], hasChecksum: false) { SealedBlock.Nonce(bytes: []) }.first
         }
-        #expect(try first(noise) == MessageType.user.rawValue)
-        #expect(try first(zeros) == MessageType.compressed.rawValue)
+        try expectEqual(first(noise), MessageType.user.rawValue)
+        try expectEqual(first(zeros), MessageType.compressed.rawValue)
         let stream = try StreamCodec(PacketCodec()).encode(noise) { SealedBlock.Nonce(bytes: []) }
         #expect(stream.first == MessageType.compressed.rawValue && stream.count > noise.count)
     }
 
     /// Go's writer begins with a clear code; its reader does not need one.
     @Test func compressedBytesMayLackTheFirstClearCode() throws {
-        #expect(try LempelZivWelch.decompress([0x61, 0x02, 0x02], limit: 10) == Array("a".utf8))
+        try expectEqual(LempelZivWelch.decompress([0x61, 0x02, 0x02], limit: 10), Array("a".utf8))
     }
 
     /// The fields of a map may come in any order; a missing one is empty or zero.

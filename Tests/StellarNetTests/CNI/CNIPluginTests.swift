@@ -124,7 +124,7 @@ private func invocation(_ command: CNICommand = .add, input: [UInt8] = Array("{}
                 #expect(error?.message.contains(part) == true)
             }
             chmod("\(directory)/two/bridge", 0o755)
-            #expect(try CNIPluginPaths.find("bridge", in: paths) == "\(directory)/two/bridge")
+            try expectEqual(CNIPluginPaths.find("bridge", in: paths), "\(directory)/two/bridge")
             #expect(throws: StellarError.self) { try CNIPluginPaths.find("../two/bridge", in: paths) }
         }
     }
@@ -138,10 +138,10 @@ private func invocation(_ command: CNICommand = .add, input: [UInt8] = Array("{}
                     other in
                     try await eventually("both run") {
                         let found = try OrphanedPlugins.find(under: directory)
-                        return found.count == 2 ? true : nil
+                        return found.count == 2
                     }
-                    #expect(try OrphanedPlugins.find(under: "\(directory)/ns") == [ours.pid])
-                    #expect(try OrphanedPlugins.end(under: "\(directory)/ns") == 1)
+                    try expectEqual(OrphanedPlugins.find(under: "\(directory)/ns"), [ours.pid])
+                    try expectEqual(OrphanedPlugins.end(under: "\(directory)/ns"), 1)
                     #expect(kill(other.pid, 0) == 0)
                 }
             }

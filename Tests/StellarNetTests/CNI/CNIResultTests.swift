@@ -1,5 +1,6 @@
 import FoundationEssentials
 import StellarCore
+import StellarTestKit
 import Testing
 
 @testable import StellarNet
@@ -45,7 +46,7 @@ struct CNIResultTests {
     }
 
     @Test func aResultMayHaveNoAddress() throws {
-        #expect(try CNIResult(text: #"{"cniVersion":"0.3.1"}"#).address(of: "eth0") == nil)
+        try expectNil(CNIResult(text: #"{"cniVersion":"0.3.1"}"#).address(of: "eth0"))
     }
 
     @Test func configurationsEncode() throws {
@@ -73,8 +74,9 @@ struct CNIResultTests {
     }
 
     @Test func bestCommonVersion() throws {
-        #expect(
-            try CNIPlugin.commonVersion(of: [("a", [.v0_3_1, .v0_4_0, .v1_0_0]), ("b", [.v0_3_1, .v0_4_0])]) == .v0_4_0
+        try expectEqual(
+            CNIPlugin.commonVersion(of: [("a", [.v0_3_1, .v0_4_0, .v1_0_0]), ("b", [.v0_3_1, .v0_4_0])]),
+            .v0_4_0
         )
         let error = #expect(throws: StellarError.self) {
             try CNIPlugin.commonVersion(of: [("a", [.v0_1_0, .v0_2_0]), ("b", [.v1_0_0])])

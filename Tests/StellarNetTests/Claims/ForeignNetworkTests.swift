@@ -1,4 +1,5 @@
 import StellarCore
+import StellarTestKit
 import Testing
 
 @testable import StellarNet
@@ -23,13 +24,13 @@ struct ForeignNetworkTests {
     }
 
     @Test func hostSubnetInsideClusterNetworkIsForeign() throws {
-        #expect(try found("172.17.0.1/16", in: "172.16.0.0/12") == ["172.17.0.0/16 (eth0)"])
-        #expect(try found("192.168.1.5/24", in: "172.16.0.0/12") == [])
+        try expectEqual(found("172.17.0.1/16", in: "172.16.0.0/12"), ["172.17.0.0/16 (eth0)"])
+        try expectEqual(found("192.168.1.5/24", in: "172.16.0.0/12"), [])
     }
 
     /// On a wider subnet, only the host's own address is known to be in use.
     @Test func onlyHostAddressIsForeignOnAWiderSubnet() throws {
-        #expect(try found("10.1.2.3/8", in: "10.1.0.0/16") == ["10.1.2.3/32 (eth0)"])
-        #expect(try found("10.2.2.3/8", in: "10.1.0.0/16") == [])
+        try expectEqual(found("10.1.2.3/8", in: "10.1.0.0/16"), ["10.1.2.3/32 (eth0)"])
+        try expectEqual(found("10.2.2.3/8", in: "10.1.0.0/16"), [])
     }
 }

@@ -1,4 +1,5 @@
 import StellarCore
+import StellarTestKit
 import Testing
 
 @testable import StellarNet
@@ -195,9 +196,11 @@ struct NodeFirewallTests {
             COMMIT
             """
         var rules = try firewall()
-        #expect(try #require(rules.change(from: FirewallTables(saved))).contains("-pub") == false)
+        try expectEqual(#require(rules.change(from: FirewallTables(saved))).contains("-pub"), false)
         rules.forwards = []
-        #expect(try #require(rules.change(from: FirewallTables(saved))).contains("-X STELLAR-stellar0-pub\n"))
+        try expectValue(#require(rules.change(from: FirewallTables(saved)))) {
+            $0.contains("-X STELLAR-stellar0-pub\n")
+        }
     }
 
     /// MSS clamping is a separate change, because the kernel may lack the module.
@@ -212,7 +215,7 @@ struct NodeFirewallTests {
             ":STELLAR-stellar0 - [0:0]\n",
             with: ":FORWARD ACCEPT [0:0]\n:STELLAR-stellar0 - [0:0]\n"
         )
-        #expect(try firewall().changes(from: FirewallTables(Self.whole + Self.filter + saved)).isEmpty)
+        try expectEmpty(firewall().changes(from: FirewallTables(Self.whole + Self.filter + saved)))
     }
 
     /// The output of `iptables-save` on a host with Docker and a daemon of ours, from iptables 1.8.9.
@@ -270,8 +273,8 @@ struct NodeFirewallTests {
             try firewall().forwardChain.steps(from: FirewallTables(Self.filter + rule).filter)
         }
         let jump = "FORWARD -j STELLAR-stellar0-fwd"
-        #expect(try steps(after: "-A FORWARD -i wg0 -j ACCEPT").suffix(2) == ["-D \(jump)", "-A \(jump)"])
-        #expect(try steps(after: "-A FORWARD -j STELLAR-stellar1-fwd").isEmpty)
+        try expectEqual(steps(after: "-A FORWARD -i wg0 -j ACCEPT").suffix(2), ["-D \(jump)", "-A \(jump)"])
+        try expectEmpty(steps(after: "-A FORWARD -j STELLAR-stellar1-fwd"))
     }
 
     private static let natOfOurs = """
@@ -287,11 +290,11 @@ struct NodeFirewallTests {
         """
 
     @Test func createsAllRulesOnEmptyFirewall() throws {
-        #expect(try firewall().change(from: FirewallTables("")) == Self.natOfOurs)
+        try expectEqual(firewall().change(from: FirewallTables("")), Self.natOfOurs)
     }
 
     @Test func presentRulesAreLeftAlone() throws {
-        #expect(try firewall().change(from: FirewallTables(Self.whole)) == nil)
+        try expectNil(firewall().change(from: FirewallTables(Self.whole)))
     }
 
     /// Each missing rule of ours is restored, and a second jump is removed.
@@ -355,25 +358,26 @@ struct NodeFirewallTests {
             ":FORWARD ACCEPT [0:0]\n-A FORWARD -i eth7 -j DROP\n-A FORWARD -j REJECT --reject-with icmp-host-prohibited"
         )
         #expect(refusing == Self.natOfOurs + forwarding + "-I FORWARD 2 -j STELLAR-stellar0\nCOMMIT\n")
-        #expect(try change(":FORWARD ACCEPT [0:0]\n-A FORWARD -i eth7 -j DROP") == Self.natOfOurs)
+        try expectEqual(change(":FORWARD ACCEPT [0:0]\n-A FORWARD -i eth7 -j DROP"), Self.natOfOurs)
     }
 
     @Test func removalRemovesAllRules() throws {
-        #expect(
-            try firewall().removal(from: FirewallTables(Self.whole)) == """
-                *nat
-                -D POSTROUTING -s 172.16.0.0/22 -j STELLAR-stellar0
-                -F STELLAR-stellar0
-                -X STELLAR-stellar0
-                COMMIT
-                *filter
-                -D FORWARD -j STELLAR-stellar0
-                -F STELLAR-stellar0
-                -X STELLAR-stellar0
-                COMMIT
+        try expectEqual(
+            firewall().removal(from: FirewallTables(Self.whole)),
+            """
+            *nat
+            -D POSTROUTING -s 172.16.0.0/22 -j STELLAR-stellar0
+            -F STELLAR-stellar0
+            -X STELLAR-stellar0
+            COMMIT
+            *filter
+            -D FORWARD -j STELLAR-stellar0
+            -F STELLAR-stellar0
+            -X STELLAR-stellar0
+            COMMIT
 
-                """
+            """
         )
-        #expect(try firewall().removal(from: FirewallTables("")) == nil)
+        try expectNil(firewall().removal(from: FirewallTables("")))
     }
 }

@@ -1,4 +1,5 @@
 import StellarCore
+import StellarTestKit
 import Testing
 
 @testable import StellarNet
@@ -52,7 +53,7 @@ struct StaleFlowsTests {
         let flow = try #require(try ConnectionTracking.Flow(message.payload))
         #expect(flow.isUDP && flow.port == 5353 && flow.responder == Self.one && !flow.original.isEmpty)
         let other = try #require(try NetlinkParser.messages(in: Self.message(6)[...]).first)
-        #expect(try ConnectionTracking.Flow(other.payload)?.isUDP == false)
+        try expectEqual(ConnectionTracking.Flow(other.payload)?.isUDP, false)
     }
 
     @Test func truncatedFlowsAreRejected() throws {

@@ -1,3 +1,4 @@
+import SeededRandom
 import StellarCore
 import StellarTestKit
 import Testing
@@ -28,7 +29,7 @@ struct AddressPoolTests {
         var pool = AddressPool(subnet: subnet)
         let first = try pool.allocate("a")
         _ = try pool.allocate("b")
-        #expect(try pool.allocate("a") == first)
+        try expectEqual(pool.allocate("a"), first)
         #expect(pool.allocations.map(\.id) == ["a", "b"])
     }
 
@@ -53,18 +54,18 @@ struct AddressPoolTests {
         for octet: UInt8 in [0, 1, 7, 8] {
             #expect(throws: AddressPoolError.self) { try pool.reserve(IPv4Address(10, 0, 0, octet), for: "z") }
         }
-        #expect(try pool.allocate("a").description == "10.0.0.3")
-        #expect(try pool.allocate("b").description == "10.0.0.5")
+        try expectEqual(pool.allocate("a").description, "10.0.0.3")
+        try expectEqual(pool.allocate("b").description, "10.0.0.5")
         pool.release("x")
-        #expect(try pool.allocate("c").description == "10.0.0.6")
-        #expect(try pool.allocate("d").description == "10.0.0.4")
+        try expectEqual(pool.allocate("c").description, "10.0.0.6")
+        try expectEqual(pool.allocate("d").description, "10.0.0.4")
     }
 
     @Test func restoredPoolReusesAddressesLast() throws {
         var pool = AddressPool(subnet: subnet, freed: [4, 2, 3, 99].map { IPv4Address(10, 0, 0, $0) })
         try pool.reserve(IPv4Address(10, 0, 0, 3), for: "x")
         pool.release("x")
-        #expect(try "abcde".map { try pool.allocate("\($0)").octets[3] } == [5, 6, 4, 2, 3])
+        try expectEqual("abcde".map { try pool.allocate("\($0)").octets[3] }, [5, 6, 4, 2, 3])
     }
 
     /// Random histories: an address never has two holders, an id never two addresses, and none is lost.
@@ -77,7 +78,7 @@ struct AddressPoolTests {
             if Bool.random(using: &generator) {
                 #expect(pool.release(id) == model.removeValue(forKey: id))
             } else if let held = model[id] {
-                #expect(try pool.allocate(id) == held)
+                try expectEqual(pool.allocate(id), held)
             } else if model.count == 5 {
                 #expect(throws: AddressPoolError.exhausted(subnet)) { try pool.allocate(id) }
             } else {
@@ -96,7 +97,7 @@ struct AddressPoolTests {
         #expect(second.description == "172.16.4.0/22")
         // A claim of another size takes its addresses.
         let odd = try #require(IPv4Subnet("172.16.0.0/20"))
-        #expect(try SubnetPlan.lowestFree(of: network, taken: [odd]).description == "172.16.16.0/22")
+        try expectEqual(SubnetPlan.lowestFree(of: network, taken: [odd]).description, "172.16.16.0/22")
         let all = try network.nodeSubnets()
         let full = #expect(throws: StellarError.self) { try SubnetPlan.lowestFree(of: network, taken: all) }
         #expect(full?.code == .resourceExhausted)

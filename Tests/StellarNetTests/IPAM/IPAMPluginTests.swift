@@ -1,4 +1,5 @@
 import StellarCore
+import StellarTestKit
 import Testing
 
 @testable import StellarNet
@@ -31,8 +32,8 @@ struct IPAMPluginTests {
         #expect(target.peerAddress == "h:9000")
         #expect(target.socket == nil)
         #expect(target.version == .v0_3_1)
-        #expect(try parse("", ["CNI_COMMAND": nil]) == .describe)
-        #expect(try parse("", ["CNI_COMMAND": "VERSION", "CNI_PATH": nil]) == .version)
+        try expectEqual(parse("", ["CNI_COMMAND": nil]), .describe)
+        try expectEqual(parse("", ["CNI_COMMAND": "VERSION", "CNI_PATH": nil]), .version)
         guard case .delete = try parse(netconf, ["CNI_COMMAND": "DEL", "CNI_NETNS": nil]) else {
             Issue.record("DEL needs no namespace")
             return
@@ -72,25 +73,26 @@ struct IPAMPluginTests {
         func text(_ version: CNIVersion) throws -> String {
             try IPAMPluginResult(version: version, address: "172.16.0.2", subnet: "172.16.0.0/22", nodeID: "n1").text
         }
-        #expect(
-            try text(.v0_3_1) == """
-                {
-                    "cniVersion": "0.3.1",
-                    "ips": [
-                        { "version": "4", "address": "172.16.0.2/22", "gateway": "172.16.0.1" }
-                    ],
-                    "routes": [
-                        { "dst": "0.0.0.0/0", "gw": "172.16.0.1" }
-                    ],
-                    "dns": {}
-                }
+        try expectEqual(
+            text(.v0_3_1),
+            """
+            {
+                "cniVersion": "0.3.1",
+                "ips": [
+                    { "version": "4", "address": "172.16.0.2/22", "gateway": "172.16.0.1" }
+                ],
+                "routes": [
+                    { "dst": "0.0.0.0/0", "gw": "172.16.0.1" }
+                ],
+                "dns": {}
+            }
 
-                """
+            """
         )
-        #expect(try text(.v1_0_0).contains("{ \"address\""))
-        #expect(try text(.v0_2_0).contains(#""ip": "172.16.0.2/22""#))
+        try expectValue(text(.v1_0_0)) { $0.contains("{ \"address\"") }
+        try expectValue(text(.v0_2_0)) { $0.contains(#""ip": "172.16.0.2/22""#) }
         for version in CNIVersion.allCases {
-            #expect(try CNIResult(text: text(version)).addresses.first?.address == IPv4Address(172, 16, 0, 2))
+            try expectEqual(CNIResult(text: text(version)).addresses.first?.address, IPv4Address(172, 16, 0, 2))
         }
     }
 

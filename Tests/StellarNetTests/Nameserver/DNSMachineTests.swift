@@ -1,3 +1,4 @@
+import SeededRandom
 import StellarCore
 import StellarTestKit
 import Testing
@@ -115,7 +116,7 @@ struct NameserverMachineTests {
         }
         let found = try response("demo.web.0.apps.example.ORG")
         #expect(addresses(found) == ["172.16.0.2"] && found.answers[0].name == DNSName("demo.web.0.apps.example.ORG"))
-        #expect(try addresses(response("demo.web.0.stellar")) == ["172.16.0.2"])
+        try expectEqual(addresses(response("demo.web.0.stellar")), ["172.16.0.2"])
         for (name, type, code) in [
             ("nobody.apps.example.org", DNSType.a, DNSResponseCode.noSuchName),
             ("demo.web.0.apps.example.org", .aaaa, .noError),
@@ -124,10 +125,10 @@ struct NameserverMachineTests {
             #expect(none.header.code == code && none.answers.isEmpty)
             #expect(none.authorities.map(\.name) == [DNSName("apps.example.org")])
         }
-        #expect(try response("apps.example.org", .soa).answers.count == 1)
+        try expectEqual(response("apps.example.org", .soa).answers.count, 1)
         // Other addresses are forwarded, and user-created records take precedence.
         #expect(throws: DNSFormatError.self) { try response("www.example.org") }
-        #expect(try addresses(response("own.example.org")) == ["10.9.9.9"])
+        try expectEqual(addresses(response("own.example.org")), ["10.9.9.9"])
     }
 
     @Test func lookupIgnoresAndPreservesCase() throws {
@@ -177,8 +178,8 @@ struct NameserverMachineTests {
         let message = try response(try queryBytes("3.0.16.172.IN-ADDR.arpa", .ptr))
         let record = try #require(message.answers.first)
         #expect(message.answers.count == 1 && record.type == .ptr)
-        #expect(try message.expandedData(of: record) == DNSName("demo.web.1.stellar")?.wire)
-        #expect(try response(try queryBytes("9.9.31.172.in-addr.arpa", .ptr)).header.code == .noSuchName)
+        try expectEqual(message.expandedData(of: record), DNSName("demo.web.1.stellar")?.wire)
+        try expectEqual(response(queryBytes("9.9.31.172.in-addr.arpa", .ptr)).header.code, .noSuchName)
         for other in [
             "9.9.32.172.in-addr.arpa", "9.9.9.10.in-addr.arpa", "16.172.in-addr.arpa", "x.0.16.172.in-addr.arpa",
         ] {
@@ -193,9 +194,9 @@ struct NameserverMachineTests {
 
     @Test func aServiceWithoutReplicasHasANameWithoutAddresses() throws {
         let zone = Zone([], services: ["demo": ["demo.web.stellar"]])
-        #expect(try response(try queryBytes("demo.WEB.stellar"), zone: zone).header.code == .noError)
-        #expect(try response(try queryBytes("web.stellar"), zone: zone).header.code == .noError)
-        #expect(try response(try queryBytes("demo.db.stellar"), zone: zone).header.code == .noSuchName)
+        try expectEqual(response(queryBytes("demo.WEB.stellar"), zone: zone).header.code, .noError)
+        try expectEqual(response(queryBytes("web.stellar"), zone: zone).header.code, .noError)
+        try expectEqual(response(queryBytes("demo.db.stellar"), zone: zone).header.code, .noSuchName)
     }
 
     @Test func clusterNamesWithoutRecordsAreNotForwarded() throws {
@@ -284,17 +285,17 @@ struct NameserverMachineTests {
         let none = try queryBytes("demo.web.0.stellar").prefix(12)
         var empty = Array(none)
         empty[5] = 0
-        #expect(try response(empty).header.code == .formatError)
+        try expectEqual(response(empty).header.code, .formatError)
         var update = try queryBytes("demo.web.0.stellar")
         update[2] |= 5 << 3
-        #expect(try response(update).header.code == .notImplemented)
-        #expect(try response(Array(none)).header.code == .formatError)
+        try expectEqual(response(update).header.code, .notImplemented)
+        try expectEqual(response(Array(none)).header.code, .formatError)
         // The root, and an SRV query with too few labels. Both crashed the original Stellar.
         guard case .forward = NameserverMachine.decide(try queryBytes("."), zone: zone, overStream: false) else {
             Issue.record("the root is not ours")
             return
         }
-        #expect(try response(try queryBytes("stellar", .srv)).header.code == .noError)
+        try expectEqual(response(queryBytes("stellar", .srv)).header.code, .noError)
     }
 
     /// This applies to all names, and the response is no longer than the query.
@@ -311,20 +312,20 @@ struct NameserverMachineTests {
             Issue.record("\(decision)")
             return
         }
-        #expect(try DNSMessage(refused).header.code == .refused)
+        try expectEqual(DNSMessage(refused).header.code, .refused)
         #expect(refused.count <= bytes.count)
     }
 
     @Test func withoutRecursionNothingIsForwarded() throws {
-        #expect(try response(try queryBytes("example.org", recursion: false)).header.code == .refused)
-        #expect(addresses(try response(try queryBytes("demo.web.0.stellar", recursion: false))) == ["172.16.0.2"])
+        try expectEqual(response(queryBytes("example.org", recursion: false)).header.code, .refused)
+        try expectEqual(addresses(response(queryBytes("demo.web.0.stellar", recursion: false))), ["172.16.0.2"])
     }
 
     /// RFC 8482: one type of record, which is of little use to attackers.
     @Test func anyGivesOneTypeOfRecord() throws {
         let message = try response(try queryBytes("demo.web.0.stellar", .any))
         #expect(message.header.code == .noError && message.answers.map(\.type) == [.a])
-        #expect(try response(try queryBytes("web.0.stellar", .any)).answers.isEmpty)
+        try expectEmpty(response(queryBytes("web.0.stellar", .any)).answers)
     }
 
     /// RFC 2308: a negative response includes the SOA record, which sets its cache lifetime.
@@ -341,18 +342,18 @@ struct NameserverMachineTests {
     }
 
     @Test func theDomainHasItsOwnRecords() throws {
-        #expect(try response(try queryBytes("STELLAR", .soa)).answers.map(\.type) == [.soa])
+        try expectEqual(response(queryBytes("STELLAR", .soa)).answers.map(\.type), [.soa])
         let servers = try response(try queryBytes("stellar", .ns))
         #expect(servers.answers.map(\.type) == [.ns] && servers.additionals.map(\.type) == [.a])
-        #expect(addresses(try response(try queryBytes("ns.stellar"))) == ["127.0.0.1"])
-        #expect(try response(try queryBytes("ns.stellar", .txt)).header.code == .noError)
+        try expectEqual(addresses(response(queryBytes("ns.stellar"))), ["127.0.0.1"])
+        try expectEqual(response(queryBytes("ns.stellar", .txt)).header.code, .noError)
     }
 
     /// RFC 4592: for names that do not exist, below the closest one that does.
     @Test func wildcardMatchesMissingNames() throws {
-        #expect(addresses(try response(try queryBytes("any.dev.internal"))) == ["10.9.9.10"])
-        #expect(addresses(try response(try queryBytes("a.b.dev.internal"))) == ["10.9.9.10"])
-        #expect(addresses(try response(try queryBytes("there.dev.internal"))) == ["10.9.9.11"])
+        try expectEqual(addresses(response(queryBytes("any.dev.internal"))), ["10.9.9.10"])
+        try expectEqual(addresses(response(queryBytes("a.b.dev.internal"))), ["10.9.9.10"])
+        try expectEqual(addresses(response(queryBytes("there.dev.internal"))), ["10.9.9.11"])
         // `there` exists, so the wildcard is not for names below it.
         guard
             case .forward = NameserverMachine.decide(
@@ -374,7 +375,7 @@ struct NameserverMachineTests {
             authorities.answers.first.map { Array(authorities.bytes[$0.data]) } == [0, 5]
                 + Array("issueca.example".utf8)
         )
-        #expect(try response(try queryBytes("own.example.org")).answers.map(\.timeToLive) == [300])
+        try expectEqual(response(queryBytes("own.example.org")).answers.map(\.timeToLive), [300])
     }
 
     /// Containers of an app find its services by short names; others do not.
@@ -393,11 +394,11 @@ struct NameserverMachineTests {
             guard case .respond(let bytes) = try decision(name, type) else { throw DNSFormatError.short }
             return try DNSMessage(bytes)
         }
-        #expect(Set(addresses(try found("Web"))) == ["172.16.0.2", "172.16.0.3", "172.16.0.4"])
-        #expect(addresses(try found("web.10")) == ["172.16.0.4"])
-        #expect(try found("web", .aaaa).header.code == .noError)
-        #expect(try found("db").header.code == .noError)
-        #expect(try found("_site._tcp.web.1", .srv).answers.map(\.type) == [.srv])
+        try expectEqual(Set(addresses(found("Web"))), ["172.16.0.2", "172.16.0.3", "172.16.0.4"])
+        try expectEqual(addresses(found("web.10")), ["172.16.0.4"])
+        try expectEqual(found("web", .aaaa).header.code, .noError)
+        try expectEqual(found("db").header.code, .noError)
+        try expectEqual(found("_site._tcp.web.1", .srv).answers.map(\.type), [.srv])
         for (name, app) in [("web", nil), ("web", "other"), ("host", "demo")] as [(String, String?)] {
             guard case .search = try decision(name, app: app) else {
                 Issue.record("\(name) is no service of \(app ?? "none")")
@@ -416,16 +417,16 @@ struct NameserverMachineTests {
         var changed = zone
         let id = ContainerID(app: "demo", service: "web", replica: 1)
         changed.set(replica(1, "172.16.9.9"), of: .replica(id, node: "n1"))
-        #expect(addresses(try response(try queryBytes("demo.web.1.stellar"), zone: changed)) == ["172.16.9.9"])
-        #expect(try response(try queryBytes("3.0.16.172.in-addr.arpa", .ptr), zone: changed).header.code == .noSuchName)
+        try expectEqual(addresses(response(queryBytes("demo.web.1.stellar"), zone: changed)), ["172.16.9.9"])
+        try expectEqual(response(queryBytes("3.0.16.172.in-addr.arpa", .ptr), zone: changed).header.code, .noSuchName)
         changed.set([], of: .replica(id, node: "n1"))
-        #expect(try response(try queryBytes("demo.web.1.stellar"), zone: changed).header.code == .noSuchName)
-        #expect(addresses(try response(try queryBytes("demo.web.stellar"), zone: changed)).count == 2)
+        try expectEqual(response(queryBytes("demo.web.1.stellar"), zone: changed).header.code, .noSuchName)
+        try expectEqual(addresses(response(queryBytes("demo.web.stellar"), zone: changed)).count, 2)
         // A user-created record hides it until the record is removed.
         changed.set([Record(type: .a, name: "demo.web.stellar", value: "10.0.0.1")], of: .name("demo.web.stellar"))
-        #expect(addresses(try response(try queryBytes("demo.web.stellar"), zone: changed)) == ["10.0.0.1"])
+        try expectEqual(addresses(response(queryBytes("demo.web.stellar"), zone: changed)), ["10.0.0.1"])
         changed.set([], of: .name("demo.web.stellar"))
-        #expect(addresses(try response(try queryBytes("demo.web.stellar"), zone: changed)).count == 2)
+        try expectEqual(addresses(response(queryBytes("demo.web.stellar"), zone: changed)).count, 2)
     }
 
     /// Covers CHAOS (`version.bind`), HESIOD and unassigned classes. ANY includes the Internet class.
@@ -439,7 +440,7 @@ struct NameserverMachineTests {
         for name in ["demo.web.0.stellar", "version.bind"] where expected == .refused || name.hasSuffix(".stellar") {
             var bytes = try queryBytes(name)
             bytes.replaceSubrange(bytes.count - 2..<bytes.count, with: [UInt8(number >> 8), UInt8(number & 0xff)])
-            #expect(try response(bytes).header.code == expected)
+            try expectEqual(response(bytes).header.code, expected)
         }
     }
 
@@ -467,7 +468,7 @@ struct DNSCodecTests {
             #expect(throws: DNSFormatError.badPointer) { try reader.name() }
         }
         var reader = DNSReader([1, 0x61, 0, 1, 0x62, 0xc0, 0], at: 3)
-        #expect(try reader.name() == DNSName("b.a"))
+        try expectEqual(reader.name(), DNSName("b.a"))
         #expect(reader.position == 7)
     }
 

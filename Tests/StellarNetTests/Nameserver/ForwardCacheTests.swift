@@ -1,3 +1,4 @@
+import StellarTestKit
 import Testing
 
 @testable import StellarNet
@@ -25,7 +26,7 @@ struct ForwardCacheTests {
             (0, false, 60), (59, false, 1), (60, false, nil), (660, true, 5), (661, true, nil),
         ] {
             let found = cache.response(for: query, now: start + .seconds(age), isStaleAllowed: isOutage)
-            #expect(try found.map { Int(try DNSMessage($0).answers[0].timeToLive) } == left, "after \(age) s")
+            try expectEqual(found.map { Int(try DNSMessage($0).answers[0].timeToLive) }, left, "after \(age) s")
         }
     }
 

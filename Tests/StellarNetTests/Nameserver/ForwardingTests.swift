@@ -1,4 +1,5 @@
 import FoundationEssentials
+import SeededRandom
 import StellarCore
 import StellarTestKit
 import Testing
@@ -86,22 +87,22 @@ struct ForwardingTests {
         var wrongID = try reply(to: bytes)
         wrongID[0] ^= 1
         #expect(forwarding.received(wrongID, using: &generator) == nil)
-        #expect(forwarding.received(try reply(to: bytes, name: "example.net"), using: &generator) == nil)
-        #expect(forwarding.received(try reply(to: bytes, flags: 0x0100), using: &generator) == nil)
+        try expectNil(forwarding.received(reply(to: bytes, name: "example.net"), using: &generator))
+        try expectNil(forwarding.received(reply(to: bytes, flags: 0x0100), using: &generator))
         #expect(forwarding.received([], using: &generator) == nil)
-        #expect(forwarding.received(Array(try reply(to: bytes).prefix(20)), using: &generator) == nil)
-        #expect(forwarding.received(try reply(to: bytes), using: &generator) != nil)
+        try expectNil(forwarding.received(Array(reply(to: bytes).prefix(20)), using: &generator))
+        try expectNotNil(forwarding.received(reply(to: bytes), using: &generator))
     }
 
     /// Clients with equal queries share an exchange.
     @Test func equivalentUpstreamQueriesAreEqual() throws {
         let plain = UpstreamQuery(try query("example.org"))
-        #expect(UpstreamQuery(try query("EXAMPLE.org")) == plain)
-        #expect(UpstreamQuery(try query("example.net")) != plain)
-        #expect(UpstreamQuery(try query("example.org", extended: 1232)) != plain)
-        #expect(
-            UpstreamQuery(try query("example.org", extended: 512))
-                == UpstreamQuery(try query("example.org", extended: 4096))
+        try expectEqual(UpstreamQuery(query("EXAMPLE.org")), plain)
+        try expectNotEqual(UpstreamQuery(query("example.net")), plain)
+        try expectNotEqual(UpstreamQuery(query("example.org", extended: 1232)), plain)
+        try expectEqual(
+            UpstreamQuery(query("example.org", extended: 512)),
+            UpstreamQuery(query("example.org", extended: 4096))
         )
         let checking = { (flags: UInt8) throws -> UpstreamQuery? in
             var bytes = try queryBytes("example.org")
@@ -109,9 +110,9 @@ struct ForwardingTests {
             guard case .query(let query) = DNSQuery.read(bytes) else { return nil }
             return UpstreamQuery(query)
         }
-        #expect(try checking(0x10) != plain)
-        #expect(try checking(0x20) != plain)
-        #expect(try checking(0) == plain)
+        try expectNotEqual(checking(0x10), plain)
+        try expectNotEqual(checking(0x20), plain)
+        try expectEqual(checking(0), plain)
     }
 
     /// A compressed name decodes to the right one, but has another length than the client's, which replaces it.
@@ -145,7 +146,7 @@ struct ForwardingTests {
             Issue.record("must end")
             return
         }
-        #expect(try DNSMessage(client.response(outcome)).header.code == .serverFailure)
+        try expectEqual(DNSMessage(client.response(outcome)).header.code, .serverFailure)
     }
 
     @Test func noSuchNameIsRelayed() throws {
@@ -160,7 +161,7 @@ struct ForwardingTests {
             Issue.record("must end")
             return
         }
-        #expect(try DNSMessage(client.response(outcome)).header.code == .noSuchName)
+        try expectEqual(DNSMessage(client.response(outcome)).header.code, .noSuchName)
     }
 
     @Test func aTruncatedResponseIsFetchedOverTCP() throws {
@@ -177,7 +178,7 @@ struct ForwardingTests {
             return
         }
         #expect(client.response(outcome).count > 2000)
-        #expect(try DNSMessage(client.response(outcome)).answers.count == 2)
+        try expectEqual(DNSMessage(client.response(outcome)).answers.count, 2)
     }
 
     @Test func aResponseTooLongForTheClientIsTruncated() throws {
@@ -222,7 +223,7 @@ struct ForwardingTests {
             Issue.record("must end")
             return
         }
-        #expect(try DNSMessage(client.response(outcome)).header.code == .serverFailure)
+        try expectEqual(DNSMessage(client.response(outcome)).header.code, .serverFailure)
     }
 
     @Test func parsesResolvConfServers() {

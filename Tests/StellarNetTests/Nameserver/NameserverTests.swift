@@ -1,6 +1,7 @@
 import Logging
 import NIOCore
 import NIOPosix
+import SeededRandom
 import StellarCore
 import StellarTestKit
 import Synchronization
@@ -54,15 +55,17 @@ private func dig(_ port: Int, _ arguments: String...) async throws -> String {
 
     @Test func digGetsOurRecords() async throws {
         let (server, port) = try await server(records)
-        #expect(try await dig(port, "+short", "DEMO.web.0.stellar") == "172.16.0.2\n")
-        #expect(try await dig(port, "+tcp", "+short", "demo.web.0.stellar") == "172.16.0.2\n")
-        #expect(try await dig(port, "nobody.stellar").contains("status: NXDOMAIN"))
+        try await expectEqual(dig(port, "+short", "DEMO.web.0.stellar"), "172.16.0.2\n")
+        try await expectEqual(dig(port, "+tcp", "+short", "demo.web.0.stellar"), "172.16.0.2\n")
+        try await expectValue(dig(port, "nobody.stellar")) { $0.contains("status: NXDOMAIN") }
         let empty = try await dig(port, "AAAA", "demo.web.0.stellar")
         #expect(empty.contains("status: NOERROR") && empty.contains("ANSWER: 0"))
         // Truncated by datagram, so dig retries over TCP.
         let big = try await dig(port, "+short", "TXT", "big.stellar")
         #expect(big.filter { $0 == "t" }.count == 4000)
-        #expect(try await dig(port, "+dnssec", "demo.web.0.stellar").contains("EDNS: version: 0, flags: do; udp: 1232"))
+        try await expectValue(dig(port, "+dnssec", "demo.web.0.stellar")) {
+            $0.contains("EDNS: version: 0, flags: do; udp: 1232")
+        }
         await server.stop()
     }
 
@@ -80,10 +83,10 @@ private func dig(_ port: Int, _ arguments: String...) async throws -> String {
                 DNSUpstream(host: "127.0.0.1", port: deadPort), DNSUpstream(host: "127.0.0.1", port: upstreamPort),
             ]
         )
-        #expect(try await dig(port, "+short", "www.example.org") == "192.0.2.7\n")
-        #expect(try await dig(port, "+short", "out.stellar") == "www.example.org.\n192.0.2.7\n")
+        try await expectEqual(dig(port, "+short", "www.example.org"), "192.0.2.7\n")
+        try await expectEqual(dig(port, "+short", "out.stellar"), "www.example.org.\n192.0.2.7\n")
         // Truncated upstream: fetched over TCP, and given whole over TCP.
-        #expect(try await dig(port, "+short", "TXT", "big.example.org").filter { $0 == "u" }.count == 4000)
+        try await expectEqual(dig(port, "+short", "TXT", "big.example.org").filter { $0 == "u" }.count, 4000)
         await upstream.stop()
         await server.stop()
     }
@@ -94,7 +97,7 @@ private func dig(_ port: Int, _ arguments: String...) async throws -> String {
             .bind(host: "127.0.0.1", port: 0).get()
         let silentPort = try #require(silent.localAddress?.port)
         let (server, port) = try await server([], upstreams: [DNSUpstream(host: "127.0.0.1", port: silentPort)])
-        #expect(try await dig(port, "example.org").contains("status: SERVFAIL"))
+        try await expectValue(dig(port, "example.org")) { $0.contains("status: SERVFAIL") }
         try await silent.close()
         await server.stop()
     }
@@ -107,14 +110,14 @@ private func dig(_ port: Int, _ arguments: String...) async throws -> String {
         let port = try await server.start()
         for _ in 1...2 {
             // The app of the container that asks.
-            #expect(try await dig(port, "+nocookie", "+short", "-b", "127.0.0.1", "redis") == "172.16.0.9\n")
-            #expect(try await dig(port, "+nocookie", "+short", "-b", "127.0.0.2", "redis").isEmpty)
+            try await expectEqual(dig(port, "+nocookie", "+short", "-b", "127.0.0.1", "redis"), "172.16.0.9\n")
+            try await expectEmpty(dig(port, "+nocookie", "+short", "-b", "127.0.0.2", "redis"))
         }
         for number in 1...3 {
             let record = Record(type: .a, name: "new.stellar", value: "172.16.0.\(number)")
             sources.zone.apply(.records([record], of: .name("new.stellar")))
             for _ in 1...2 {
-                #expect(try await dig(port, "+nocookie", "+short", "new.stellar") == "172.16.0.\(number)\n")
+                try await expectEqual(dig(port, "+nocookie", "+short", "new.stellar"), "172.16.0.\(number)\n")
             }
         }
         await server.stop()
@@ -136,7 +139,7 @@ private func dig(_ port: Int, _ arguments: String...) async throws -> String {
         }
         try await channel.close()
         let answer = try await exchange(try queryBytes("demo.web.0.stellar"), port: port)
-        #expect(try DNSMessage(answer).answers.count == 1)
+        try expectEqual(DNSMessage(answer).answers.count, 1)
         await server.stop()
     }
 
@@ -146,7 +149,7 @@ private func dig(_ port: Int, _ arguments: String...) async throws -> String {
         let logger = Logger(label: "test") { _ in SwiftLogNoOpLogHandler() }
         let first = Nameserver(configuration, NameserverSources(), logger: logger)
         let second = Nameserver(configuration, NameserverSources(), logger: logger)
-        #expect(try await first.start() == port)
+        try await expectEqual(first.start(), port)
         let error = await #expect(throws: StellarError.self) { try await second.start() }
         #expect(error?.code == .unavailable)
         #expect(error?.message.contains("127.0.0.1:\(port)/udp is in use") == true)
@@ -170,11 +173,11 @@ private func dig(_ port: Int, _ arguments: String...) async throws -> String {
         try await withThrowingTaskGroup(of: Void.self) { group in
             group.addTask { await waits.runRetrying() }
             try await eventually("it has the reason", within: .seconds(60)) {
-                waits.problem?.contains("127.0.0.1:\(port)/udp is in use") == true ? true : nil
+                waits.problem?.contains("127.0.0.1:\(port)/udp is in use") == true
             }
             await holder.stop()
             try await eventually("it serves", within: .seconds(60)) {
-                try await dig(port, "+short", "demo.web.0.stellar") == "172.16.0.2\n" ? true : nil
+                try await dig(port, "+short", "demo.web.0.stellar") == "172.16.0.2\n"
             }
             #expect(waits.problem == nil)
             await waits.stop()
@@ -190,14 +193,14 @@ private func dig(_ port: Int, _ arguments: String...) async throws -> String {
         let (closed, closedPort) = try await server(records, upstreams: upstreams, clients: [elsewhere])
         for name in ["demo.web.0.stellar", "nobody.stellar", "www.example.org"] {
             for transport in ["+notcp", "+tcp"] {
-                #expect(try await dig(closedPort, transport, name).contains("status: REFUSED"))
+                try await expectValue(dig(closedPort, transport, name)) { $0.contains("status: REFUSED") }
             }
         }
         await closed.stop()
         let clients = NameserverConfiguration.clients(of: elsewhere)
         let (open, openPort) = try await server(records, upstreams: upstreams, clients: clients)
-        #expect(try await dig(openPort, "+short", "demo.web.0.stellar") == "172.16.0.2\n")
-        #expect(try await dig(openPort, "+short", "www.example.org") == "192.0.2.7\n")
+        try await expectEqual(dig(openPort, "+short", "demo.web.0.stellar"), "172.16.0.2\n")
+        try await expectEqual(dig(openPort, "+short", "www.example.org"), "192.0.2.7\n")
         await open.stop()
         await upstream.stop()
     }
@@ -216,7 +219,7 @@ private func dig(_ port: Int, _ arguments: String...) async throws -> String {
             try? await channel.writeAndFlush(ByteBuffer(bytes: bytes))
             try? await channel.close()
         }
-        #expect(try await dig(port, "+tcp", "+short", "demo.web.0.stellar") == "172.16.0.2\n")
+        try await expectEqual(dig(port, "+tcp", "+short", "demo.web.0.stellar"), "172.16.0.2\n")
         await server.stop()
     }
 
@@ -236,18 +239,18 @@ private func dig(_ port: Int, _ arguments: String...) async throws -> String {
             slow.append(try await connect(from: "127.0.0.2", ByteBuffer(bytes: largest.readableBytesView.dropLast())))
         }
         try await eventually("the client has its share") {
-            slow.count(where: \.isActive) <= StreamClientHandler.maximumConnectionsOfOne ? true : nil
+            slow.count(where: \.isActive) <= StreamClientHandler.maximumConnectionsOfOne
         }
         let whole = try await connect(from: "127.0.0.3", largest)
         for transport in ["+tcp", "+notcp"] {
-            #expect(try await dig(port, transport, "+short", "demo.web.0.stellar") == "172.16.0.2\n")
+            try await expectEqual(dig(port, transport, "+short", "demo.web.0.stellar"), "172.16.0.2\n")
         }
         // Each query is for 4 KB. The queries would keep the connection for ever, and its responses in memory.
         let query = StreamFraming.framed(try queryBytes("big.stellar", .txt))
         let deaf = try await connect(from: "127.0.0.4", query, reads: false)
         try await eventually("the client that takes no response is cut off") {
             for _ in 0..<100 { deaf.write(query, promise: nil) }
-            return (try? await deaf.writeAndFlush(query)) == nil ? true : nil
+            return (try? await deaf.writeAndFlush(query)) == nil
         }
         try await eventually("the slow ones are closed") { (slow + [whole]).contains(where: \.isActive) ? nil : true }
         await server.stop()
@@ -257,7 +260,7 @@ private func dig(_ port: Int, _ arguments: String...) async throws -> String {
         let (server, port) = try await server(records)
         for _ in 0..<3 {
             let answer = try await exchange(try queryBytes("demo.web.0.stellar"), port: port, over: .stream)
-            #expect(try DNSMessage(answer).answers.count == 1)
+            try expectEqual(DNSMessage(answer).answers.count, 1)
         }
         let text = try await dig(port, "+tcp", "+keepopen", "+short", "demo.web.0.stellar", "demo.web.0.stellar")
         #expect(text == "172.16.0.2\n172.16.0.2\n")

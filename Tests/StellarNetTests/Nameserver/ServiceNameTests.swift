@@ -25,15 +25,15 @@ struct ServiceNameTests {
     @Test func theServiceAddressHidesTheReplicasAndTasksListsThem() throws {
         let zone = LiveZone()
         zone.apply(.records([Record(type: .a, name: Self.service, value: "172.16.3.9")], of: .service(Self.service)))
-        #expect(try lookUp("web", in: zone) == [9])
-        #expect(try lookUp("tasks.web", in: zone) == [])
+        try expectEqual(lookUp("web", in: zone), [9])
+        try expectEqual(lookUp("tasks.web", in: zone), [])
         for number in [2, 3] { zone.apply(replica(number)) }
-        #expect(try lookUp(Self.service, in: zone) == [9])
-        for name in ["tasks.web", "tasks.shop.web.stellar"] { #expect(try lookUp(name, in: zone) == [2, 3]) }
-        for name in ["tasks.db", "tasks.shop.stellar"] { #expect(try lookUp(name, in: zone) == nil) }
+        try expectEqual(lookUp(Self.service, in: zone), [9])
+        for name in ["tasks.web", "tasks.shop.web.stellar"] { try expectEqual(lookUp(name, in: zone), [2, 3]) }
+        for name in ["tasks.db", "tasks.shop.stellar"] { try expectNil(lookUp(name, in: zone)) }
         // A node that has no free address.
         zone.apply(.records([], of: .service(Self.service)))
-        #expect(try lookUp("web", in: zone) == [2, 3])
+        try expectEqual(lookUp("web", in: zone), [2, 3])
     }
 
     @Test func aReaderFollowsTheLogThroughRewritesAndANewWriter() async throws {
@@ -46,28 +46,28 @@ struct ServiceNameTests {
                 return try lookUp("web", in: copy)
             }
             writer.apply(replica(2))
-            #expect(try addresses() == nil)
+            try expectNil(addresses())
             try writer.keepLog(at: path)
-            #expect(try addresses() == [2])
+            try expectEqual(addresses(), [2])
             writer.apply(replica(3))
             writer.apply(.clients([IPv4Address(172, 16, 0, 3): ZoneClient(app: "shop", access: .host)]))
-            #expect(try addresses() == [2, 3])
+            try expectEqual(addresses(), [2, 3])
             #expect(copy.client(at: IPv4Address(172, 16, 0, 3))?.app == "shop")
 
             for round in 0..<20 {
                 let text = String(repeating: "x", count: ZoneLogWriter.slack / 8) + "\(round)"
                 writer.apply(.records([Record(type: .txt, name: "big.stellar", value: text)], of: .name("big")))
             }
-            #expect(try FileSystem.read(path).utf8.count < 2 * ZoneLogWriter.slack)
-            #expect(try addresses() == [2, 3])
+            try expectOrder(FileSystem.read(path).utf8.count, <, 2 * ZoneLogWriter.slack)
+            try expectEqual(addresses(), [2, 3])
 
             let (next, version) = (LiveZone(), copy.version)
             next.apply(replica(4))
             try next.keepLog(at: path)
-            #expect(try addresses() == [4])
+            try expectEqual(addresses(), [4])
             #expect(copy.version > version)
             unlink(path)
-            #expect(try addresses() == [4])
+            try expectEqual(addresses(), [4])
         }
     }
 
@@ -78,7 +78,7 @@ struct ServiceNameTests {
         #expect(pool.allocateForService("a") == first)
         let all = ["a", "b", "c", "d", "e", "f", "g"].compactMap { pool.allocateForService($0) }
         #expect(all.map { $0.octets[3] }.sorted() == Array(9...14))
-        #expect(try (0..<7).map { try pool.allocate("c\($0)").octets[3] } == Array(2...8))
+        try expectEqual((0..<7).map { try pool.allocate("c\($0)").octets[3] }, Array(2...8))
         #expect(throws: AddressPoolError.self) { try pool.allocate("one more") }
     }
 }

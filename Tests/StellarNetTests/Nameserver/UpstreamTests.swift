@@ -112,7 +112,7 @@ private func addresses(_ message: DNSMessage) -> [[UInt8]] {
         let all = try await eventually("both responses", within: .seconds(60)) {
             replies.withLock { $0.count == 2 ? $0 : nil }
         }
-        #expect(try all.mapValues { addresses(try DNSMessage($0)) } == ["127.0.0.2": [lie], "127.0.0.3": [truth]])
+        try expectEqual(all.mapValues { addresses(try DNSMessage($0)) }, ["127.0.0.2": [lie], "127.0.0.3": [truth]])
         await host.stop()
         await own.stop()
     }
@@ -140,9 +140,9 @@ private func addresses(_ message: DNSMessage) -> [[UInt8]] {
             return Dictionary(grouping: messages, by: \.header.code.rawValue).mapValues(\.count)
         }
         let different = (0..<9).map { "n\($0).example.org" }
-        #expect(try await codes(different, .init(forwarded: 4, waiting: 100)) == [0: 4, 2: 5])
+        try await expectEqual(codes(different, .init(forwarded: 4, waiting: 100)), [0: 4, 2: 5])
         let equal = [String](repeating: "n.example.org", count: 9)
-        #expect(try await codes(equal, .init(forwarded: 1, waiting: 6)) == [0: 6, 2: 3])
+        try await expectEqual(codes(equal, .init(forwarded: 1, waiting: 6)), [0: 6, 2: 3])
         await upstream.stop()
     }
 

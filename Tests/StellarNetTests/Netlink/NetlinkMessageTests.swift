@@ -1,4 +1,5 @@
 import CStellarLinux
+import SeededRandom
 import StellarCore
 import StellarTestKit
 import Testing
@@ -115,11 +116,11 @@ struct NetlinkMessageTests {
             let bytes = message.finished(sequence: 1)
             return try NetlinkParser.messages(in: bytes[...]).first.flatMap { try Route($0) }
         }
-        #expect(try read(message) == route)
+        try expectEqual(read(message), route)
         for (expiry, mtu) in [(UInt8(0), UInt32(1400)), (9, nil)] {
             // struct rta_cacheinfo: users, last use, expiry, …
             message.attribute(12, [0, 0, 0, 0, 0, 0, 0, 0, expiry, 0, 0, 0] + Array(repeating: 0, count: 20))
-            #expect(try read(message)?.mtu == mtu)
+            try expectEqual(read(message)?.mtu, mtu)
         }
     }
 

@@ -1,5 +1,6 @@
 import CStellarLinux
 import Glibc
+import StellarTestKit
 import Testing
 
 @testable import StellarNet
@@ -92,7 +93,7 @@ struct NetlinkSessionTests {
         }
         let socket = ScriptedSocket([interrupted, interrupted, whole])
         var session = NetlinkSession(socket)
-        #expect(try session.dump(LinkRequest.list(), "list").count == 2)
+        try expectEqual(session.dump(LinkRequest.list(), "list").count, 2)
         #expect(socket.requests == 3)
 
         var endless = NetlinkSession(ScriptedSocket(Array(repeating: interrupted, count: 50)))

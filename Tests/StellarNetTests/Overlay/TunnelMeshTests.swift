@@ -1,3 +1,4 @@
+import SeededRandom
 import StellarCore
 import StellarTestKit
 import Testing

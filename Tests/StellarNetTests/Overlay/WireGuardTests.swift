@@ -1,4 +1,5 @@
 import StellarCore
+import StellarTestKit
 import Testing
 
 @testable import StellarNet
@@ -45,12 +46,13 @@ struct WireGuardTests {
     }
 
     @Test func onlyAPeerThatAnswersKeepsItsLearnedEndpoint() throws {
-        #expect(
-            try changes(from: nil, answers: true) == "endpoint 10.0.0.2:51820 allowed-ips 172.16.4.0/22,248.0.0.2/32"
+        try expectEqual(
+            changes(from: nil, answers: true),
+            "endpoint 10.0.0.2:51820 allowed-ips 172.16.4.0/22,248.0.0.2/32"
         )
-        #expect(try changes(from: "10.0.0.2:51820", answers: false) == "")
-        #expect(try changes(from: "198.51.100.7:4242", answers: true) == "")
-        #expect(try changes(from: "198.51.100.7:4242", answers: false) == "endpoint 10.0.0.2:51820")
+        try expectEqual(changes(from: "10.0.0.2:51820", answers: false), "")
+        try expectEqual(changes(from: "198.51.100.7:4242", answers: true), "")
+        try expectEqual(changes(from: "198.51.100.7:4242", answers: false), "endpoint 10.0.0.2:51820")
     }
 
     @Test func subnetsWithoutARouteAreUnreachable() throws {
@@ -58,8 +60,8 @@ struct WireGuardTests {
         let closed = steps.compactMap { if case .setRoute(let route, _) = $0 { route } else { nil } }
         #expect(closed.map(\.destination.description) == ["172.16.4.0/22", "172.16.8.0/22"])
         // A subnet that was given up stays closed in this mode, and in no other.
-        #expect(OverlayState(routes: closed).closingSteps(to: try plan()) == [])
-        #expect(OverlayState(routes: closed).closingSteps(to: try plan(.routes)).count == 2)
+        try expectEqual(OverlayState(routes: closed).closingSteps(to: plan()), [])
+        try expectEqual(OverlayState(routes: closed).closingSteps(to: plan(.routes)).count, 2)
     }
 
     @Test func truncatedEchoesAreIgnored() {

@@ -53,7 +53,7 @@ struct ContainerNetworkTests {
                 try await network.prepare()
                 try await body(fixture)
                 #expect(daemon.addresses.ids == [], "addresses that were not freed")
-                #expect(try await network.attachedIDs() == [])
+                try await expectEqual(network.attachedIDs(), [])
             } catch {
                 Issue.record(error)
                 for id in try await network.attachedIDs() { try? await network.detach(id) }
@@ -83,8 +83,8 @@ struct ContainerNetworkTests {
             #expect(try await network.check("demo.web.0"))
             try await network.verify("demo.web.0")
             // Attaching again returns the same attachment and allocates no second address.
-            #expect(try await network.attach("demo.web.0") == first)
-            #expect(try await network.attachment("demo.web.0") == first)
+            try await expectEqual(network.attach("demo.web.0"), first)
+            try await expectEqual(network.attachment("demo.web.0"), first)
 
             let links = try await RouteSession.open(namespace: first.namespacePath) { session in
                 let links = try session.links()
@@ -126,7 +126,7 @@ struct ContainerNetworkTests {
                 NameserverSources(zone: zone) { HostResolution(servers: []) },
                 logger: Logger(label: "test") { _ in SwiftLogNoOpLogHandler() }
             )
-            #expect(try await nameserver.start() == 53)
+            try await expectEqual(nameserver.start(), 53)
             for (server, transport) in ["\(gateway)", "127.0.0.11"].flatMap({ [($0, "+notcp"), ($0, "+tcp")] }) {
                 let response = try await ChildProcess.check(
                     "nsenter",
@@ -154,7 +154,7 @@ struct ContainerNetworkTests {
             #expect(whole.first == "POSTROUTING -s 10.213.0.0/24 -j STELLAR-\(Self.bridgeName)")
             #expect(whole.last == "STELLAR-\(Self.bridgeName) -j MASQUERADE")
             _ = try await network.attach("some")
-            #expect(try await rules() == whole)
+            try await expectEqual(rules(), whole)
             for damage in [
                 ["-F", "STELLAR-\(Self.bridgeName)"],
                 ["-D", "POSTROUTING"] + ["-s", "10.213.0.0/24", "-j", "STELLAR-\(Self.bridgeName)"],
@@ -162,7 +162,7 @@ struct ContainerNetworkTests {
             ] {
                 try await ChildProcess.check("iptables", ["-t", "nat"] + damage)
                 #expect(try await network.repair(), "after \(damage)")
-                #expect(try await rules().sorted() == whole.sorted(), "after \(damage)")
+                try await expectEqual(rules().sorted(), whole.sorted(), "after \(damage)")
             }
             try await network.detach("some")
         }
@@ -178,7 +178,7 @@ struct ContainerNetworkTests {
                 async let second = network.repair()
                 try await Task.sleep(for: .milliseconds(round))
                 try await network.setRules(reachable: [other], guards: NodeGuards())
-                #expect(try await [first, second] == [false, false])
+                try await expectEqual([first, second], [false, false])
             }
         }
     }
@@ -207,7 +207,7 @@ struct ContainerNetworkTests {
                 try await Task.sleep(for: .milliseconds(delay))
                 attach.cancel()
                 do { try await network.detach(attach.value.id) } catch is CancellationError {}
-                #expect(try await network.attachedIDs() == [])
+                try await expectEqual(network.attachedIDs(), [])
             }
             async let concurrent = network.attach("web")
             let web = try await network.attach("web")
@@ -215,11 +215,11 @@ struct ContainerNetworkTests {
             #expect(other == web)
             await #expect(throws: StellarError.self) { try await network.attach("full") }
             await #expect(throws: StellarError.self) { try await network.attach("web", loopbackOnly: true) }
-            #expect(try await network.attachedIDs() == ["web"])
+            try await expectEqual(network.attachedIDs(), ["web"])
             try await NetworkNamespace.delete(at: web.namespacePath)
-            #expect(try await network.attach("web") == web)
+            try await expectEqual(network.attach("web"), web)
             try await network.teardown()
-            #expect(try await network.attach("after").address == web.address)
+            try await expectEqual(network.attach("after").address, web.address)
         }
     }
 
@@ -246,7 +246,7 @@ struct ContainerNetworkTests {
             #expect(links.map(\.name) == ["lo"])
             #expect(links.allSatisfy { $0.isUp })
             #expect(try await fixture.network.check("alone"))
-            #expect(try await fixture.network.attachment("alone") == attachment)
+            try await expectEqual(fixture.network.attachment("alone"), attachment)
             try await fixture.network.detach("alone")
             #expect(try await !fixture.network.check("alone"))
         }
@@ -298,7 +298,7 @@ struct ContainerNetworkTests {
                 let id = "killed.\(attempt)"
                 let failed = await (try? network.attach(id)) == nil
                 if attempt.isMultiple(of: 3) {
-                    #expect(try await patient.attach(id).address != nil, "after \(failed ? "a kill" : "success")")
+                    try await expectNotNil(patient.attach(id).address, "after \(failed ? "a kill" : "success")")
                     #expect(try await patient.check(id))
                 }
                 try await patient.detach(id)
@@ -340,7 +340,7 @@ struct ContainerNetworkTests {
             let link = try #require(try session.link(named: "stltestv0"))
             try session.delete(link)
             try session.delete(link)
-            #expect(try session.link(named: "stltestv1") == nil)
+            try expectNil(session.link(named: "stltestv1"))
         }
     }
 
@@ -361,11 +361,11 @@ struct ContainerNetworkTests {
                 try session.setMaster(of: port, to: try session.link(named: bridge.name))
                 try session.setUp(port)
             }
-            #expect(try await hardwareAddress() == first)
+            try await expectEqual(hardwareAddress(), first)
             try await RouteSession.open { session in
                 if let port = try session.link(named: "stltestv2") { try session.delete(port) }
             }
-            #expect(try await hardwareAddress() == first)
+            try await expectEqual(hardwareAddress(), first)
             try await bridge.remove()
         } catch {
             try? await RouteSession.open { session in
@@ -398,11 +398,11 @@ struct ContainerNetworkTests {
         }
         let second = Bridge(first.name, subnet: try #require(IPv4Subnet("10.213.9.0/24")), network: network)
         try await second.ensure()
-        #expect(try await addresses() == ["10.210.0.1/24", "10.213.6.7/24", "10.213.9.1/24"])
+        try await expectEqual(addresses(), ["10.210.0.1/24", "10.213.6.7/24", "10.213.9.1/24"])
 
         let smaller = Bridge(first.name, subnet: try #require(IPv4Subnet("10.213.9.0/25")), network: network)
         try await smaller.ensure()
-        #expect(try await addresses() == ["10.210.0.1/24", "10.213.6.7/24", "10.213.9.1/25"])
+        try await expectEqual(addresses(), ["10.210.0.1/24", "10.213.6.7/24", "10.213.9.1/25"])
 
         // Another address in the node's own subnet is an error.
         let third = Bridge(first.name, subnet: try #require(IPv4Subnet("10.213.6.0/24")), network: network)
@@ -421,10 +421,12 @@ struct ContainerNetworkTests {
             let route = Route(destination: subnet, gateway: IPv4Address(10, 213, 8, 77))
             try session.addRoute(route)
             try session.addRoute(route)
-            #expect(try session.routes().contains { $0.destination == subnet && $0.gateway == route.gateway })
+            try expectValue(session.routes()) {
+                $0.contains { $0.destination == subnet && $0.gateway == route.gateway }
+            }
             try session.deleteRoute(route)
             try session.deleteRoute(route)
-            #expect(try !session.routes().contains { $0.destination == subnet })
+            try expectValue(session.routes()) { !$0.contains { $0.destination == subnet } }
             let error = #expect(throws: SystemCallError.self) { _ = try session.createBridge(bridge.name) }
             #expect(error?.number == EEXIST)
         }
@@ -437,7 +439,7 @@ struct ContainerNetworkTests {
                 let link = try #require(try session.link(named: Self.bridgeName))
                 try session.delete(link)
             }
-            #expect(try await fixture.network.attach("after").address != nil)
+            try await expectNotNil(fixture.network.attach("after").address)
             try await fixture.network.detach("after")
         }
     }
@@ -476,7 +478,7 @@ struct ContainerNetworkTests {
                 }
                 try write("if [ \"$CNI_COMMAND\" = DEL ]; then \(script); fi; \(real)")
                 try await withNetwork(plugins: [directory], timeout: .seconds(5)) { fixture in
-                    #expect(try await fixture.network.attach("stays").address != nil)
+                    try await expectNotNil(fixture.network.attach("stays").address)
                     try await fixture.network.detach("stays")
                     #expect(try await !fixture.network.check("stays"))
                     // The caller frees the address.
@@ -492,7 +494,7 @@ struct ContainerNetworkTests {
             try TemporaryDirectory.write("#!/bin/sh\nexit 9\n".utf8, to: "\(directory)/bridge")
             chmod("\(directory)/bridge", 0o755)
             try await withNetwork(ownDirectory: directory) { fixture in
-                #expect(try await fixture.network.attach("right").address != nil)
+                try await expectNotNil(fixture.network.attach("right").address)
                 try await fixture.network.detach("right")
             }
         }

@@ -21,7 +21,7 @@ struct NetExampleProgramTests {
             \(commands)
             diff <(echo "$before") <(set +e; state)
             """
-        let program = BuiltProduct.example("AttachNamespace")
+        let program = BuiltProduct.path("AttachNamespace")
         return try await ChildProcess.check("unshare", ["--net", "--mount", "bash", "-c", script, program])
     }
 
@@ -37,8 +37,9 @@ struct NetExampleProgramTests {
     }
 
     @Test func nextRunContinuesAfterACrash() async throws {
-        #expect(
-            try await run("start; kill -9 $pid; wait $pid || true; start; $query +time=60; finish") == "10.88.7.2\n"
+        try await expectEqual(
+            run("start; kill -9 $pid; wait $pid || true; start; $query +time=60; finish"),
+            "10.88.7.2\n"
         )
     }
 

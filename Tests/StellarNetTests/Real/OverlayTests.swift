@@ -233,16 +233,16 @@ struct OverlayTests {
             }
             for (from, to) in [(0, 1), (1, 0)] {
                 for bytes in [1300, 1450, 4000] { #expect(try await hosts.pings(from, to, bytes: bytes)) }
-                #expect(try await hosts.transfer(from, to, bytes: 2_000_000) == 2_000_000)
+                try await expectEqual(hosts.transfer(from, to, bytes: 2_000_000), 2_000_000)
             }
             guard mode != .routes else { return }
             // Each call reads this host's link, and the MTUs that the others report.
             try await hosts.setLink(0, mtu: 1300)
             mtus[0] = 1300
-            #expect(try await hosts.apply(try hosts.plan(mode, 0, mtus: mtus), 0).mtu == 1250)
-            #expect(try await hosts.apply(try hosts.plan(mode, 1, mtus: mtus), 1).mtu == 1250)
+            try await expectEqual(hosts.apply(hosts.plan(mode, 0, mtus: mtus), 0).mtu, 1250)
+            try await expectEqual(hosts.apply(hosts.plan(mode, 1, mtus: mtus), 1).mtu, 1250)
             try await hosts.setLink(0, mtu: 1500)
-            #expect(try await hosts.apply(try hosts.plan(mode, 0, without: [1]), 0).mtu == 1450)
+            try await expectEqual(hosts.apply(hosts.plan(mode, 0, without: [1]), 0).mtu, 1450)
         }
     }
 
@@ -294,7 +294,7 @@ struct OverlayTests {
             #expect(entries.contains("dst 10.78.1.2") && !entries.contains("dst 10.78.2.2"), "\(entries)")
             #expect(try await !hosts.pings(0, 2))
             #expect(try await hosts.apply(try hosts.plan(.routes, 0), 0).hadTunnel)
-            #expect(try await !hosts.inside(hosts.host(0), "ip", "link").output.contains("vx-stellar0"))
+            try await expectValue(hosts.inside(hosts.host(0), "ip", "link").output) { !$0.contains("vx-stellar0") }
         }
     }
 
@@ -314,7 +314,7 @@ struct OverlayTests {
             let taken = try await refusal()
             #expect(taken.contains("UDP port 4790") && taken.contains("VXLANPort"), "\(taken)")
             try await hosts.ip(hosts.host(0), "link", "delete", "other")
-            #expect(try await hosts.apply(try hosts.plan(mode, 0), 0).routes.allSatisfy { $0.problem == nil })
+            try await expectValue(hosts.apply(hosts.plan(mode, 0), 0).routes) { $0.allSatisfy { $0.problem == nil } }
             // Another interface has the device's name.
             try await hosts.ip(hosts.host(0), "link", "delete", "vx-stellar0")
             try await hosts.ip(hosts.host(0), "link", "add", "vx-stellar0", "type", "bridge")
@@ -340,9 +340,9 @@ struct OverlayTests {
             let first = try await index()
             try await hosts.ip(hosts.host(0), "link", "set", "vx-stellar0", "down")
             try await hosts.apply(try hosts.plan(.vxlan(networkID: 1, port: 4789), 0), 0)
-            #expect(try await index() == first)
+            try await expectEqual(index(), first)
             try await hosts.apply(try hosts.plan(.vxlan(networkID: 2, port: 4789), 0), 0)
-            #expect(try await index() != first)
+            try await expectNotEqual(index(), first)
             try await hosts.ip(
                 hosts.host(0),
                 "link",

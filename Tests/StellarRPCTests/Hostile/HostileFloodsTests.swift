@@ -197,10 +197,10 @@ import Testing
             let connection = try RawConnection(to: address)
             let opening = H2.headers(1, H2.request("Unary")) + H2.data(1, H2.message([], length: 1 << 20))
             try await connection.send(H2.hello + opening)
-            try await eventually("the call fails", within: .seconds(60), every: .milliseconds(50)) { () -> Bool? in
+            try await eventually("the call fails", within: .seconds(60), every: .milliseconds(50)) {
                 _ = connection.sendNow(H2.data(1, [0])[...])
                 connection.receiveNow()
-                return H2.fields(of: 1, in: connection.frames)["grpc-status"] == "4" ? true : nil
+                return H2.fields(of: 1, in: connection.frames)["grpc-status"] == "4"
             }
         }
     }
@@ -227,9 +227,9 @@ import Testing
                 bytes += H2.data(stream, H2.message(Array("10000 100000".utf8)), end: true)
             }
             try await connection.send(bytes)
-            try await eventually("every call has a response") { () -> Bool? in
+            try await eventually("every call has a response") {
                 connection.receiveNow()
-                return Set(connection.frames.filter { $0.type == 1 }.map(\.stream)).count == 100 ? true : nil
+                return Set(connection.frames.filter { $0.type == 1 }.map(\.stream)).count == 100
             }
             try await Task.sleep(for: .milliseconds(500))
             #expect(residentBytes() - before < Self.memoryBound)
@@ -293,9 +293,9 @@ import Testing
                 _ = connection.sendNow(H2.hello[...])
                 connections.append(connection)
             }
-            try await eventually("all but 200 are closed") { () -> Bool? in
+            try await eventually("all but 200 are closed") {
                 for connection in connections { connection.receiveNow() }
-                return connections.count { $0.ending != nil } == count - 200 ? true : nil
+                return connections.count { $0.ending != nil } == count - 200
             }
             #expect(residentBytes() - before < Self.memoryBound)
         }

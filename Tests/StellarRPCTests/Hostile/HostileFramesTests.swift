@@ -1,4 +1,5 @@
 import NIOCore
+import SeededRandom
 import StellarRPC
 import StellarTestKit
 import Testing

@@ -27,7 +27,7 @@ import Testing
     /// served.
     private static func expectBounded(_ connections: [RawConnection], _ address: RPCAddress) async throws {
         try await withClient(address) { client -> Void in
-            try await eventually("the server sheds", within: .seconds(60)) { () -> Bool? in
+            try await eventually("the server sheds", within: .seconds(60)) {
                 let response = try await client.unary(
                     InteropService.method("Unary"),
                     ByteBuffer(string: "alive"),
@@ -36,7 +36,7 @@ import Testing
                 #expect(String(buffer: response) == "alive")
                 for connection in connections { connection.receiveNow() }
                 let staying = connections.count { $0.ending == nil }
-                return staying * held <= limit ? true : nil
+                return staying * held <= limit
             }
         }
         let gone = connections.filter { $0.ending != nil }
@@ -167,10 +167,10 @@ import Testing
             var bytes = H2.hello
             for index in 0..<8 { bytes += H2.headers(UInt32(index * 2 + 1), H2.request("Deaf")) }
             try await connection.send(bytes)
-            try await eventually("three are refused", within: .seconds(60)) { () -> Bool? in
+            try await eventually("three are refused", within: .seconds(60)) {
                 connection.receiveNow()
                 let refused = connection.frames.filter { $0.type == 3 && $0.payload == [0, 0, 0, 7] }.map(\.stream)
-                return refused == [11, 13, 15] ? true : nil
+                return refused == [11, 13, 15]
             }
             #expect(connection.ending == nil)
             try await connection.send(H2.frame(4, flags: 1) + H2.headers(17, H2.request("Deaf")))

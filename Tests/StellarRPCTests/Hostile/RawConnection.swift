@@ -76,13 +76,13 @@ final class RawConnection {
     /// Sends all of it, unless the peer ends the connection before.
     func send(_ bytes: [UInt8], within limit: Duration = .seconds(120)) async throws {
         var rest = bytes[...]
-        try await eventually("\(bytes.count) bytes are taken", within: limit) { () -> Bool? in
+        try await eventually("\(bytes.count) bytes are taken", within: limit) {
             while !rest.isEmpty, ending == nil {
                 let count = sendNow(rest)
                 rest = rest.dropFirst(count)
                 if count == 0 { break }
             }
-            return rest.isEmpty || ending != nil ? true : nil
+            return rest.isEmpty || ending != nil
         }
     }
 

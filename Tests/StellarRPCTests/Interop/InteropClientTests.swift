@@ -37,7 +37,7 @@ import Testing
         try await withPython { client, _ in
             for size in [0, 1, 5, 16_383, 16_384, 65_535, 65_536, 1_000_000] {
                 let bytes = ByteBuffer(repeating: 7, count: size)
-                #expect(try await client.unary(method("Unary"), bytes) == bytes)
+                try await expectEqual(client.unary(method("Unary"), bytes), bytes)
             }
             try await withThrowingTaskGroup(of: Bool.self) { group in
                 for index in 0..<200 {
@@ -84,10 +84,10 @@ import Testing
                 var responses = call.responses.makeAsyncIterator()
                 for index in 0..<200 {
                     try await call.send(ByteBuffer(string: "\(index)"))
-                    #expect(try await responses.next() == ByteBuffer(string: "\(index)"))
+                    try await expectEqual(responses.next(), ByteBuffer(string: "\(index)"))
                 }
                 call.finishSending()
-                #expect(try await responses.next() == nil)
+                try await expectNil(responses.next())
             }
         }
     }
@@ -140,13 +140,13 @@ import Testing
         try await withPython { client, server in
             let left = try await client.unary(method("Remaining"), ByteBuffer(), options: .init(timeout: .seconds(100)))
             #expect((50_000...100_000).contains(Int(String(buffer: left)) ?? 0))
-            #expect(try await client.unary(method("Remaining"), ByteBuffer()) == ByteBuffer(string: "none"))
+            try await expectEqual(client.unary(method("Remaining"), ByteBuffer()), ByteBuffer(string: "none"))
             // Time enough for the call to begin on a busy machine.
             let error = await failure {
                 _ = try await client.unary(method("Wait"), ByteBuffer(), options: .init(timeout: .seconds(3)))
             }
             #expect(error?.code == .deadlineExceeded)
-            #expect(try await server.line(after: "CANCELLED") == "")
+            try await expectEqual(server.line(after: "CANCELLED"), "")
         }
     }
 
@@ -157,14 +157,14 @@ import Testing
             call.cancel()
             let error = await failure { _ = try await call.value }
             #expect(error?.code == .cancelled)
-            #expect(try await server.line(after: "CANCELLED") == "")
+            try await expectEqual(server.line(after: "CANCELLED"), "")
         }
     }
 
     @Test func largeMessages() async throws {
         try await withPython { client, _ in
             let bytes = ByteBuffer(repeating: 9, count: 10 << 20)
-            #expect(try await client.unary(method("Unary"), bytes) == bytes)
+            try await expectEqual(client.unary(method("Unary"), bytes), bytes)
             let response = try await client.unary(method("Large"), ByteBuffer(string: "\(12 << 20)"))
             #expect(response.readableBytes == 12 << 20)
         }
@@ -191,21 +191,21 @@ import Testing
             try await client.withCall(method("Bidirectional")) { call in
                 var responses = call.responses.makeAsyncIterator()
                 try await call.send(ByteBuffer(string: "before"))
-                #expect(try await responses.next() == ByteBuffer(string: "before"))
+                try await expectEqual(responses.next(), ByteBuffer(string: "before"))
                 _ = try await client.unary(method("Stop"), ByteBuffer())
-                try await eventually("new calls are refused") { () -> Bool? in
+                try await eventually("new calls are refused") {
                     let timeout = RPCCallOptions(timeout: .seconds(2))
                     do {
                         _ = try await client.unary(method("Unary"), ByteBuffer(), options: timeout)
-                        return nil
+                        return false
                     } catch let error as RPCError {
-                        return error.code == .unavailable ? true : nil
+                        return error.code == .unavailable
                     }
                 }
                 try await call.send(ByteBuffer(string: "after"))
-                #expect(try await responses.next() == ByteBuffer(string: "after"))
+                try await expectEqual(responses.next(), ByteBuffer(string: "after"))
                 call.finishSending()
-                #expect(try await responses.next() == nil)
+                try await expectNil(responses.next())
             }
         }
     }
@@ -218,11 +218,11 @@ import Testing
             try await client.withCall(method("Bidirectional")) { call in
                 var responses = call.responses.makeAsyncIterator()
                 try await call.send(ByteBuffer(string: "before"))
-                #expect(try await responses.next() == ByteBuffer(string: "before"))
+                try await expectEqual(responses.next(), ByteBuffer(string: "before"))
                 // The server responds to pings for a while.
                 try await Task.sleep(for: .seconds(1))
                 try await call.send(ByteBuffer(string: "after"))
-                #expect(try await responses.next() == ByteBuffer(string: "after"))
+                try await expectEqual(responses.next(), ByteBuffer(string: "after"))
                 server.process.signal(SIGSTOP)
                 // Without the pings this would wait until the peer is continued.
                 let error = await failure { _ = try await responses.next() }

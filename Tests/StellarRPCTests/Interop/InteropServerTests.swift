@@ -53,7 +53,7 @@ import Testing
         let service = InteropService(cancelled: { cancelled.add(1, ordering: .relaxed) })
         try await withServer([service.service]) { _, address in
             try await InteropPython.run(name, against: "\(address)")
-            try await eventually("the handler is cancelled") { cancelled.load(ordering: .relaxed) == 1 ? true : nil }
+            try await eventually("the handler is cancelled") { cancelled.load(ordering: .relaxed) == 1 }
         }
     }
 

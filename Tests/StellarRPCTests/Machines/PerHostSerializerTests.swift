@@ -1,4 +1,5 @@
 import NIOCore
+import SeededRandom
 import StellarRPC
 import StellarTestKit
 import Synchronization
@@ -53,7 +54,7 @@ import Testing
                     }
                 }
             }
-            #expect(try await turns.take("a") { 1 } == 1)
+            try await expectEqual(turns.take("a") { 1 }, 1)
         }
     }
 }

@@ -115,7 +115,7 @@ import Testing
         let block =
             H2.field(":status", "200") + H2.field("content-type", "application/grpc") + H2.field("grpc-status", "0")
         try await connection.send(H2.headers(1, block, end: true))
-        #expect(await call.value?.code == .internalError)
+        await expectEqual(call.value?.code, .internalError)
         await client.close()
     }
 

@@ -1,5 +1,6 @@
 import NIOCore
 import StellarRPC
+import StellarTestKit
 import Testing
 
 @Suite struct ProtobufWireTests {
@@ -28,7 +29,7 @@ import Testing
         let read = try fields(bytes)
         #expect(read.map(\.number) == [1, 2, 3, 4, 5])
         #expect(read.map(\.value)[0] == .varint(150))
-        #expect(try read[1].string() == "hi")
+        try expectEqual(read[1].string(), "hi")
         #expect(read.map(\.value)[2...] == [.fixed32(1), .fixed64(0x8000_0000_0000_0001), .group])
     }
 
@@ -80,9 +81,9 @@ import Testing
         writer.write([1, -1, 300], field: 17)
         let read = try fields(Array(writer.message.readableBytesView))
         #expect(read.map(\.number) == [1, 4, 16, 17])
-        #expect(try read[0].int32() == -1)
-        #expect(try read[1].string() == "")
-        #expect(try read[2].string() == String(repeating: "ü", count: 100))
-        #expect(try read[3].bytes() == ByteBuffer(bytes: [1] + Array(repeating: 0xff, count: 9) + [1, 0xac, 2]))
+        try expectEqual(read[0].int32(), -1)
+        try expectEqual(read[1].string(), "")
+        try expectEqual(read[2].string(), String(repeating: "ü", count: 100))
+        try expectEqual(read[3].bytes(), ByteBuffer(bytes: [1] + Array(repeating: 0xff, count: 9) + [1, 0xac, 2]))
     }
 }

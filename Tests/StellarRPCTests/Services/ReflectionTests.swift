@@ -1,5 +1,6 @@
 import NIOCore
 import StellarRPC
+import StellarTestKit
 import SwiftProtobuf
 import Testing
 
@@ -118,13 +119,14 @@ import Testing
         #expect(first.host == "h")
         #expect(first.original == symbol)
         #expect(first.kind == 4)
-        #expect(
-            try first.inner.map { try $0.bytes() } == [descriptors[1], descriptors[0]],
+        try expectEqual(
+            first.inner.map { try $0.bytes() },
+            [descriptors[1], descriptors[0]],
             "the file, then what it needs"
         )
 
         let again = try Response(session.respond(to: request(3, "dir/main.proto")))
-        #expect(try again.inner.map { try $0.bytes() } == [descriptors[1]], "what was sent is not sent again")
+        try expectEqual(again.inner.map { try $0.bytes() }, [descriptors[1]], "what was sent is not sent again")
 
         let services = try Response(session.respond(to: request(7, "*")))
         #expect(services.kind == 6)
@@ -132,12 +134,12 @@ import Testing
 
         let numbers = try Response(session.respond(to: request(6, "Base")))
         #expect(numbers.kind == 5)
-        #expect(try numbers.inner.last?.bytes() == ByteBuffer(bytes: [100]))
+        try expectEqual(numbers.inner.last?.bytes(), ByteBuffer(bytes: [100]))
 
         for (field, text) in [(3, "none.proto"), (4, "none"), (6, "none")] {
             let missing = try Response(session.respond(to: request(field, text)))
             #expect(missing.kind == 7)
-            #expect(try missing.inner.first?.int32() == 5, "NOT_FOUND")
+            try expectEqual(missing.inner.first?.int32(), 5, "NOT_FOUND")
         }
 
         var byExtension = ProtobufWriter()
@@ -145,9 +147,9 @@ import Testing
         byExtension.write(Int32(100), field: 2)
         var asked = ProtobufWriter()
         asked.write(byExtension.message, field: 5)
-        #expect(try Response(session.respond(to: asked.message)).kind == 4)
+        try expectEqual(Response(session.respond(to: asked.message)).kind, 4)
 
-        #expect(try Response(session.respond(to: ByteBuffer())).inner.first?.int32() == 3, "INVALID_ARGUMENT")
+        try expectEqual(Response(session.respond(to: ByteBuffer())).inner.first?.int32(), 3, "INVALID_ARGUMENT")
         #expect(throws: RPCError.self) { try session.respond(to: ByteBuffer(bytes: [0xff])) }
     }
 }

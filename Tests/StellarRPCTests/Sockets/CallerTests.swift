@@ -172,7 +172,7 @@ import Testing
             await client.close()
             return error
         }
-        #expect(try await error(services)?.code == .invalidArgument)
-        #expect(try await error(services.map { $0.authorized(by: Self.refusing) })?.code == .permissionDenied)
+        try await expectEqual(error(services)?.code, .invalidArgument)
+        try await expectEqual(error(services.map { $0.authorized(by: Self.refusing) })?.code, .permissionDenied)
     }
 }

@@ -45,9 +45,9 @@ import Testing
         let other = Self.call(client, "other")
         let second = try await server.accept()
         try await second.send(H2.serverHello)
-        #expect(try await second.awaitRequest(1) == "other")
+        try await expectEqual(second.awaitRequest(1), "other")
         try await second.send(H2.response(1, "done"))
-        #expect(await other.value == .success("done"))
+        await expectEqual(other.value, .success("done"))
         #expect(second.openedStreams == [1])
     }
 
@@ -55,11 +55,11 @@ import Testing
         let result = try await withCall("again") { server, _, _ in
             let first = try await server.accept()
             try await first.send(H2.serverHello)
-            #expect(try await first.awaitRequest(1) == "again")
+            try await expectEqual(first.awaitRequest(1), "again")
             try await first.send(H2.goAway(last: 0))
             let second = try await server.accept()
             try await second.send(H2.serverHello)
-            #expect(try await second.awaitRequest(1) == "again")
+            try await expectEqual(second.awaitRequest(1), "again")
             try await second.send(H2.response(1, "done"))
             // The client has closed the first connection.
             try await first.awaitEnd()
@@ -71,7 +71,7 @@ import Testing
         let result = try await withCall("once") { server, client, call in
             let first = try await server.accept()
             try await first.send(H2.serverHello)
-            #expect(try await first.awaitRequest(1) == "once")
+            try await expectEqual(first.awaitRequest(1), "once")
             try await first.send(H2.goAway(last: 1))
             first.close()
             _ = await call.value
@@ -85,7 +85,7 @@ import Testing
         let result = try await withCall("once") { server, client, call in
             let first = try await server.accept()
             try await first.send(H2.serverHello)
-            #expect(try await first.awaitRequest(1) == "once")
+            try await expectEqual(first.awaitRequest(1), "once")
             first.close()
             _ = await call.value
             try await expectOther(server, client)
@@ -97,9 +97,9 @@ import Testing
         let result = try await withCall("again") { server, _, _ in
             let connection = try await server.accept()
             try await connection.send(H2.serverHello)
-            #expect(try await connection.awaitRequest(1) == "again")
+            try await expectEqual(connection.awaitRequest(1), "again")
             try await connection.send(H2.reset(1, code: 7))
-            #expect(try await connection.awaitRequest(3) == "again")
+            try await expectEqual(connection.awaitRequest(3), "again")
             try await connection.send(H2.response(3, "done"))
         }
         #expect(result == .success("done"))
@@ -129,9 +129,9 @@ import Testing
             _ = await call.value
             // The connection stays usable.
             let other = Self.call(client, "other")
-            #expect(try await connection.awaitRequest(3) == "other")
+            try await expectEqual(connection.awaitRequest(3), "other")
             try await connection.send(H2.response(3, "done"))
-            #expect(await other.value == .success("done"))
+            await expectEqual(other.value, .success("done"))
             #expect(connection.openedStreams == [1, 3])
         }
         #expect(result.failureCode == .internalError)
@@ -154,9 +154,9 @@ import Testing
         }
         let connection = try await server.accept()
         try await connection.send(H2.serverHello)
-        #expect(try await connection.awaitRequest(1) == "late")
+        try await expectEqual(connection.awaitRequest(1), "late")
         try await connection.send(H2.response(1, "done"))
-        #expect(try await String(buffer: call.value) == "done")
+        try await expectEqual(String(buffer: call.value), "done")
         await client.close()
     }
 }

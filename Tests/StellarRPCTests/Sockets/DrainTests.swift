@@ -31,13 +31,13 @@ import Testing
         try await eventually("the path is free", within: .seconds(60)) { try await second.bind(.unix(path: path)) }
         let options = RPCCallOptions(waitForReady: true)
         // Until the client has received GOAWAY, the first server responds: no call is lost.
-        try await eventually("calls go to the second server", within: .seconds(60)) { () -> Bool? in
+        try await eventually("calls go to the second server", within: .seconds(60)) {
             let response = try await String(buffer: client.unary(method("Who"), ByteBuffer(), options: options))
             #expect(["first", "second"].contains(response))
-            return response == "second" ? true : nil
+            return response == "second"
         }
         open.yield()
-        #expect(try await String(buffer: slow.value) == "first")
+        try await expectEqual(String(buffer: slow.value), "first")
         await shutdown.value
         await second.shutdown(grace: .zero)
         await client.close()

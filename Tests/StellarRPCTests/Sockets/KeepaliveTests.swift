@@ -24,7 +24,7 @@ import Testing
         let next = Task { await failure { try await client.unary(method("Unary"), ByteBuffer(string: "next")) } }
         let second = try await server.accept()
         try await second.send(H2.serverHello)
-        #expect(try await second.awaitRequest(1) == "next")
+        try await expectEqual(second.awaitRequest(1), "next")
         next.cancel()
         _ = await next.value
         await client.close()
@@ -42,8 +42,8 @@ import Testing
             try await connection.awaitEnd()
             #expect(connection.frames.contains { $0.type == 6 && $0.flags == 0 })
             // Its call is cancelled.
-            try await eventually("the handler is cancelled", within: .seconds(60)) { () -> Bool? in
-                cancelled.withLock { $0 } ? true : nil
+            try await eventually("the handler is cancelled", within: .seconds(60)) {
+                cancelled.withLock { $0 }
             }
         }
     }

@@ -24,7 +24,7 @@ import Testing
         try await TLSFixture.with { fixture in
             let good = try await outcome(server: fixture.serverConfiguration, client: fixture.clientConfiguration)
             #expect(good == nil)
-            #expect(try await outcome(server: nil, client: nil) == nil)
+            try await expectNil(outcome(server: nil, client: nil))
         }
     }
 

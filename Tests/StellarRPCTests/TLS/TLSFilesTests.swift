@@ -105,11 +105,11 @@ import Testing
             let source = try TLSContextSource(server: fixture.serverConfiguration, logger: log.logger)
             // Long after the source was made, so that this call is its last check.
             let start = NIODeadline.now() + .hours(1)
-            #expect(try subject(source, fixture, at: start) == "server")
+            try expectEqual(subject(source, fixture, at: start), "server")
             let renewed = try await fixture.authority.issue("renewed", names: ["DNS:localhost"], for: .server)
             try await replace(fixture.server, with: renewed)
-            #expect(try subject(source, fixture, at: start + .milliseconds(900)) == "server", "not checked yet")
-            #expect(try subject(source, fixture, at: start + .seconds(2)) == "renewed")
+            try expectEqual(subject(source, fixture, at: start + .milliseconds(900)), "server", "not checked yet")
+            try expectEqual(subject(source, fixture, at: start + .seconds(2)), "renewed")
             #expect(log.recorded == ["info reloaded changed TLS files "])
         }
     }
@@ -121,7 +121,7 @@ import Testing
             let start = NIODeadline.now()
             try TemporaryDirectory.write("half a fi".utf8, to: fixture.server.certificate)
             for second in 2..<6 {
-                #expect(try subject(source, fixture, at: start + .seconds(Int64(second))) == "server")
+                try expectEqual(subject(source, fixture, at: start + .seconds(Int64(second))), "server")
             }
             #expect(log.recorded.count == 1)
             #expect(log.recorded.first?.hasPrefix("error cannot use changed TLS files") == true)
@@ -129,7 +129,7 @@ import Testing
 
             let renewed = try await fixture.authority.issue("renewed", names: ["DNS:localhost"], for: .server)
             try await replace(fixture.server, with: renewed)
-            #expect(try subject(source, fixture, at: start + .seconds(9)) == "renewed")
+            try expectEqual(subject(source, fixture, at: start + .seconds(9)), "renewed")
         }
     }
 
@@ -140,10 +140,10 @@ import Testing
             let renewed = try await fixture.authority.issue("renewed", names: ["DNS:localhost"], for: .server)
             try await replace(fixture.server, with: renewed)
             try source.reload()
-            #expect(try subject(source, fixture, at: start) == "renewed")
+            try expectEqual(subject(source, fixture, at: start), "renewed")
             try TemporaryDirectory.write([], to: fixture.server.key)
             #expect(throws: RPCTLSError.self) { try source.reload() }
-            #expect(try subject(source, fixture, at: start) == "renewed")
+            try expectEqual(subject(source, fixture, at: start), "renewed")
         }
     }
 }

@@ -1,5 +1,6 @@
 import NIOCore
 import NIOEmbedded
+import StellarTestKit
 import Synchronization
 import Testing
 
@@ -78,7 +79,7 @@ import Testing
             try wire.exchange()
             let first = wire.client.write(ByteBuffer(string: "a"))
             let second = wire.client.write(ByteBuffer(string: "b"))
-            #expect(try wire.client.readOutbound(as: ByteBuffer.self) == nil, "nothing before the flush")
+            try expectNil(wire.client.readOutbound(as: ByteBuffer.self), "nothing before the flush")
             wire.client.flush()
             try wire.exchange()
             #expect(outcome(first) == "done")

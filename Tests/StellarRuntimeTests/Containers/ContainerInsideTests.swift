@@ -123,7 +123,7 @@ struct ContainerInsideTests {
     @Test func memoryBeyondTheLimitIsReported() async throws {
         try await Workshop.with { shop in
             let events = shop.runtime.events().makeAsyncIterator()
-            #expect(await events.next()?.kind == .resynchronize)
+            await expectEqual(events.next()?.kind, .resynchronize)
             let result = try await shop.run("oom.a.0", "head -c 200000000 /dev/zero | tail -n 1 > /dev/null; exit $?") {
                 $0.resources = Resources(memory: 32 << 20)
             }
@@ -148,12 +148,12 @@ struct ContainerInsideTests {
                 try await shop.runtime.start(id, log: shop.log(id))
             }
             try await shop.runtime.kill("oom.b.0", signal: SIGKILL)
-            #expect(try await shop.runtime.wait("oom.a.0", timeout: .seconds(60))?.code != 0)
-            #expect(try await shop.runtime.wait("oom.b.0", timeout: .seconds(60))?.code == 137)
+            try await expectNotEqual(shop.runtime.wait("oom.a.0", timeout: .seconds(60))?.code, 0)
+            try await expectEqual(shop.runtime.wait("oom.b.0", timeout: .seconds(60))?.code, 137)
             func kills(_ id: String) -> Int? {
                 ContainerCgroup(namespace: shop.containerd.namespace, id: id).outOfMemoryKills()
             }
-            #expect(try #require(kills("oom.a.0")) > 0)
+            try expectOrder(#require(kills("oom.a.0")), >, 0)
             #expect(kills("oom.b.0") == 0)
             for id in ["oom.a.0", "oom.b.0"] {
                 try await shop.runtime.delete(id)
@@ -262,7 +262,7 @@ struct ContainerInsideTests {
                 $0.mounts = [Mount(source: source, destination: "/data")]
             }
             #expect(result.output.contains("null") && !result.output.contains("planted"), "\(result)")
-            #expect(try FileManager.default.contentsOfDirectory(atPath: source) == ["planted"])
+            try expectEqual(FileManager.default.contentsOfDirectory(atPath: source), ["planted"])
         }
     }
 }

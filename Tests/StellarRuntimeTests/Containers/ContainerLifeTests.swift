@@ -25,23 +25,23 @@ struct ContainerLifeTests {
             #expect(made.specification.typeURL == "types.containerd.io/opencontainers/runtime-spec/1/Spec")
 
             let pid = try await shop.runtime.start(id, log: shop.log(id))
-            try await eventually("output") { shop.output(id).split(separator: "\n").count == 2 ? true : nil }
+            try await eventually("output") { shop.output(id).split(separator: "\n").count == 2 }
             let running = try #require(try await shop.runtime.containers(filters: []).first)
             #expect(running.task == ContainerInfo.Task(pid: pid, status: .running))
-            #expect(try await shop.containerd.ctr("tasks", "ls").contains("\(id)    \(pid)"))
-            #expect(try await shop.containerd.ctr("containers", "info", id).contains(used))
+            try await expectValue(shop.containerd.ctr("tasks", "ls")) { $0.contains("\(id)    \(pid)") }
+            try await expectValue(shop.containerd.ctr("containers", "info", id)) { $0.contains(used) }
             #expect(FileManager.default.fileExists(atPath: "/proc/\(pid)"))
 
             let status = try #require(try await shop.runtime.stop(id, grace: .seconds(120)))
             #expect(status.code == 3)
             #expect(shop.output(id).hasSuffix("bye\n"))
-            #expect(try await shop.runtime.container(id)?.task == nil)
+            try await expectNil(shop.runtime.container(id)?.task)
 
             // A restart of the same container; its log continues.
             try await shop.runtime.start(id, log: shop.log(id))
-            try await eventually("output") { shop.output(id).split(separator: "\n").count == 5 ? true : nil }
+            try await eventually("output") { shop.output(id).split(separator: "\n").count == 5 }
             try await shop.runtime.delete(id)
-            #expect(try await shop.runtime.container(id) == nil)
+            try await expectNil(shop.runtime.container(id))
             try await expectNothing(in: shop)
             try await shop.runtime.delete(id)
         }
@@ -56,7 +56,7 @@ struct ContainerLifeTests {
             let status = try #require(try await shop.runtime.stop("deaf", grace: .milliseconds(200)))
             #expect(status.code == 137)
             #expect(status.signal == SIGKILL)
-            #expect(try await shop.runtime.stop("deaf", grace: .zero) == nil)
+            try await expectNil(shop.runtime.stop("deaf", grace: .zero))
         }
     }
 
@@ -68,7 +68,7 @@ struct ContainerLifeTests {
             try await shop.runtime.create(shop.specification("usr", script))
             try await shop.runtime.start("usr", log: shop.log("usr"))
             try await eventually("output") { shop.output("usr").isEmpty ? nil : true }
-            #expect(try await shop.runtime.stop("usr", grace: .seconds(120))?.code == 42)
+            try await expectEqual(shop.runtime.stop("usr", grace: .seconds(120))?.code, 42)
         }
     }
 
@@ -79,14 +79,14 @@ struct ContainerLifeTests {
             try await shop.runtime.create(specification)
             try await shop.runtime.create(specification)
             let pid = try await shop.runtime.createTask(id, log: shop.log(id))
-            #expect(try await shop.runtime.createTask(id, log: shop.log(id)) == pid)
+            try await expectEqual(shop.runtime.createTask(id, log: shop.log(id)), pid)
             try await shop.runtime.startTask(id)
             try await shop.runtime.startTask(id)
-            #expect(try await shop.runtime.start(id, log: shop.log(id)) == pid)
+            try await expectEqual(shop.runtime.start(id, log: shop.log(id)), pid)
             // A created task that never runs does not prevent a delete.
             try await shop.runtime.create(shop.specification("second", "true"))
             try await shop.runtime.createTask("second", log: shop.log("second"))
-            #expect(try await shop.runtime.container("second")?.task?.status == .created)
+            try await expectEqual(shop.runtime.container("second")?.task?.status, .created)
             for id in [id, "second", id, "never.was.0"] { try await shop.runtime.delete(id) }
             try await expectNothing(in: shop)
         }
@@ -97,7 +97,7 @@ struct ContainerLifeTests {
             let id = "demo.web.0"
             try await shop.runtime.create(shop.specification(id, "true"))
             try await shop.containerd.ctr("containers", "rm", "--keep-snapshot", id)
-            #expect(try await shop.runtime.owned().snapshots.map(\.container) == [id])
+            try await expectEqual(shop.runtime.owned().snapshots.map(\.container), [id])
             // Repeating completes it, with the existing snapshot.
             try await shop.runtime.create(shop.specification(id, "true"))
             try await shop.containerd.ctr("containers", "rm", "--keep-snapshot", id)
@@ -110,7 +110,7 @@ struct ContainerLifeTests {
             try await shop.containerd.ctr("containers", "rm", "--keep-snapshot", "c.c.0")
             let removed = try await shop.runtime.sweep(keeping: ["a.a.0"])
             #expect(removed == ["container b.b.0", "snapshot c.c.0 of overlayfs"])
-            #expect(try await shop.runtime.containers().map(\.id) == ["a.a.0"])
+            try await expectEqual(shop.runtime.containers().map(\.id), ["a.a.0"])
         }
     }
 
@@ -122,8 +122,8 @@ struct ContainerLifeTests {
             }
             #expect(error?.code == .alreadyExists)
             #expect(error?.message.contains("is not managed by Stellar") == true)
-            #expect(try await shop.runtime.sweep(keeping: []).filter { $0.hasPrefix("container") } == [])
-            #expect(try await shop.containerd.ctr("containers", "ls", "-q") == "demo.web.0\n")
+            try await expectEqual(shop.runtime.sweep(keeping: []).filter { $0.hasPrefix("container") }, [])
+            try await expectEqual(shop.containerd.ctr("containers", "ls", "-q"), "demo.web.0\n")
         }
     }
 
@@ -144,7 +144,7 @@ struct ContainerLifeTests {
                 }
                 try await group.waitForAll()
             }
-            #expect(try await shop.runtime.containers().map(\.task?.status) == [.running, .running, .running])
+            try await expectEqual(shop.runtime.containers().map(\.task?.status), [.running, .running, .running])
             try await withThrowingTaskGroup(of: Void.self) { group in
                 for id in ["x.a.0", "x.a.0", "x.b.0", "x.c.0"] { group.addTask { try await shop.runtime.delete(id) } }
                 try await group.waitForAll()
@@ -169,13 +169,13 @@ struct ContainerLifeTests {
             #expect(error?.message.contains(shop.containerd.address) == true)
 
             let before = shop.output(id).count
-            try await eventually("output goes on") { shop.output(id).count > before ? true : nil }
+            try await eventually("output goes on") { shop.output(id).count > before }
             try await shop.containerd.start()
             try await eventually("containerd lists the task again") {
-                try await shop.runtime.container(id)?.task?.pid == pid ? true : nil
+                try await shop.runtime.container(id)?.task?.pid == pid
             }
-            #expect(try await shop.runtime.stop(id, grace: .seconds(120))?.code == 5)
-            #expect(try await ended?.code ?? 5 == 5)
+            try await expectEqual(shop.runtime.stop(id, grace: .seconds(120))?.code, 5)
+            try await expectEqual(ended?.code ?? 5, 5)
             try await shop.runtime.delete(id)
             try await expectNothing(in: shop)
         }
@@ -206,7 +206,7 @@ struct ContainerLifeTests {
                 try await shop.runtime.start(id, log: shop.log(id))
             }
             #expect(error?.message.contains("/no/such/program") == true)
-            #expect(try await shop.runtime.container(id)?.task == nil)
+            try await expectNil(shop.runtime.container(id)?.task)
             try await shop.runtime.delete(id)
             try await expectNothing(in: shop)
         }
@@ -219,7 +219,7 @@ struct ContainerLifeTests {
             await expect(.notFound, "localhost/no/such:image") { try await shop.runtime.create(wrong) }
             let native = shop.specification("a.b.0", "true") { $0.snapshotter = "native" }
             await expect(.failedPrecondition, "native") { try await shop.runtime.create(native) }
-            #expect(try await shop.runtime.container("a.b.0") == nil)
+            try await expectNil(shop.runtime.container("a.b.0"))
             let unknown = shop.specification("a.b.0", "true") { $0.snapshotter = "floppy" }
             await expect(.invalidArgument, "floppy") { try await shop.runtime.create(unknown) }
             let nobody = shop.specification("a.b.0", "true") { $0.process.user = "ghost" }
@@ -249,6 +249,6 @@ struct ContainerLifeTests {
         let owned = try await shop.runtime.owned()
         #expect(owned.containers.isEmpty, sourceLocation: sourceLocation)
         #expect(owned.snapshots.isEmpty, sourceLocation: sourceLocation)
-        #expect(try await shop.containerd.ctr("tasks", "ls", "-q").isEmpty, sourceLocation: sourceLocation)
+        try await expectEmpty(shop.containerd.ctr("tasks", "ls", "-q"), sourceLocation: sourceLocation)
     }
 }

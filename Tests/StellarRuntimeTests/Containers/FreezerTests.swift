@@ -21,7 +21,7 @@ struct FreezerTests {
 
     /// This process never thaws the group, like a daemon that hangs.
     @Test func theWatchdogThawsAtTheDeadline() async throws {
-        let id = "stellar-watchdog-\(getpid())"
+        let id = "stellar-watchdog-\(uniqueName())"
         let hierarchy = access("/sys/fs/cgroup/freezer", F_OK) == 0 ? "/sys/fs/cgroup/freezer" : "/sys/fs/cgroup"
         try #require(mkdir("\(hierarchy)/\(id)", 0o755) == 0)
         defer { rmdir("\(hierarchy)/\(id)") }
@@ -41,7 +41,7 @@ struct FreezerTests {
         try await TemporaryDirectory.with { directory in
             try TemporaryDirectory.write(Self.program.utf8, to: "\(directory)/loop.c")
             try await ChildProcess.check("clang", ["-pthread", "-o", "\(directory)/loop", "\(directory)/loop.c"])
-            let id = "stellar-test-\(getpid())"
+            let id = "stellar-test-\(uniqueName())"
             let hierarchy = access("/sys/fs/cgroup/freezer", F_OK) == 0 ? "/sys/fs/cgroup/freezer" : "/sys/fs/cgroup"
             try #require(mkdir("\(hierarchy)/\(id)", 0o755) == 0)
             defer { rmdir("\(hierarchy)/\(id)") }

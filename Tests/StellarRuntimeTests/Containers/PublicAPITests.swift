@@ -12,7 +12,7 @@ struct RuntimeExampleProgramTests {
                 try await TestContainerd.with { containerd in
                     let image = try await ImageBuilder.busybox().build(in: directory).push(to: registry, "busybox")
                     let result = try await ChildProcess.run(
-                        BuiltProduct.example("RunContainer"),
+                        BuiltProduct.path("RunContainer"),
                         [
                             containerd.address, containerd.namespace, image, "sh", "-c",
                             "test -s /host-release && echo $GREETING; exit 3",
@@ -21,7 +21,7 @@ struct RuntimeExampleProgramTests {
                     #expect(result.status == 3, "\(result)")
                     #expect(result.output.contains(" downloading "))
                     #expect(result.output.hasSuffix("pulled \(image)\nhello\nexited with status 3\n"))
-                    #expect(try await containerd.ctr("containers", "ls", "-q") == "")
+                    try await expectEqual(containerd.ctr("containers", "ls", "-q"), "")
                 }
             }
         }
@@ -62,8 +62,8 @@ struct RuntimePublicAPITests {
             }
             await #expect(throws: CancellationError.self) { try await cancelled.value }
             await expect(.unknown) { try await runtime.run(.init(id: "job", image: shop.image, command: ["/no/such"])) }
-            #expect(try await runtime.containers().isEmpty)
-            #expect(try await runtime.owned().snapshots.isEmpty)
+            try await expectEmpty(runtime.containers())
+            try await expectEmpty(runtime.owned().snapshots)
         }
     }
 
@@ -92,7 +92,7 @@ struct RuntimePublicAPITests {
             try await runtime.create(job)
             await expect(.notFound) { try await runtime.exec(ContainerCommand(["true"]), in: "job") }
             let pid = try await runtime.start("job")
-            #expect(try await runtime.start("job") == pid)
+            try await expectEqual(runtime.start("job"), pid)
             await expect(.alreadyExists) { try await runtime.run(container("true")) }
             await expect(.invalidArgument) { try await runtime.kill("job", signal: -1) }
             await expect(.deadlineExceeded) { try await runtime.wait("job", timeout: .seconds(Int64.min)) }
@@ -102,15 +102,15 @@ struct RuntimePublicAPITests {
                 text += $0.text
             }
             #expect(code == 0)
-            #expect(try await ChildProcess.check("readlink", ["/proc/self/ns/net"]) == text)
+            try await expectEqual(ChildProcess.check("readlink", ["/proc/self/ns/net"]), text)
             await expect(.dataLoss) {
                 try await runtime.exec(ContainerCommand(["yes"]), in: "job") { _ in throw StellarError(.dataLoss, "") }
             }
 
             let other = ContainerRuntime(address: runtime.address)
-            #expect(try await other.containers().isEmpty)
+            try await expectEmpty(other.containers())
             await other.close()
-            #expect(try await runtime.stop("job", signal: 9, grace: .seconds(Int64.max))?.signal == 9)
+            try await expectEqual(runtime.stop("job", signal: 9, grace: .seconds(Int64.max))?.signal, 9)
         }
     }
 

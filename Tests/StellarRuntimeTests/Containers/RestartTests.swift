@@ -21,13 +21,13 @@ struct RestartTests {
             for number in 1...Self.quickRestarts {
                 let pid = try await shop.runtime.start(id, log: shop.log(id))
                 try await eventually("start \(number)", within: .seconds(60)) {
-                    shop.output(id).split(separator: "\n").count == number ? true : nil
+                    shop.output(id).split(separator: "\n").count == number
                 }
-                #expect(try await shop.runtime.container(id)?.task == .init(pid: pid, status: .running), "\(number)")
-                #expect(try await shop.runtime.stop(id, grace: .zero)?.code == 137, "\(number)")
+                try await expectEqual(shop.runtime.container(id)?.task, .init(pid: pid, status: .running), "\(number)")
+                try await expectEqual(shop.runtime.stop(id, grace: .zero)?.code, 137, "\(number)")
             }
             try await shop.runtime.delete(id)
-            #expect(try await shop.containerd.ctr("containers", "ls", "-q").isEmpty)
+            try await expectEmpty(shop.containerd.ctr("containers", "ls", "-q"))
         }
     }
 
@@ -39,10 +39,10 @@ struct RestartTests {
             try await shop.runtime.create(shop.specification(id, "exit 7") { $0.runtime = runtimeName })
             for number in 1...Self.quickRestarts {
                 try await shop.runtime.start(id, log: shop.log(id))
-                #expect(try await shop.runtime.wait(id, timeout: .seconds(60))?.code == 7, "\(number)")
+                try await expectEqual(shop.runtime.wait(id, timeout: .seconds(60))?.code, 7, "\(number)")
             }
             try await shop.runtime.delete(id)
-            #expect(try await shop.containerd.ctr("tasks", "ls", "-q").isEmpty)
+            try await expectEmpty(shop.containerd.ctr("tasks", "ls", "-q"))
         }
     }
 
@@ -67,8 +67,8 @@ struct RestartTests {
             }
             for _ in 0..<2 {
                 let pid = try await shop.runtime.start(id, log: shop.log(id))
-                #expect(try await shop.runtime.container(id)?.task == .init(pid: pid, status: .running))
-                #expect(try await shop.runtime.stop(id, grace: .zero)?.code == 137)
+                try await expectEqual(shop.runtime.container(id)?.task, .init(pid: pid, status: .running))
+                try await expectEqual(shop.runtime.stop(id, grace: .zero)?.code, 137)
                 #expect(access("\(home)/\(id)", F_OK) != 0)
                 #expect(access("\(home)/.\(id)", F_OK) != 0)
             }
@@ -86,9 +86,9 @@ struct RestartTests {
                 try await shop.runtime.create(shop.specification(id, script) { $0.restart = .init(condition: .always) })
                 try await shop.runtime.start(id, log: shop.log(id))
             }
-            #expect(try await shop.runtime.wait(ended, timeout: .seconds(60))?.code == 3)
+            try await expectEqual(shop.runtime.wait(ended, timeout: .seconds(60))?.code, 3)
             let before = try #require(try await shop.runtime.container(ended)?.task)
-            #expect(try await shop.runtime.stop(stopped, grace: .zero)?.code == 137)
+            try await expectEqual(shop.runtime.stop(stopped, grace: .zero)?.code, 137)
             // The monitor works: it has started the container with its label three times since.
             let label = "containerd.io/restart.status=running"
             try await shop.containerd.ctr(
@@ -102,15 +102,15 @@ struct RestartTests {
                 "1000"
             )
             var seen: Set<UInt32> = []
-            try await eventually("the monitor starts its own", within: .seconds(60)) { () -> Bool? in
+            try await eventually("the monitor starts its own", within: .seconds(60)) {
                 let task = try await shop.runtime.container(control)?.task
-                guard let task, task.status == .running, !seen.contains(task.pid) else { return nil }
+                guard let task, task.status == .running, !seen.contains(task.pid) else { return false }
                 seen.insert(task.pid)
                 try await shop.runtime.kill(control, signal: SIGKILL)
-                return seen.count == 3 ? true : nil
+                return seen.count == 3
             }
-            #expect(try await shop.runtime.container(stopped)?.task == nil)
-            #expect(try await shop.runtime.container(ended)?.task == before)
+            try await expectNil(shop.runtime.container(stopped)?.task)
+            try await expectEqual(shop.runtime.container(ended)?.task, before)
             for id in [stopped, ended] { try await shop.runtime.delete(id) }
         }
     }

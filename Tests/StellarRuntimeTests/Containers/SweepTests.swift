@@ -22,14 +22,14 @@ struct SweepTests {
                 try await shop.deleteRecord(id)
                 if !keepsSnapshot { try await shop.containerd.ctr("snapshots", "rm", id) }
             }
-            #expect(try await shop.containerd.ctr("tasks", "ls", "-q").split(separator: "\n").count == 3)
+            try await expectEqual(shop.containerd.ctr("tasks", "ls", "-q").split(separator: "\n").count, 3)
             let removed = try await shop.runtime.sweep(keeping: ["c.kept.0"])
             #expect(removed.contains("task a.marked.0 without a container"))
             #expect(removed.contains("task b.bundle.0 without a container"))
-            #expect(try await shop.containerd.ctr("tasks", "ls", "-q") == "c.kept.0\n")
-            #expect(try await shop.runtime.owned().snapshots.map(\.container) == ["c.kept.0"])
-            #expect(try await shop.runtime.sweep(keeping: ["c.kept.0"]) == [])
-            #expect(try await shop.runtime.sweep(keeping: []) == ["container c.kept.0"])
+            try await expectEqual(shop.containerd.ctr("tasks", "ls", "-q"), "c.kept.0\n")
+            try await expectEqual(shop.runtime.owned().snapshots.map(\.container), ["c.kept.0"])
+            try await expectEqual(shop.runtime.sweep(keeping: ["c.kept.0"]), [])
+            try await expectEqual(shop.runtime.sweep(keeping: []), ["container c.kept.0"])
         }
     }
 
@@ -59,10 +59,10 @@ struct SweepTests {
                 let names = [ours, theirs].map { process in
                     ProcFile.commandLine(of: process.pid)?.first?.hasPrefix("containerd-shim-runc-v2")
                 }
-                return names == [true, true] ? true : nil
+                return names == [true, true]
             }
             try await shop.runtime.waitForPendingWork()
-            #expect(try await eventually("it ends", within: .seconds(60)) { ours.status } >= 128)
+            try await expectOrder(eventually("it ends", within: .seconds(60)) { ours.status }, >=, 128)
             #expect(theirs.status == nil)
         }
     }
@@ -78,7 +78,7 @@ struct SweepTests {
                 namespace: shop.containerd.namespace,
                 logger: Logger(label: "test") { _ in lines }
             )
-            #expect(try await runtime.sweep(keeping: []) == [])
+            try await expectEqual(runtime.sweep(keeping: []), [])
             await runtime.close()
             let tasks = try await shop.containerd.ctr("tasks", "ls", "-q").split(separator: "\n")
             #expect(Set(tasks) == ["theirs", "bare"])

@@ -149,14 +149,14 @@ struct UnifiedCgroupTests {
                 """
             try await shop.runtime.create(shop.specification("v2.a.0", script))
             let pid = try await shop.runtime.start("v2.a.0", log: shop.log("v2.a.0"))
-            try await eventually("output", within: .seconds(60)) { shop.output("v2.a.0").contains("up\n") ? true : nil }
+            try await eventually("output", within: .seconds(60)) { shop.output("v2.a.0").contains("up\n") }
             // The container has its own cgroup namespace, mounted read-only, and the kernel filters its devices.
             #expect(shop.output("v2.a.0").split(separator: "\n").contains("0::/"))
             #expect(shop.output("v2.a.0").hasSuffix("1\nnot permitted\nup\n"), "\(shop.output("v2.a.0"))")
             let groups = try #require(ProcFile.read("/proc/\(pid)/cgroup"))
             #expect(groups.split(separator: "\n").contains("0::/\(group)"), "\(groups)")
             #expect(FileManager.default.fileExists(atPath: "\(root)/\(group)/cgroup.procs"))
-            #expect(try await shop.runtime.stop("v2.a.0", grace: .zero)?.code == 137)
+            try await expectEqual(shop.runtime.stop("v2.a.0", grace: .zero)?.code, 137)
             try await shop.runtime.delete("v2.a.0")
             #expect(!FileManager.default.fileExists(atPath: "\(root)/\(group)"))
             try await limits(shop, host, root)
@@ -173,7 +173,7 @@ struct UnifiedCgroupTests {
             let error = await #expect(throws: StellarError.self) { try await shop.runtime.create(specification) }
             #expect(error?.code == .failedPrecondition)
             #expect(error?.message.contains("this node has no cgroup controller") == true)
-            #expect(try await shop.runtime.owned().snapshots.isEmpty)
+            try await expectEmpty(shop.runtime.owned().snapshots)
             return
         }
         try await shop.runtime.create(specification)
@@ -181,9 +181,9 @@ struct UnifiedCgroupTests {
         func read(_ file: String) throws -> String {
             try String(contentsOfFile: "\(root)/\(shop.containerd.namespace)/v2.b.0/\(file)", encoding: .utf8)
         }
-        #expect(try read("memory.max") == "67108864\n")
-        #expect(try read("pids.max") == "20\n")
-        #expect(try read("cpu.max") == "50000 100000\n")
+        try expectEqual(read("memory.max"), "67108864\n")
+        try expectEqual(read("pids.max"), "20\n")
+        try expectEqual(read("cpu.max"), "50000 100000\n")
         try await shop.runtime.delete("v2.b.0")
     }
 }

@@ -15,24 +15,24 @@ struct EventMailboxTests {
     @Test func keepsTheOrder() async {
         let mailbox = EventMailbox()
         for number in 0..<3 { mailbox.put(event(number)) }
-        for number in 0..<3 { #expect(await mailbox.next()?.id == "\(number)") }
+        for number in 0..<3 { await expectEqual(mailbox.next()?.id, "\(number)") }
         mailbox.close()
-        #expect(await mailbox.next() == nil)
+        await expectNil(mailbox.next())
     }
 
     @Test func aSlowReaderGetsAResynchronize() async {
         let mailbox = EventMailbox()
         for number in 0...EventMailbox.limit { mailbox.put(event(number)) }
         mailbox.put(event(7))
-        #expect(await mailbox.next()?.kind == .resynchronize)
-        #expect(await mailbox.next()?.id == "7")
+        await expectEqual(mailbox.next()?.kind, .resynchronize)
+        await expectEqual(mailbox.next()?.id, "7")
     }
 
     @Test func cancellationEndsTheWait() async {
         let mailbox = EventMailbox()
         let reader = Task { await mailbox.next() }
         reader.cancel()
-        #expect(await reader.value == nil)
+        await expectNil(reader.value)
     }
 }
 
@@ -54,7 +54,7 @@ struct RuntimeEventTests {
         let status = ExitStatus(code: 3, exitedAt: Date(timeIntervalSince1970: 0))
         #expect(event.kind == .exited(status))
         exit.id = "exec-1"
-        #expect(try RuntimeEvent(envelope("/tasks/exit", exit)) == nil)
+        try expectNil(RuntimeEvent(envelope("/tasks/exit", exit)))
     }
 
     @Test func undecodableEventsAreSkipped() {
@@ -72,30 +72,30 @@ struct RuntimeEventsTests {
     @Test func eventsContinueAfterARestartOfContainerd() async throws {
         try await Workshop.with { shop in
             let events = shop.runtime.events().makeAsyncIterator()
-            #expect(await events.next()?.kind == .resynchronize)
+            await expectEqual(events.next()?.kind, .resynchronize)
             try await shop.runtime.create(shop.specification("e.a.0", "exit 7"))
             let pid = try await shop.runtime.start("e.a.0", log: shop.log("e.a.0"))
-            #expect(await events.next()?.kind == .started(pid: pid))
+            await expectEqual(events.next()?.kind, .started(pid: pid))
             guard case .exited(let status)? = await events.next()?.kind else {
                 Issue.record("no exit")
                 return
             }
             #expect(status.code == 7)
             try await shop.runtime.delete("e.a.0")
-            #expect(await events.next()?.kind == .deleted)
-            #expect(await events.next()?.kind == .containerDeleted)
+            await expectEqual(events.next()?.kind, .deleted)
+            await expectEqual(events.next()?.kind, .containerDeleted)
 
             // While events are read, the version is cached until containerd ends.
             let version = try await shop.runtime.requestVersion()
             try await eventually("the version is cached") { shop.runtime.subscribedVersion.withLock { $0 } }
-            #expect(try await shop.runtime.version() == version)
+            try await expectEqual(shop.runtime.version(), version)
             await shop.containerd.stop(crash: true)
             try await eventually("the cached version is dropped") {
-                shop.runtime.subscribedVersion.withLock { $0 } == nil ? true : nil
+                shop.runtime.subscribedVersion.withLock { $0 } == nil
             }
             await #expect(throws: StellarError.self) { try await shop.runtime.version() }
             try await shop.containerd.start()
-            #expect(await events.next()?.kind == .resynchronize)
+            await expectEqual(events.next()?.kind, .resynchronize)
             try await shop.runtime.create(shop.specification("e.b.0", "true"))
             try await shop.runtime.start("e.b.0", log: shop.log("e.b.0"))
             var next = await events.next()

@@ -1,3 +1,4 @@
+import SeededRandom
 import StellarRuntime
 import StellarTestKit
 import Testing

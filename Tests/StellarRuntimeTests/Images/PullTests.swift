@@ -101,7 +101,7 @@ struct PullTests {
                 "cut"
             )
             try await eventually("the container has printed its file") {
-                (try? String(contentsOfFile: output, encoding: .utf8)) == "intact\n" ? true : nil
+                (try? String(contentsOfFile: output, encoding: .utf8)) == "intact\n"
             }
         }
     }
@@ -125,14 +125,14 @@ struct PullTests {
             #expect(image.size > 500_000)
 
             let (containerd, progress) = (setting.containerd, seen.value)
-            #expect(try await containerd.ctr("images", "ls", "-q").contains(name))
+            try await expectValue(containerd.ctr("images", "ls", "-q")) { $0.contains(name) }
             let check = try await containerd.ctr("images", "check", "name==\(name)")
             #expect(check.contains("complete (") && check.hasSuffix("true\n"), "\(check)")
             // The output goes to a file: ctr loses it if the process ends before ctr has opened the pipe.
             let output = "\(setting.directory)/output"
             let id = "hello-\(containerd.namespace)"
             try await containerd.ctr("run", "--rm", "--log-uri", "file://\(output)", name, id)
-            #expect(try String(contentsOfFile: output, encoding: .utf8) == "hello from above\n")
+            try expectEqual(String(contentsOfFile: output, encoding: .utf8), "hello from above\n")
             for digest in built.layers {
                 let states = progress.filter { $0.digest == digest }.map(\.state)
                 #expect(states.first == .waiting && states.last == .done, "\(states)")
@@ -163,19 +163,22 @@ struct PullTests {
             }
 
             let again = Recorded<[PullProgress]>([])
-            #expect(try await setting.runtime.pull(name) { progress in again.update { $0.append(progress) } } == image)
+            try await expectEqual(
+                setting.runtime.pull(name) { progress in again.update { $0.append(progress) } },
+                image
+            )
             #expect(!again.value.contains { $0.state == .downloading || $0.state == .unpacking })
-            #expect(try await setting.runtime.image(name) == image)
-            #expect(try await setting.runtime.images() == [image])
+            try await expectEqual(setting.runtime.image(name), image)
+            try await expectEqual(setting.runtime.images(), [image])
             let configuration = try await setting.runtime.imageConfiguration(name)
             #expect(configuration.command == ["/bin/cat", "/etc/motd"])
             #expect(configuration.diffIDs.map(\.description) == built.diffIDs)
 
             try await setting.runtime.deleteImage(name)
-            #expect(try await setting.runtime.images().isEmpty)
-            #expect(try await setting.runtime.image(name) == nil)
-            #expect(try await containerd.ctr("content", "ls", "-q").isEmpty)
-            #expect(try await containerd.ctr("snapshots", "ls").split(separator: "\n").count == 1)
+            try await expectEmpty(setting.runtime.images())
+            try await expectNil(setting.runtime.image(name))
+            try await expectEmpty(containerd.ctr("content", "ls", "-q"))
+            try await expectEqual(containerd.ctr("snapshots", "ls").split(separator: "\n").count, 1)
             let error = await #expect(throws: StellarError.self) { try await setting.runtime.deleteImage(name) }
             #expect(error?.code == .notFound && error?.message.contains(name) == true)
         }
@@ -256,7 +259,7 @@ struct PullTests {
                 let result = await pull(name, with: setting.runtime, at: moment) { $0.cancel() }
                 #expect(throws: CancellationError.self) { try result.get() }
                 try await setting.expectNothingLeft()
-                #expect(try await setting.runtime.images().isEmpty)
+                try await expectEmpty(setting.runtime.images())
             }
             try await setting.runtime.pull(name)
             let check = try await setting.containerd.ctr("images", "check", "name==\(name)")
@@ -282,7 +285,7 @@ struct PullTests {
                 }
             }
             let second = try #require(other.value)
-            #expect(try await second.value.name == name)
+            try await expectEqual(second.value.name, name)
             // The first may have ended before the second waited; both orders are fine.
             if case .failure(let error) = result { #expect(error is CancellationError, "\(error)") }
             let check = try await setting.containerd.ctr("images", "check", "name==\(name)")
@@ -309,11 +312,13 @@ struct PullTests {
             _ = try await eventually("containerd answers again", within: .seconds(60)) {
                 try? await setting.runtime.version()
             }
-            #expect(try await setting.runtime.removeAbandonedLeases().count == 1)
-            #expect(try await setting.containerd.ctr("leases", "ls", "-q") == "theirs\n")
+            try await expectEqual(setting.runtime.removeAbandonedLeases().count, 1)
+            try await expectEqual(setting.containerd.ctr("leases", "ls", "-q"), "theirs\n")
             try await setting.containerd.ctr("leases", "rm", "theirs")
             try await setting.runtime.pull(name)
-            #expect(try await setting.containerd.ctr("images", "check", "name==\(name)").contains("complete (4/4)"))
+            try await expectValue(setting.containerd.ctr("images", "check", "name==\(name)")) {
+                $0.contains("complete (4/4)")
+            }
             try await setting.expectNothingLeft()
         }
     }
@@ -370,8 +375,8 @@ struct PullTests {
                 "head -c 1048576 '\(isSpoilt ? "/dev/zero" : layer)' | ctr -a '\(setting.containerd.address)' "
                 + "-n '\(setting.containerd.namespace)' content ingest --expected-size \(size) "
                 + "--expected-digest \(built.layers[0]) 'layer-\(built.layers[0])'"
-            #expect(try await ChildProcess.run("sh", ["-c", command]).status != 0)
-            #expect(try await setting.containerd.ctr("content", "active").contains("layer-"))
+            try await expectNotEqual(ChildProcess.run("sh", ["-c", command]).status, 0)
+            try await expectValue(setting.containerd.ctr("content", "active")) { $0.contains("layer-") }
             let offsets = Recorded<[Int64]>([])
             try await setting.runtime.pull(name) { progress in
                 if progress.state == .downloading { offsets.update { $0.append(progress.offset) } }
@@ -486,9 +491,9 @@ struct PullTests {
                 try await runtime.pull(damaged, options: PullOptions(snapshotter: "none"))
             }
             #expect(error?.message.contains("no snapshotter \"none\"") == true, "\(String(describing: error))")
-            #expect(try await runtime.images().isEmpty)
+            try await expectEmpty(runtime.images())
             try await setting.expectNothingLeft()
-            #expect(try await setting.containerd.ctr("content", "ls", "-q").isEmpty)
+            try await expectEmpty(setting.containerd.ctr("content", "ls", "-q"))
         }
     }
 
@@ -503,7 +508,7 @@ struct PullTests {
                         states.update { $0.append(report.state) }
                     }
                 }
-                try await eventually("the pull reports it") { states.value.last == .unanswered ? true : nil }
+                try await eventually("the pull reports it") { states.value.last == .unanswered }
                 pull.cancel()
                 await #expect(throws: (any Error).self) { try await pull.value }
                 try await setting.expectNothingLeft()
@@ -518,7 +523,7 @@ struct PullTests {
             (builder.command, builder.format, builder.compression) = (["/x"], .docker, .zstd)
             let name = try await builder.build(in: setting.directory).push(to: setting.registry, "docker/zstd")
             try await setting.runtime.pull(name)
-            #expect(try await setting.runtime.image(name) != nil)
+            try await expectNotNil(setting.runtime.image(name))
         }
     }
 
@@ -532,26 +537,26 @@ struct PullTests {
                 return try await builder.build(in: "\(setting.directory)/\(text)").push(to: registry, "app")
             }
             let name = try await push("one")
-            #expect(try await runtime.localDigest(name) == nil)
+            try await expectNil(runtime.localDigest(name))
             let first = try await runtime.registryDigest(name)
             try await runtime.pull("\(name)@\(first)")
-            #expect(try await push("two") == name)
+            try await expectEqual(push("two"), name)
             let second = try await runtime.registryDigest(name)
             let local = try await runtime.localDigest(name)
             #expect(second != first && local == first)
-            #expect(try await runtime.image("\(name)@\(second)") == nil)
+            try await expectNil(runtime.image("\(name)@\(second)"))
             // After a user pulls the image by tag, an app can use it by digest without another pull.
             try await runtime.pull(name)
-            #expect(try await runtime.image("\(name)@\(second)")?.digest == second)
-            #expect(try await runtime.image("\(name)@\(first)")?.digest == first)
-            #expect(try await runtime.localDigest(name) == second)
+            try await expectEqual(runtime.image("\(name)@\(second)")?.digest, second)
+            try await expectEqual(runtime.image("\(name)@\(first)")?.digest, first)
+            try await expectEqual(runtime.localDigest(name), second)
             // An app file must not be able to adopt it into another repository, where other apps would get it by tag.
             let other = name.replacing("/app", with: "/other")
-            #expect(try await runtime.image("\(other)@\(second)") == nil)
+            try await expectNil(runtime.image("\(other)@\(second)"))
             await #expect(throws: StellarError.self) { try await runtime.pull("\(other)@\(second)") }
-            #expect(try await runtime.localDigest(other) == nil)
+            try await expectNil(runtime.localDigest(other))
             try await runtime.deleteImage(name)
-            #expect(try await runtime.images().isEmpty)
+            try await expectEmpty(runtime.images())
             await #expect(throws: StellarError.self) { try await runtime.deleteImage(name) }
         }
     }
@@ -573,14 +578,17 @@ struct PullTests {
             )
             let runtime = setting.runtime
             let names = try await runtime.images().map(\.name)
-            let name = try #require(names.first { $0.hasPrefix("imported.example/app") }, "\(names)")
+            let imported = names.first { $0.hasPrefix("imported.example/app") }
+            let name = try #require(imported, "\(names)")
             let image = try #require(try await runtime.image(name, snapshotter: "native"))
             #expect(image.mediaType == MediaType.ociIndex && image.size > 500_000)
-            #expect(try await setting.containerd.ctr("snapshots", "--snapshotter", "native", "ls").contains("sha256:"))
-            #expect(!(try await setting.containerd.ctr("snapshots", "ls").contains("sha256:")))
-            #expect(try await runtime.image(name) != nil)
-            #expect(try await setting.containerd.ctr("snapshots", "ls").contains("sha256:"))
-            #expect(try await runtime.imageConfiguration(name).labels == ["from": "archive"])
+            try await expectValue(setting.containerd.ctr("snapshots", "--snapshotter", "native", "ls")) {
+                $0.contains("sha256:")
+            }
+            try await expectValue(setting.containerd.ctr("snapshots", "ls")) { !$0.contains("sha256:") }
+            try await expectNotNil(runtime.image(name))
+            try await expectValue(setting.containerd.ctr("snapshots", "ls")) { $0.contains("sha256:") }
+            try await expectEqual(runtime.imageConfiguration(name).labels, ["from": "archive"])
             try await setting.expectNothingLeft()
         }
     }

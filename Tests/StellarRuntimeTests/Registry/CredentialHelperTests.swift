@@ -36,13 +36,13 @@ struct CredentialHelperTests {
             server=$(cat)
             printf '{"ServerURL":"%s","Username":"%s","Secret":"%s"}' "$server" "at $server" "$KEEPER$STELLAR_JOIN"
             """#
-        #expect(try await ask(script) == .basic(user: "at r.example:5000", password: "secret"))
+        try await expectEqual(ask(script), .basic(user: "at r.example:5000", password: "secret"))
         let token = #"echo '{"ServerURL": "x", "Username": "<token>", "Secret": "refresh"}'"#
-        #expect(try await ask(token) == .identityToken("refresh"))
+        try await expectEqual(ask(token), .identityToken("refresh"))
         let empty = #"echo '{"ServerURL": "x", "Username": "", "Secret": ""}'"#
-        #expect(try await ask(empty) == .none)
+        try await expectEqual(ask(empty), .none)
         // As the helpers' own library says it.
-        #expect(try await ask("echo credentials not found in native keychain; exit 1") == .none)
+        try await expectEqual(ask("echo credentials not found in native keychain; exit 1"), .none)
     }
 
     @Test(arguments: [
@@ -81,7 +81,7 @@ struct CredentialHelperTests {
             let pid = try #require(Int32(child.split(whereSeparator: \.isWhitespace).joined()))
             try await eventually("the child has ended", within: .seconds(60)) {
                 // A zombie has no command line until init reaps it.
-                (ProcFile.commandLine(of: pid) ?? []).isEmpty ? true : nil
+                (ProcFile.commandLine(of: pid) ?? []).isEmpty
             }
         }
     }
@@ -108,13 +108,14 @@ struct CredentialHelperTests {
         func helper(_ name: String, _ server: String) -> DockerConfig.Source {
             .helper(CredentialHelper(name: name, file: "c.json"), server: server)
         }
-        #expect(
-            try config.sources(for: "a.example") == [
+        try expectEqual(
+            config.sources(for: "a.example"),
+            [
                 helper("own", "a.example"), .entry(.basic(user: "u", password: "p")), helper("all", "a.example"),
             ]
         )
-        #expect(try config.sources(for: "b.example") == [helper("all", "b.example")])
-        #expect(try config.sources(for: "docker.io") == [helper("all", "https://index.docker.io/v1/")])
-        #expect(try config.sources(for: "other.example:1") == [helper("all", "other.example:1")])
+        try expectEqual(config.sources(for: "b.example"), [helper("all", "b.example")])
+        try expectEqual(config.sources(for: "docker.io"), [helper("all", "https://index.docker.io/v1/")])
+        try expectEqual(config.sources(for: "other.example:1"), [helper("all", "other.example:1")])
     }
 }

@@ -1,6 +1,7 @@
 import FoundationEssentials
 import StellarCore
 import StellarRuntime
+import StellarTestKit
 import Testing
 
 /// `HEALTHCHECK` of an image.
@@ -38,6 +39,6 @@ import Testing
         "null", "{}", #"{"Test": []}"#, #"{"Test": ["NONE"]}"#, #"{"Test": ["CMD"]}"#, #"{"Test": ["x", "y"]}"#,
     ])
     func missingOrInvalidHealthCheckIsNil(_ text: String) throws {
-        #expect(try check(text) == nil)
+        try expectNil(check(text))
     }
 }

@@ -1,5 +1,6 @@
 import FoundationEssentials
 import StellarCore
+import StellarTestKit
 import Testing
 
 @testable import StellarRuntime
@@ -37,13 +38,13 @@ struct RegistryAuthenticatorTests {
             refused: nil,
             template: HTTPRequest(.get, endpoint.base)
         )
-        #expect(await authority.header(for: endpoint) == "Bearer \(login)")
-        #expect(await authority.explanation(for: endpoint).contains("'sctl registry login \(login)'"))
+        await expectEqual(authority.header(for: endpoint), "Bearer \(login)")
+        await expectValue(authority.explanation(for: endpoint)) { $0.contains("'sctl registry login \(login)'") }
     }
 
     @Test func parsesLoginScopes() throws {
-        #expect(try LoginScope("index.docker.io/acme/").name == "docker.io/acme")
-        #expect(try LoginScope("localhost:5000").name == "localhost:5000")
+        try expectEqual(LoginScope("index.docker.io/acme/").name, "docker.io/acme")
+        try expectEqual(LoginScope("localhost:5000").name, "localhost:5000")
         for text in ["", "acme", "acme/web", "https://r.io", "r.io/Acme", "r.io/web:1", "pushed.stellar/web"] {
             #expect(throws: StellarError.self) { try LoginScope(text) }
         }
@@ -64,7 +65,7 @@ struct RegistryAuthenticatorTests {
         let (challenges, request) = (AuthChallenge.parse("Basic realm=\"r\""), HTTPRequest(.get, place.base))
         let isRenewed = try await authority.renew(challenges, from: place, refused: nil, template: request)
         #expect(isRenewed == !isUnprotected)
-        #expect(await authority.header(for: place) == (isUnprotected ? nil : "Basic dTpw"))
-        #expect(await authority.explanation(for: place).contains("password was not sent") == isUnprotected)
+        await expectEqual(authority.header(for: place), (isUnprotected ? nil : "Basic dTpw"))
+        await expectEqual(authority.explanation(for: place).contains("password was not sent"), isUnprotected)
     }
 }

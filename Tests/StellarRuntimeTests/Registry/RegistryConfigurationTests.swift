@@ -1,4 +1,5 @@
 import FoundationEssentials
+import SeededRandom
 import StellarRuntime
 import StellarTestKit
 import Testing
@@ -141,10 +142,10 @@ struct RegistryConfigurationTests {
             func file(_ registry: String, _ folders: [String]) throws -> HostsFile? {
                 try RegistryFiles.hostsFile(for: registry, directories: folders.map { "\(directory)/\($0)" })
             }
-            #expect(try file("r.example:5000", ["none", "a"])?.server?.address == "https://mine")
-            #expect(try file("other.example", ["a"])?.server?.address == "https://default")
-            #expect(try file("other.example", ["b"]) == nil)
-            #expect(try file("old.example", ["b"])?.server?.authorities == ["\(directory)/b/old.example/ca.crt"])
+            try expectEqual(file("r.example:5000", ["none", "a"])?.server?.address, "https://mine")
+            try expectEqual(file("other.example", ["a"])?.server?.address, "https://default")
+            try expectNil(file("other.example", ["b"]))
+            try expectEqual(file("old.example", ["b"])?.server?.authorities, ["\(directory)/b/old.example/ca.crt"])
             let error = #expect(throws: ImageError.self) { try file("bad.example", ["b"]) }
             #expect(error?.message == "\(directory)/b/bad.example/hosts.toml:1: a value is missing")
         }
@@ -164,11 +165,11 @@ struct RegistryConfigurationTests {
             ),
             file: "c.json"
         )
-        #expect(try config.credentials(for: "docker.io") == .basic(user: "user", password: "pass:word"))
-        #expect(try config.credentials(for: "r.example:5000") == .identityToken("idt"))
-        #expect(try config.credentials(for: "r.example") == .none)
-        #expect(try config.credentials(for: "t.example") == .registryToken("rt"))
-        #expect(try config.credentials(for: "empty.example") == .none)
+        try expectEqual(config.credentials(for: "docker.io"), .basic(user: "user", password: "pass:word"))
+        try expectEqual(config.credentials(for: "r.example:5000"), .identityToken("idt"))
+        try expectEqual(config.credentials(for: "r.example"), .none)
+        try expectEqual(config.credentials(for: "t.example"), .registryToken("rt"))
+        try expectEqual(config.credentials(for: "empty.example"), .none)
         let error = #expect(throws: ImageError.self) { try config.credentials(for: "bad.example") }
         #expect(error?.message == "c.json: auths[\"bad.example\"].auth is not base64 of user:password")
         let broken = #expect(throws: ImageError.self) { try DockerConfig(parsing: Data("{".utf8), file: "c.json") }

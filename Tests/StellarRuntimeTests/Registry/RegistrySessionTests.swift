@@ -403,7 +403,7 @@ struct RegistrySessionTests {
                             stall: .seconds(1),
                             silent: silent
                         )
-                        for _ in 1...2 { #expect(try await fetch(session) == Self.blob) }
+                        for _ in 1...2 { try await expectEqual(fetch(session), Self.blob) }
                     }
                     #expect(mirror.requests.count == (accepts ? 1 : 0) && origin.requests.count == 4)
                 }
@@ -447,7 +447,7 @@ struct RegistrySessionTests {
                 let session = try session("registry.example", hosts: directory, stall: .seconds(1))
                 await #expect(throws: ImageError.self) { try await fetch(session) }
                 hangs.withLock { $0 = false }
-                #expect(try await fetch(session) == Self.blob)
+                try await expectEqual(fetch(session), Self.blob)
             }
         }
     }
@@ -488,7 +488,7 @@ struct RegistrySessionTests {
                     let (config, auth) = ("\(directory)/config.json", Data("u:p".utf8).base64EncodedString())
                     try TemporaryDirectory.write(#"{"auths":{"\#(fake.host)":{"auth":"\#(auth)"}}}"#.utf8, to: config)
                     try configure(fake.host, in: directory)
-                    #expect(try await fetch(session(fake.host, config: config, hosts: directory)) == Self.blob)
+                    try await expectEqual(fetch(session(fake.host, config: config, hosts: directory)), Self.blob)
                 }
                 #expect(other.requests.allSatisfy { $0.headers["authorization"]?.hasPrefix("Basic") != true })
                 #expect(other.requests.map(\.path).filter { $0 == "/blob" }.count == 2)

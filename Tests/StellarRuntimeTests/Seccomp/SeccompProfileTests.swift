@@ -1,4 +1,5 @@
 import FoundationEssentials
+import StellarTestKit
 import Testing
 
 @testable import StellarRuntime
@@ -85,6 +86,6 @@ struct SeccompProfileTests {
         let text = String(decoding: data, as: UTF8.self)
         #expect(text.contains(#""defaultAction":"SCMP_ACT_ERRNO""#))
         #expect(text.contains(#""SCMP_CMP_MASKED_EQ""#))
-        #expect(try JSONDecoder().decode(SeccompProfile.self, from: data) == .standard(capabilities: []))
+        try expectEqual(JSONDecoder().decode(SeccompProfile.self, from: data), .standard(capabilities: []))
     }
 }

@@ -27,13 +27,13 @@ struct LayeredRootTests {
 
     @Test func upperLayersHideLowerOnes() async throws {
         try await with { root, folder in
-            #expect(try root.contents("/etc/passwd") == nil)
+            try expectNil(root.contents("/etc/passwd"))
             try write("lower", "\(folder)/lower/etc/passwd")
-            #expect(try read(root, "/etc/passwd") == "lower")
+            try expectEqual(read(root, "/etc/passwd"), "lower")
             try write("upper", "\(folder)/upper/etc/passwd")
-            #expect(try read(root, "/etc/passwd") == "upper")
-            #expect(try root.contents("/etc") == nil)
-            #expect(try root.contents("/etc/passwd/x") == nil)
+            try expectEqual(read(root, "/etc/passwd"), "upper")
+            try expectNil(root.contents("/etc"))
+            try expectNil(root.contents("/etc/passwd/x"))
         }
     }
 
@@ -45,12 +45,12 @@ struct LayeredRootTests {
             symlink("../../../../usr/share/passwd", "\(folder)/upper/etc/above")
             symlink("/usr/share", "\(folder)/upper/etc/folder")
             symlink("loop", "\(folder)/upper/etc/loop")
-            #expect(try read(root, "/etc/absolute") == nil)
-            #expect(try read(root, "/etc/relative") == nil)
-            #expect(try read(root, "/etc/above") == "inside")
-            #expect(try read(root, "/etc/folder/passwd") == "inside")
-            #expect(try read(root, "/etc/./folder/../share/passwd") == "inside")
-            #expect(try read(root, "/etc/loop") == nil)
+            try expectNil(read(root, "/etc/absolute"))
+            try expectNil(read(root, "/etc/relative"))
+            try expectEqual(read(root, "/etc/above"), "inside")
+            try expectEqual(read(root, "/etc/folder/passwd"), "inside")
+            try expectEqual(read(root, "/etc/./folder/../share/passwd"), "inside")
+            try expectNil(read(root, "/etc/loop"))
         }
     }
 
@@ -59,18 +59,18 @@ struct LayeredRootTests {
             try write("lower", "\(folder)/lower/etc/passwd")
             try write("lower", "\(folder)/lower/usr/share/group")
             try #require(mknod("\(folder)/upper/etc/passwd", S_IFCHR, 0) == 0)
-            #expect(try read(root, "/etc/passwd") == nil)
+            try expectNil(read(root, "/etc/passwd"))
             try FileManager.default.createDirectory(atPath: "\(folder)/upper/usr", withIntermediateDirectories: true)
-            #expect(try read(root, "/usr/share/group") == "lower")
+            try expectEqual(read(root, "/usr/share/group"), "lower")
             try #require(lsetxattr("\(folder)/upper/usr", "trusted.overlay.opaque", "y", 1, 0) == 0)
-            #expect(try read(root, "/usr/share/group") == nil)
+            try expectNil(read(root, "/usr/share/group"))
         }
     }
 
     @Test func onlyRegularFilesWithinTheLimitAreRead() async throws {
         try await with { root, folder in
             mkfifo("\(folder)/upper/etc/pipe", 0o600)
-            #expect(try root.contents("/etc/pipe") == nil)
+            try expectNil(root.contents("/etc/pipe"))
             try write("", "\(folder)/upper/etc/huge")
             truncate("\(folder)/upper/etc/huge", 5 << 20)
             #expect(throws: StellarError.self) { try root.contents("/etc/huge") }

@@ -25,29 +25,29 @@ struct ImageUserTests {
     }
 
     @Test func numbersAreUsedAsGiven() throws {
-        #expect(try ImageUser.resolve(.init()) == ImageUser(uid: 0, gid: 0))
-        #expect(try ImageUser.resolve(.init(uid: 5)) == ImageUser(uid: 5, gid: 0))
-        #expect(try ImageUser.resolve(.init(uid: 5, gid: 6)) == ImageUser(uid: 5, gid: 6, additionalGids: [6]))
+        try expectEqual(ImageUser.resolve(.init()), ImageUser(uid: 0, gid: 0))
+        try expectEqual(ImageUser.resolve(.init(uid: 5)), ImageUser(uid: 5, gid: 0))
+        try expectEqual(ImageUser.resolve(.init(uid: 5, gid: 6)), ImageUser(uid: 5, gid: 6, additionalGids: [6]))
     }
 
     @Test func namedUserGetsSupplementaryGroups() throws {
-        #expect(try resolve("redis") == ImageUser(uid: 999, gid: 1000, additionalGids: [1000, 29, 44]))
-        #expect(try resolve("999") == resolve("redis"))
+        try expectEqual(resolve("redis"), ImageUser(uid: 999, gid: 1000, additionalGids: [1000, 29, 44]))
+        try expectEqual(resolve("999"), resolve("redis"))
     }
 
     @Test func explicitGroupReplacesSupplementaryGroups() throws {
-        #expect(try resolve("redis:video") == ImageUser(uid: 999, gid: 44, additionalGids: [44]))
-        #expect(try resolve("redis:0") == ImageUser(uid: 999, gid: 0))
-        #expect(try resolve("7:8") == ImageUser(uid: 7, gid: 8))
+        try expectEqual(resolve("redis:video"), ImageUser(uid: 999, gid: 44, additionalGids: [44]))
+        try expectEqual(resolve("redis:0"), ImageUser(uid: 999, gid: 0))
+        try expectEqual(resolve("7:8"), ImageUser(uid: 7, gid: 8))
     }
 
     @Test func uidWithoutPasswdEntryIsUsedAsGiven() throws {
-        #expect(try resolve("4242") == ImageUser(uid: 4242, gid: 0))
-        #expect(try ImageUser.resolve(.init(user: "4242")) == ImageUser(uid: 4242, gid: 0))
+        try expectEqual(resolve("4242"), ImageUser(uid: 4242, gid: 0))
+        try expectEqual(ImageUser.resolve(.init(user: "4242")), ImageUser(uid: 4242, gid: 0))
     }
 
     @Test func namesPrecedeNumbers() throws {
-        #expect(try resolve("1234").uid == 77)
+        try expectEqual(resolve("1234").uid, 77)
     }
 
     @Test(arguments: ["nobody", "broken", "redis:nogroup", ":0", "", "-1", "4294967296"])

@@ -1,5 +1,6 @@
 import FoundationEssentials
 import StellarCore
+import StellarTestKit
 import Testing
 
 @testable import StellarRuntime
@@ -87,12 +88,13 @@ struct OCISpecificationTests {
 
     @Test func theServicesArgumentsReplaceEntrypointAndCommand() throws {
         let image = try image(#"{"Entrypoint":["/entry"],"Cmd":["serve"]}"#)
-        #expect(try make { $0.image = image }.process.args == ["/entry", "serve"])
-        #expect(
-            try make {
+        try expectEqual(make { $0.image = image }.process.args, ["/entry", "serve"])
+        try expectEqual(
+            make {
                 $0.image = image
                 $0.service.process.args = ["sh"]
-            }.process.args == ["sh"]
+            }.process.args,
+            ["sh"]
         )
     }
 
@@ -137,7 +139,7 @@ struct OCISpecificationTests {
         #expect(error?.description.contains("resources.\(controller)") == true)
         #expect(error?.description.contains("service redis") == true)
         // A service without limits needs no controller.
-        #expect(try make { $0.host.controllers = [] }.linux.resources.memory == nil)
+        try expectNil(make { $0.host.controllers = [] }.linux.resources.memory)
     }
 
     @Test func cgroupsOfVersionTwoHaveTheirOwnNamespace() throws {
@@ -154,10 +156,10 @@ struct OCISpecificationTests {
         func names(_ change: StellarCore.Capabilities) throws -> [String] {
             try make { $0.service.capabilities = change }.process.capabilities.bounding
         }
-        #expect(try names(.init(add: ["CAP_NET_ADMIN"], drop: ["ALL"])) == ["CAP_NET_ADMIN"])
-        #expect(try !names(.init(drop: ["CAP_MKNOD"])).contains("CAP_MKNOD"))
-        #expect(try names(.init(add: ["CAP_CHOWN"])) == SpecDefaults.capabilities)
-        #expect(try names(.init(add: ["ALL"])) == StellarCore.Capabilities.known)
+        try expectEqual(names(.init(add: ["CAP_NET_ADMIN"], drop: ["ALL"])), ["CAP_NET_ADMIN"])
+        try expectValue(names(.init(drop: ["CAP_MKNOD"]))) { !$0.contains("CAP_MKNOD") }
+        try expectEqual(names(.init(add: ["CAP_CHOWN"])), SpecDefaults.capabilities)
+        try expectEqual(names(.init(add: ["ALL"])), StellarCore.Capabilities.known)
     }
 
     @Test func aCapabilityThatTheDaemonDoesNotHaveIsAnError() throws {
@@ -305,9 +307,9 @@ struct OCISpecificationTests {
                 $0.service.mounts = [.init(type: "bind", source: "/srv", destination: "/data", options: options)]
             }.mounts.first { $0.type == "bind" && $0.source == "/srv" }?.options
         }
-        #expect(try options(["ro"], recursive: true) == ["rbind", "ro", "rro"])
-        #expect(try options(["ro"], recursive: false) == ["rbind", "ro"])
-        #expect(try options(["rw"], recursive: true) == ["rbind", "rw"])
+        try expectEqual(options(["ro"], recursive: true), ["rbind", "ro", "rro"])
+        try expectEqual(options(["ro"], recursive: false), ["rbind", "ro"])
+        try expectEqual(options(["rw"], recursive: true), ["rbind", "rw"])
     }
 
     /// Images have files in /run; with a read-only root file system nothing could be written there.
@@ -316,7 +318,7 @@ struct OCISpecificationTests {
         #expect(specification.root.readonly)
         #expect(specification.mounts.contains { $0.destination == "/run" && $0.type == "tmpfs" })
         #expect(specification.mounts.first { $0.destination == "/etc/hosts" }?.options.last == "ro")
-        #expect(try !make().mounts.contains { $0.destination == "/run" })
+        try expectValue(make().mounts) { !$0.contains { $0.destination == "/run" } }
     }
 
     @Test func appArmorConfinesContainersThatMayNotMount() throws {
@@ -326,17 +328,17 @@ struct OCISpecificationTests {
                 change(&$0.service)
             }.process.apparmorProfile
         }
-        #expect(try profile { _ in } == "stellar-default")
-        #expect(try profile { $0.privileged = true } == nil)
-        #expect(try profile { $0.capabilities.add = ["CAP_SYS_ADMIN"] } == nil)
-        #expect(try make().process.apparmorProfile == nil)
+        try expectEqual(profile { _ in }, "stellar-default")
+        try expectNil(profile { $0.privileged = true })
+        try expectNil(profile { $0.capabilities.add = ["CAP_SYS_ADMIN"] })
+        try expectNil(make().process.apparmorProfile)
     }
 
     @Test func openFilesStayWithinWhatTheDaemonCanRaise() throws {
         func limit(_ change: (inout HostFacts) -> Void) throws -> OCISpecification.Rlimit? {
             try make { change(&$0.host) }.process.rlimits.first
         }
-        #expect(try limit { $0.openFiles = 4096 } == .init(type: "RLIMIT_NOFILE", hard: 524_288, soft: 1024))
+        try expectEqual(limit { $0.openFiles = 4096 }, .init(type: "RLIMIT_NOFILE", hard: 524_288, soft: 1024))
         let limited = try limit {
             $0.openFiles = 4096
             $0.capabilities.remove("CAP_SYS_RESOURCE")
@@ -346,7 +348,7 @@ struct OCISpecificationTests {
 
     /// With Debian's unit containerd has -998: the kernel would kill everything else before a container that leaks.
     @Test func containersAreNotProtectedFromOOMKiller() throws {
-        #expect(try make { $0.host.outOfMemoryScore = -998 }.process.oomScoreAdj == 0)
-        #expect(try make { $0.host.outOfMemoryScore = 100 }.process.oomScoreAdj == 100)
+        try expectEqual(make { $0.host.outOfMemoryScore = -998 }.process.oomScoreAdj, 0)
+        try expectEqual(make { $0.host.outOfMemoryScore = 100 }.process.oomScoreAdj, 100)
     }
 }

@@ -39,11 +39,11 @@ struct SandboxTests {
             for isFinal in [false, true] {
                 _ = try await uploader.send(Self.id, to: "b", receiver: receiver, token: "1", isFinal: isFinal) { _ in }
             }
-            #expect(try await shell("find b -type c -printf %m") == "666")
+            try await expectEqual(shell("find b -type c -printf %m"), "666")
             _ = try await shell("rm -r b/.staging; echo decoy > \(data)/d/key; echo rows > \(data)/table")
             receiver.meanwhile = "rm -r \(data)/d; ln -s \(directory)/host \(data)/d"
             _ = try await uploader.send(Self.id, to: "b", receiver: receiver, token: "1", isFinal: false) { _ in }
-            #expect(try await shell("find b -type f -exec cat {} +") == "rows\n")
+            try await expectEqual(shell("find b -type f -exec cat {} +"), "rows\n")
         }
     }
 
@@ -79,7 +79,7 @@ struct SandboxTests {
             try await VolumeArchive.pack("\(directory)/a") { parts.append($0) }
             _ = try await VolumeArchive.unpack(into: "\(directory)/b") { parts.popFirst() }
             let list = "for p in 'd', 'd/e', 'd/f', 'd/p': print(os.stat(p).st_mode, sorted(os.listxattr(p)))"
-            #expect(try await python("os.chdir('a')\n\(list)") == python("os.chdir('b')\n\(list)"))
+            try await expectEqual(python("os.chdir('a')\n\(list)"), python("os.chdir('b')\n\(list)"))
         }
     }
 }

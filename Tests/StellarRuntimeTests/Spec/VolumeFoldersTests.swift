@@ -80,12 +80,16 @@ struct VolumeFoldersTests {
             let volume = Volume(name: "data", destination: "/data")
             let mount = try #require(try mounts(folders, root, [volume]).first)
             #expect(mount.source == "\(folder)/volumes/shop.data/data" && mount.options.contains("rw"))
-            #expect(
-                try FileManager.default.contentsOfDirectory(atPath: mount.source).sorted() == ["file", "link", "sub"]
+            try expectEqual(
+                FileManager.default.contentsOfDirectory(atPath: mount.source).sorted(),
+                ["file", "link", "sub"]
             )
             #expect(FileManager.default.contents(atPath: "\(mount.source)/file") == Data("new".utf8))
             #expect(FileManager.default.contents(atPath: "\(mount.source)/sub/deep") == Data("deep".utf8))
-            #expect(try FileManager.default.destinationOfSymbolicLink(atPath: "\(mount.source)/link") == "/etc/passwd")
+            try expectEqual(
+                FileManager.default.destinationOfSymbolicLink(atPath: "\(mount.source)/link"),
+                "/etc/passwd"
+            )
             let (file, own) = (try status("\(mount.source)/file"), try status(mount.source))
             #expect(file.st_uid == 5 && file.st_gid == 6 && file.st_mode & 0o7777 == 0o4711)
             #expect(own.st_uid == 8 && own.st_gid == 9 && own.st_mode & 0o7777 == 0o2750)
@@ -132,7 +136,7 @@ struct VolumeFoldersTests {
             #expect(throws: SpecError.self) { try mounts(folders, root, [volume]) }
             // The image's link must not get the node's directory copied into a volume.
             let filled = try mounts(folders, root, [Volume(name: "y", destination: "/\(link)/\(target)")])[0]
-            #expect(try VolumeFolders.names(in: filled.source).isEmpty)
+            try expectEmpty(VolumeFolders.names(in: filled.source))
             // For the kernel, a name ends with a NUL.
             #expect(root.folders("/..\0") == nil)
         }
@@ -142,13 +146,13 @@ struct VolumeFoldersTests {
         try await with { root, folders, _ in
             let volumes = [Volume(name: "x", destination: "/data")]
             #expect(throws: SpecError.self) { try mounts(folders, root, volumes, creating: false) }
-            #expect(try VolumeFolders.names(in: folders.directory).isEmpty)
+            try expectEmpty(VolumeFolders.names(in: folders.directory))
             // A volume that its replica has emptied is not filled again.
             let source = try mounts(folders, root, volumes)[0].source
             try await VolumeFolders.remove(try VolumeFolders.names(in: source).map { "\(source)/\($0)" })
             _ = try mounts(folders, root, volumes)
-            #expect(try VolumeFolders.names(in: source).isEmpty)
-            #expect(try status(folders.directory).st_mode & 0o777 == 0o700)
+            try expectEmpty(VolumeFolders.names(in: source))
+            try expectEqual(status(folders.directory).st_mode & 0o777, 0o700)
         }
     }
 
@@ -168,7 +172,7 @@ struct VolumeFoldersTests {
             let (file, same) = (try status("\(new)/big"), try status("\(new)/same"))
             #expect(file.st_uid == 5 && file.st_mode & 0o7777 == 0o4711 && file.st_ino == same.st_ino)
             #expect(FileManager.default.contentsEqual(atPath: "\(new)/big", andPath: "\(source)/big"))
-            #expect(try status("\(new)/pipe").st_mode & S_IFMT == S_IFIFO)
+            try expectEqual(status("\(new)/pipe").st_mode & S_IFMT, S_IFIFO)
             // A truncated or invalid archive makes tar fail instead of hanging.
             for broken in [Array(parts.dropLast(parts.count / 2)), [ByteBuffer(repeating: 7, count: 5_000_000)]] {
                 var rest = broken[...]
@@ -192,7 +196,7 @@ struct VolumeFoldersTests {
             #expect(isComplete)
             let unread = rest.count
             #expect(unread == 0)
-            #expect(try String(contentsOfFile: "\(new)/file", encoding: .utf8) == "small")
+            try expectEqual(String(contentsOfFile: "\(new)/file", encoding: .utf8), "small")
         }
     }
 

@@ -21,9 +21,9 @@ struct LeftoversTests {
                     $0.contains("\(directory)/")
                 }
             }
-            #expect(try mounts() == 100)
+            try expectEqual(mounts(), 100)
             Leftovers.unmountAll(below: directory)
-            #expect(try mounts() == 0)
+            try expectEqual(mounts(), 0)
         }
     }
 }

@@ -8,13 +8,13 @@ struct TestContainerdTests {
         var directory = ""
         try await TestContainerd.with { containerd in
             directory = containerd.directory
-            #expect(try await containerd.ctr("version").contains("Server"))
+            try await expectValue(containerd.ctr("version")) { $0.contains("Server") }
             let first = await containerd.pid
             await containerd.stop(crash: true)
             await #expect(throws: (any Error).self) { try await containerd.ctr("version") }
             try await containerd.start()
-            #expect(await containerd.pid != first)
-            #expect(try await containerd.ctr("images", "ls", "-q").isEmpty)
+            await expectNotEqual(containerd.pid, first)
+            try await expectEmpty(containerd.ctr("images", "ls", "-q"))
         }
         #expect(!FileManager.default.fileExists(atPath: directory))
     }
@@ -43,9 +43,9 @@ struct BackgroundProcessTests {
                 log: log
             )
             try await eventually("trap") {
-                try String(contentsOfFile: log, encoding: .utf8).contains("set") ? true : nil
+                try String(contentsOfFile: log, encoding: .utf8).contains("set")
             }
-            #expect(await deaf.stop(grace: .milliseconds(50)) == 128 + 9)
+            await expectEqual(deaf.stop(grace: .milliseconds(50)), 128 + 9)
         }
     }
 }

@@ -35,11 +35,11 @@ struct CommandTests {
             }
             try await shop.runtime.create(specification)
             try await shop.runtime.start("a.b.0", log: shop.log("a.b.0"))
-            #expect(
-                try await run("id -u; pwd; echo $COLOR", in: shop)
-                    == CommandResult(status: 0, output: "1000\n/tmp\nblue\n")
+            try await expectEqual(
+                run("id -u; pwd; echo $COLOR", in: shop),
+                CommandResult(status: 0, output: "1000\n/tmp\nblue\n")
             )
-            #expect(try await run("echo wrong >&2; exit 3", in: shop) == CommandResult(status: 3, output: "wrong\n"))
+            try await expectEqual(run("echo wrong >&2; exit 3", in: shop), CommandResult(status: 3, output: "wrong\n"))
 
             let missing = try await shop.runtime.run(["/no/such"], in: "a.b.0", as: "check", timeout: .seconds(60))
             #expect(missing.status == 127 && missing.output.contains("/no/such"), "\(missing)")
@@ -54,9 +54,9 @@ struct CommandTests {
             #expect(hung == CommandResult(status: nil, output: "so far\n"))
             let late = try await run("trap '' TERM; sleep 2; exit 0", in: shop, timeout: .milliseconds(300))
             #expect(late.status == nil)
-            #expect(try await run("sleep 4321 & exit 0", in: shop).status == 0)
-            #expect(try await processes("sleep 4321", in: shop) == 0)
-            #expect(try await processes("sleep 1000", in: shop) == 1)
+            try await expectEqual(run("sleep 4321 & exit 0", in: shop).status, 0)
+            try await expectEqual(processes("sleep 4321", in: shop), 0)
+            try await expectEqual(processes("sleep 1000", in: shop), 1)
             try await shop.runtime.stop("a.b.0", grace: .zero)
             await #expect(throws: (any Error).self) { try await run("true", in: shop) }
             try await shop.runtime.delete("a.b.0")
@@ -69,10 +69,10 @@ struct CommandTests {
             try await shop.runtime.create(shop.specification("a.b.0", "sleep 1000"))
             try await shop.runtime.start("a.b.0", log: shop.log("a.b.0"))
             let first = Task { try await run("sleep 4321", in: shop) }
-            try await eventually("the first runs") { try await processes("sleep 4321", in: shop) == 1 ? true : nil }
+            try await eventually("the first runs") { try await processes("sleep 4321", in: shop) == 1 }
             first.cancel()
-            #expect(try await run("echo next", in: shop) == CommandResult(status: 0, output: "next\n"))
-            #expect(try await processes("sleep 4321", in: shop) == 0)
+            try await expectEqual(run("echo next", in: shop), CommandResult(status: 0, output: "next\n"))
+            try await expectEqual(processes("sleep 4321", in: shop), 0)
             try await shop.runtime.stop("a.b.0", grace: .zero)
             try await shop.runtime.delete("a.b.0")
         }

@@ -1,4 +1,5 @@
 import StellarStore
+import StellarTestKit
 import Testing
 
 @Suite(.timeLimit(.minutes(10)))
@@ -29,12 +30,12 @@ struct BucketsTests {
             try buckets.set("k", in: "b", to: [1])
             try buckets.set("k", in: "b", to: [])
         }
-        #expect(try await database.read { try Buckets($0).value("k", in: "b") } == [])
+        try await expectEqual(database.read { try Buckets($0).value("k", in: "b") }, [])
         try await database.write { connection in
             try Buckets(connection).remove("k", in: "b")
             try Buckets(connection).remove("k", in: "b")
         }
-        #expect(try await database.read { try Buckets($0).value("k", in: "b") } == nil)
+        try await expectNil(database.read { try Buckets($0).value("k", in: "b") })
         await database.close()
     }
 
@@ -47,8 +48,9 @@ struct BucketsTests {
             try journal.begin(Journal.Entry(subject: "a.web.0", operation: "create"))
             try journal.begin(Journal.Entry(subject: "b.web.0", operation: "delete", detail: [2]))
         }
-        #expect(
-            try await database.read { try Journal($0).entries() } == [
+        try await expectEqual(
+            database.read { try Journal($0).entries() },
+            [
                 Journal.Entry(subject: "a.web.0", operation: "create"),
                 Journal.Entry(subject: "b.web.0", operation: "delete", detail: [2]),
             ]
@@ -57,7 +59,7 @@ struct BucketsTests {
             try Journal(connection).finish("b.web.0")
             try Journal(connection).finish("never.begun.0")
         }
-        #expect(try await database.read { try Journal($0).entries().map(\.subject) } == ["a.web.0"])
+        try await expectEqual(database.read { try Journal($0).entries().map(\.subject) }, ["a.web.0"])
         await database.close()
     }
 }

@@ -1,5 +1,6 @@
 import Glibc
 import StellarStore
+import StellarTestKit
 import Testing
 
 /// A directory for one test, removed with everything in it at its end.
@@ -28,9 +29,9 @@ struct DatabaseTests {
         await first.close()
 
         let second = try await Database.open(path: path, schema: .local)
-        #expect(try await second.read { try Buckets($0).value("key", in: "bucket") } == [0, 1, 255])
-        #expect(try await second.read { try Buckets($0).value("key", in: "other") } == nil)
-        #expect(try await second.integrityProblems().isEmpty)
+        try await expectEqual(second.read { try Buckets($0).value("key", in: "bucket") }, [0, 1, 255])
+        try await expectNil(second.read { try Buckets($0).value("key", in: "other") })
+        try await expectEmpty(second.integrityProblems())
         await second.close()
     }
 
@@ -44,7 +45,7 @@ struct DatabaseTests {
         try copy(path, to: directory.path + "/copy.db")
         try copy(path + "-wal", to: directory.path + "/copy.db-wal")
         let survivor = try await Database.open(path: directory.path + "/copy.db", schema: .local)
-        #expect(try await survivor.read { try Buckets($0).entries(in: "b").count } == 20)
+        try await expectEqual(survivor.read { try Buckets($0).entries(in: "b").count }, 20)
         await survivor.close()
         await database.close()
     }
@@ -56,10 +57,10 @@ struct DatabaseTests {
             try await database.write(durability: durability) { try $0.rows("PRAGMA synchronous") }
         }
         // FULL flushes the log before COMMIT returns. NORMAL defers it to a later flush (sqlite.org/pragma.html).
-        #expect(try await level(.durable) == [[.integer(2)]])
-        #expect(try await level(.lazy) == [[.integer(1)]])
-        #expect(try await level(.durable) == [[.integer(2)]])
-        #expect(try await database.read { try $0.rows("PRAGMA journal_mode") } == [[.text("wal")]])
+        try await expectEqual(level(.durable), [[.integer(2)]])
+        try await expectEqual(level(.lazy), [[.integer(1)]])
+        try await expectEqual(level(.durable), [[.integer(2)]])
+        try await expectEqual(database.read { try $0.rows("PRAGMA journal_mode") }, [[.text("wal")]])
         await database.close()
     }
 
@@ -97,9 +98,9 @@ struct DatabaseTests {
         let directory = try DatabaseDirectory()
         let database = try await Database.open(path: directory.path + "/test.db", schema: .local)
         try await database.write(durability: .lazy) { try Buckets($0).set("a", in: "b", to: [1]) }
-        #expect(try await database.read { try Buckets($0).value("a", in: "b") } == [1])
+        try await expectEqual(database.read { try Buckets($0).value("a", in: "b") }, [1])
         try await database.write { try Buckets($0).set("a", in: "b", to: [2]) }
-        #expect(try await database.read { try Buckets($0).value("a", in: "b") } == [2])
+        try await expectEqual(database.read { try Buckets($0).value("a", in: "b") }, [2])
         await database.close()
     }
 
@@ -117,7 +118,7 @@ struct DatabaseTests {
             }
             try await group.waitForAll()
         }
-        #expect(try await database.read { try Buckets($0).value("count", in: "b") } == [50])
+        try await expectEqual(database.read { try Buckets($0).value("count", in: "b") }, [50])
         await database.close()
     }
 
@@ -137,7 +138,7 @@ struct DatabaseTests {
         let error = await #expect(throws: StorageError.self) { try await Database.open(path: path, schema: .local) }
         #expect(error?.code == .corrupt)
         #expect(error?.message.contains(path) == true)
-        #expect(try read(path) == content)
+        try expectEqual(read(path), content)
     }
 
     @Test func errorNamesMissingDirectory() async throws {
@@ -171,8 +172,8 @@ struct DatabaseTests {
         let error = await #expect(throws: StorageError.self) { try await Database.open(path: path, schema: .local) }
         #expect(error?.code == .olderSchema)
         #expect(error?.message.contains(path) == true)
-        #expect(try read(path) == main)
-        #expect(try read(path + "-wal") == log)
+        try expectEqual(read(path), main)
+        try expectEqual(read(path + "-wal"), log)
         #expect(access(path + "-shm", F_OK) != 0)
     }
 

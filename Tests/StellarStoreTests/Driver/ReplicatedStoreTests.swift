@@ -1,4 +1,5 @@
 import StellarTestKit
+import StoreFakes
 import Synchronization
 import Testing
 
@@ -29,7 +30,7 @@ struct ReplicatedStoreTests {
             #expect(again.entry("b", "k")?.isTombstone == true)
             #expect(again.ownStamp == store.ownStamp)
             // The store's clock continues from there, whatever the computer's clock is.
-            #expect(try await again.write([StoreChange("b", "k", [3])])[0].stamp > store.ownStamp)
+            try await expectOrder(again.write([StoreChange("b", "k", [3])])[0].stamp, >, store.ownStamp)
         }
     }
 
@@ -43,9 +44,9 @@ struct ReplicatedStoreTests {
     @Test func aScrubRepairsDamagedEntries() async throws {
         try await with { database, store in
             try await store.write([StoreChange("b", "k", [1]), StoreChange("b", "l", [2])])
-            #expect(try await store.scrub() == 0)
+            try await expectEqual(store.scrub(), 0)
             try await damage("k", database)
-            #expect(try await store.scrub() == 1)
+            try await expectEqual(store.scrub(), 1)
             let again = try await ReplicatedStore.alone(database, node: "a")
             #expect(again.everything == store.everything)
         }
@@ -79,7 +80,7 @@ struct ReplicatedStoreTests {
         struct Stop: Error {}
         try await with { database, store in
             try await store.write([StoreChange("b", "k", [1])]) { try Buckets($0).set("ip", in: "local", to: [7]) }
-            #expect(try await database.read { try Buckets($0).value("ip", in: "local") } == [7])
+            try await expectEqual(database.read { try Buckets($0).value("ip", in: "local") }, [7])
             await #expect(throws: Stop.self) {
                 try await store.write([StoreChange("b", "l", [1])]) { connection in
                     try Buckets(connection).set("other", in: "local", to: [7])
@@ -87,17 +88,17 @@ struct ReplicatedStoreTests {
                 }
             }
             #expect(store.value("b", "l") == nil)
-            #expect(try await database.read { try Buckets($0).value("other", in: "local") } == nil)
+            try await expectNil(database.read { try Buckets($0).value("other", in: "local") })
             // If one part cannot be stored, nothing is.
             await #expect(throws: StoreError.self) {
                 try await store.write([StoreChange("b", "", [1])]) {
                     try Buckets($0).set("other", in: "local", to: [7])
                 }
             }
-            #expect(try await database.read { try Buckets($0).value("other", in: "local") } == nil)
+            try await expectNil(database.read { try Buckets($0).value("other", in: "local") })
             // Only the data alongside, without a write of the store.
-            #expect(try await store.write([]) { try Buckets($0).set("other", in: "local", to: [8]) } == [])
-            #expect(try await database.read { try Buckets($0).value("other", in: "local") } == [8])
+            try await expectEqual(store.write([]) { try Buckets($0).set("other", in: "local", to: [8]) }, [])
+            try await expectEqual(database.read { try Buckets($0).value("other", in: "local") }, [8])
         }
     }
 
@@ -123,7 +124,7 @@ struct ReplicatedStoreTests {
             #expect(failed == 43)
             #expect(store.entries("b").count == 257)
             #expect(Set(store.entries("b").map(\.stamp)).count == 257)
-            #expect(try await database.read { try Buckets($0).entries(in: "local").count } == 257)
+            try await expectEqual(database.read { try Buckets($0).entries(in: "local").count }, 257)
             let reopened = try await ReplicatedStore.alone(database, node: "a")
             #expect(reopened.entries("b") == store.entries("b"))
         }
@@ -153,15 +154,15 @@ struct ReplicatedStoreTests {
             let feed = store.changes(in: "b")
             var news = feed.makeAsyncIterator()
             let first = try await store.write([StoreChange("b", "k", [1]), StoreChange("other", "k", [1])])
-            #expect(await news.next() == .entries([first[0]]))
+            await expectEqual(news.next(), .entries([first[0]]))
             let second = try await store.write([StoreChange("b", "k", nil)])
-            #expect(await news.next() == .entries(second))
+            await expectEqual(news.next(), .entries(second))
             for number in 0...StoreFeed.limit {
                 try await store.write([StoreChange("b", "\(number)", [1])], durability: .lazy)
             }
-            #expect(await news.next() == .everything)
+            await expectEqual(news.next(), .everything)
             let last = try await store.write([StoreChange("b", "k", [2])])
-            #expect(await news.next() == .entries(last))
+            await expectEqual(news.next(), .entries(last))
         }
     }
 

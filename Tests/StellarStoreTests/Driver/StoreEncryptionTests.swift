@@ -1,6 +1,7 @@
 import Glibc
 import StellarSystem
 import StellarTestKit
+import StoreFakes
 import Testing
 
 @testable import StellarStore
@@ -115,7 +116,7 @@ struct StoreEncryptionTests {
             #expect(backup.firstRange(of: Self.secret) == nil)
             try await store.database.rotateKey()
             let keys = try await store.database.keys.all
-            #expect(try StoreBackup.decode(backup, keys: keys).map(\.value) == [[], Self.secret])
+            try expectEqual(StoreBackup.decode(backup, keys: keys).map(\.value), [[], Self.secret])
             #expect(throws: StoreBackupError.cannotDecrypt) { try StoreBackup.decode(backup, keys: [keys[0]]) }
         }
     }

@@ -1,4 +1,5 @@
 import StellarTestKit
+import StoreFakes
 import Testing
 
 @testable import StellarStore
@@ -10,7 +11,7 @@ struct StoreExchangeDriverTests {
     private func same(_ stores: [String: ReplicatedStore], _ what: String) async throws {
         try await eventually("the stores are the same: \(what)", within: .seconds(120), every: .milliseconds(50)) {
             let all = stores.values.map { store in store.everything.filter { !$0.isTombstone } }
-            return all.allSatisfy { $0 == all[0] } && !all[0].isEmpty ? true : nil
+            return all.allSatisfy { $0 == all[0] } && !all[0].isEmpty
         }
     }
 
@@ -138,13 +139,13 @@ struct StoreExchangeDriverTests {
                     group.addTask { try? await store.answer(on: theirs, from: host) }
                     guard number == ReplicatedStore.maximumIncomingExchangesOfHost else { continue }
                     // One host cannot exceed its limit, and other hosts are still served.
-                    try await eventually("it is in") { store.incomingExchanges == number + 1 ? true : nil }
+                    try await eventually("it is in") { store.incomingExchanges == number + 1 }
                     await #expect(throws: StorePeerError.self) {
                         try await store.answer(on: StoreChannel.pair().1, from: "0")
                     }
                 }
                 try await eventually("all are in") {
-                    store.incomingExchanges == ReplicatedStore.maximumIncomingExchanges ? true : nil
+                    store.incomingExchanges == ReplicatedStore.maximumIncomingExchanges
                 }
                 let error = await #expect(throws: StorePeerError.self) {
                     try await store.answer(on: StoreChannel.pair().1, from: "other")

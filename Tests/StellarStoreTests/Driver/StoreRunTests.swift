@@ -1,5 +1,6 @@
 import Glibc
 import StellarTestKit
+import StoreFakes
 import Synchronization
 import Testing
 
@@ -38,21 +39,21 @@ struct StoreRunTests {
             let gate = try Gate()
             try await withThrowingTaskGroup(of: Void.self) { group in
                 group.addTask { await store.run() }
-                try await eventually("it runs") { store.state.withLock { $0.phase == .running } ? true : nil }
+                try await eventually("it runs") { store.state.withLock { $0.phase == .running } }
                 async let first = store.write([StoreChange("b", "first", [1])]) { _ in gate.pass() }
-                try await eventually("the first is on its way") { gate.isReached ? true : nil }
+                try await eventually("the first is on its way") { gate.isReached }
                 async let second = Self.write("second", to: store)
                 async let third = Self.write("third", to: store)
-                try await eventually("two wait") { store.state.withLock { $0.queue.count == 2 } ? true : nil }
+                try await eventually("two wait") { store.state.withLock { $0.queue.count == 2 } }
                 group.cancelAll()
                 // They do not wait for the disk.
-                #expect(await [second, third] == [.stopping, .stopping])
-                #expect(await Self.write("late", to: store) == .stopping)
+                await expectEqual([second, third], [.stopping, .stopping])
+                await expectEqual(Self.write("late", to: store), .stopping)
                 gate.open()
-                #expect(try await first.map(\.key.key) == ["first"])
+                try await expectEqual(first.map(\.key.key), ["first"])
                 try await group.waitForAll()
             }
-            #expect(await Self.write("later", to: store) == .stopping)
+            await expectEqual(Self.write("later", to: store), .stopping)
             #expect("\(StoreError.stopping)" == "the store is stopping")
             #expect(store.entries("b").map(\.key.key) == ["first"])
             let again = try await ReplicatedStore.alone(database, node: "a")
@@ -112,7 +113,7 @@ struct StoreRunTests {
                 group.cancelAll()
                 group.addTask { await store.run() }
             }
-            #expect(await Self.write("late", to: store) == .stopping)
+            await expectEqual(Self.write("late", to: store), .stopping)
         }
     }
 }

@@ -1,3 +1,4 @@
+import SimulatedGossip
 import StellarTestKit
 import Testing
 
@@ -36,10 +37,10 @@ struct StoreClockTests {
         try reportClocks(bench)
         bench.clockErrors[2] = Self.year
         let limit = Double(bench.configuration.clockLead.components.seconds)
-        #expect(abs(try error(bench.write("k", "v", at: 2), bench)) <= limit)
+        try expectOrder(abs(error(bench.write("k", "v", at: 2), bench)), <=, limit)
         // The others have received its clock, too.
         try reportClocks(bench)
-        #expect(try error(bench.write("k", "v", at: 0), bench) <= limit)
+        try expectOrder(error(bench.write("k", "v", at: 0), bench), <=, limit)
         #expect(bench.machines[0].clockOffsets(now: bench.now(0))["c"] == .seconds(Self.year))
         #expect(bench.machines[2].clockOffsets(now: bench.now(2))["a"] == .seconds(-Self.year))
     }
@@ -49,9 +50,9 @@ struct StoreClockTests {
         try bench.meet()
         bench.clockErrors[1] = -Self.year
         try reportClocks(bench)
-        #expect(try error(bench.write("k", "v", at: 0), bench) < -Self.year / 2)
+        try expectOrder(error(bench.write("k", "v", at: 0), bench), <, -Self.year / 2)
         bench.machines[0].lost("b", now: bench.now(0))
-        #expect(abs(try error(bench.write("k", "v", at: 0), bench)) < 1)
+        try expectOrder(abs(error(bench.write("k", "v", at: 0), bench)), <, 1)
     }
 
     /// A cluster whose stamps are a year ahead of all its clocks: a node wrote while it was alone, and its clock was wrong.
@@ -69,7 +70,7 @@ struct StoreClockTests {
     @Test func newEpochRestoresCorrectTime() throws {
         let bench = try ahead(2)
         #expect(bench.machines[1].stampLead(now: bench.now(1)) > .seconds(Self.year / 2))
-        #expect(try error(bench.write("k", "v", at: 1), bench) > Self.year / 2)
+        try expectOrder(error(bench.write("k", "v", at: 1), bench), >, Self.year / 2)
         bench.pass(601, at: 0)
         #expect(bench.machines[0].entries(StoreBucket.store).isEmpty, "clocks can be wrong for a moment")
         bench.pass(601, at: 0)
@@ -81,7 +82,7 @@ struct StoreClockTests {
         bench.time += 6
         let last = try #require(bench.write("k", "last", at: 1))
         #expect(last.stamp.epoch == 1)
-        #expect(abs(try error(last, bench)) < 1)
+        try expectOrder(abs(error(last, bench)), <, 1)
         try bench.exchange(1, 0)
         #expect(bench.living(0)["k"] == "last" && bench.living(1)["k"] == "last")
     }

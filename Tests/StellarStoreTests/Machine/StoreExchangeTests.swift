@@ -1,3 +1,4 @@
+import SimulatedGossip
 import StellarTestKit
 import Testing
 

@@ -1,3 +1,4 @@
+import SimulatedGossip
 import StellarTestKit
 import Testing
 
@@ -31,7 +32,7 @@ struct StoreMachineTests {
         let inputs = [write("x", 1), write("y", 2), write("x", 3), write("y", nil), write("", 1)]
         let written = bench.store(inputs, at: 0)
         #expect(written.count == 5 && (try? written[4].get()) == nil)
-        #expect(try written[0].get().first?.value == [1])
+        try expectEqual(written[0].get().first?.value, [1])
         #expect(bench.machines[0].entries("b").map(\.value) == [[3]])
         #expect(bench.machines[0].tombstoneCount == 1)
         // All writes are sent, in their order.
@@ -105,9 +106,9 @@ struct StoreMachineTests {
         let run = try #require(try bench.takeRuns(0).first)
         try bench.receive(.fresh(run), at: 1)
         #expect(bench.living(1) == ["k": "v"] && bench.vector(1, 0) == run.upTo)
-        #expect(try bench.takeRuns(1) == [run])
+        try expectEqual(bench.takeRuns(1), [run])
         try bench.receive(.fresh(run), at: 1)
-        #expect(try bench.takeRuns(1).isEmpty)
+        try expectEmpty(bench.takeRuns(1))
     }
 
     @Test func olderEntryDoesNotOverwriteNewer() throws {
@@ -258,9 +259,9 @@ struct StoreMachineTests {
             try bench.receive(.fresh(try bench.takeRuns(0)[0]), at: 1)
         }
         bench.pass(0.1, at: 1)
-        #expect(try bench.takeSent(1, to: 0).isEmpty)
+        try expectEmpty(bench.takeSent(1, to: 0))
         bench.pass(0.3, at: 1)
-        #expect(try bench.takeSent(1, to: 0).count == 1)
+        try expectEqual(bench.takeSent(1, to: 0).count, 1)
     }
 
     @Test func newerAcknowledgementWins() throws {

@@ -1,3 +1,4 @@
+import SimulatedGossip
 import StellarTestKit
 import Testing
 
@@ -48,7 +49,7 @@ struct StoreResendTests {
         let said = bench.said[2]
         #expect(!said.contains { if case .exchange = $0 { true } else { false } })
         try acknowledge(bench, from: 2)
-        #expect(try round(bench).isEmpty)
+        try expectEmpty(round(bench))
         #expect(bench.machines[0].watched == nil && bench.machines[0].recent.isEmpty)
         #expect(bench.machines[0].counters.resent == 1)
     }
@@ -61,7 +62,7 @@ struct StoreResendTests {
         bench.pass(1, at: 0)
         _ = bench.take(0)
         bench.write("k", "v", at: 0)
-        #expect(try round(bench).keys.filter { !$0.hasPrefix("x") }.sorted() == ["b", "c"])
+        try expectEqual(round(bench).keys.filter { !$0.hasPrefix("x") }.sorted(), ["b", "c"])
         var probed: [Bool] = []
         for _ in 0..<6000 {
             bench.pass(0.1, at: 0)
@@ -78,11 +79,11 @@ struct StoreResendTests {
         bench.write("k", "v", at: 0)
         try bench.receive(.fresh(try bench.takeRuns(0)[0]), at: 1)
         bench.pass(0.01, at: 1)
-        #expect(try bench.takeSent(1, to: 0).count == 1)
+        try expectEqual(bench.takeSent(1, to: 0).count, 1)
         for message in try round(bench)["b"] ?? [] { try bench.receive(message, at: 1) }
         try acknowledge(bench, from: 1)
         #expect(bench.machines[0].watermarks["b"] == bench.machines[0].ownStamp)
-        #expect(try round(bench).isEmpty)
+        try expectEmpty(round(bench))
     }
 
     /// Values too large for a datagram, and more writes than the node keeps for resends.
@@ -98,7 +99,7 @@ struct StoreResendTests {
         #expect(bench.takeExchange(1)?.with == "a")
         try bench.exchange(1, 0)
         #expect(bench.living(1).count == keys.count)
-        #expect(try round(bench).isEmpty)
+        try expectEmpty(round(bench))
     }
 
     @Test func resendsAreSpreadOverRounds() throws {
@@ -154,7 +155,8 @@ struct StoreResendTests {
         #expect(bench.living(1) == ["k": "v", "l": "v"])
         try acknowledge(bench, from: 1)
         // The second write is reported too.
-        #expect(try round(bench).isEmpty && bench.machines[0].watched == nil)
+        try expectEmpty(round(bench))
+        #expect(bench.machines[0].watched == nil)
     }
 
     /// A round without resends of the first write is not the last one.
@@ -165,7 +167,7 @@ struct StoreResendTests {
         try acknowledge(bench, from: 1)
         bench.write("l", "v", at: 0)
         _ = bench.take(0)
-        #expect(try round(bench).isEmpty)
+        try expectEmpty(round(bench))
         for message in try round(bench)["b"] ?? [] { try bench.receive(message, at: 1) }
         #expect(bench.living(1) == ["k": "v", "l": "v"])
     }

@@ -1,3 +1,5 @@
+import SeededRandom
+import SimulatedGossip
 import StellarStore
 import StellarTestKit
 import Testing

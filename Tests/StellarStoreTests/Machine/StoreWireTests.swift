@@ -1,3 +1,4 @@
+import StellarTestKit
 import Testing
 
 @testable import StellarStore
@@ -46,8 +47,8 @@ struct StoreWireTests {
     ]
 
     @Test func messagesRoundTrip() throws {
-        for message in Self.messages { #expect(try StoreMessage(message.encoded()) == message) }
-        for message in Self.exchangeMessages { #expect(try StoreExchangeMessage(message.encoded()) == message) }
+        for message in Self.messages { try expectEqual(StoreMessage(message.encoded()), message) }
+        for message in Self.exchangeMessages { try expectEqual(StoreExchangeMessage(message.encoded()), message) }
     }
 
     @Test func truncatedMessagesAreRejected() {

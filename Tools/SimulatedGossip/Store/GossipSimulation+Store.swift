@@ -1,4 +1,5 @@
 import StellarGossip
+import StellarInvariants
 package import StellarStore
 import StellarSystem
 
@@ -199,7 +200,7 @@ extension GossipSimulation.Node {
         do {
             try store?.machine.receive(message, now: now, using: &random)
         } catch {
-            assertionFailure("only stores send user messages here: \(error)")
+            invariantFailure("only stores send user messages here: \(error)")
         }
     }
 

@@ -1,3 +1,4 @@
+import StellarInvariants
 import StellarStore
 
 /// Exchanges on simulated streams: messages arrive whole and in order, wait while the link is cut, and fail if an end
@@ -85,7 +86,7 @@ extension GossipSimulation {
             perform(effects, of: id, end: end)
             drainStore(to.node)
         } catch {
-            assertionFailure("only stores use these streams: \(error)")
+            invariantFailure("only stores use these streams: \(error)")
             endExchange(id)
         }
     }

@@ -1,3 +1,4 @@
+import SeededRandom
 import StellarStore
 
 /// A fault applied to a cluster while clients write and delete records. See ``StoreScenario``.

@@ -1,3 +1,4 @@
+import SeededRandom
 import SimulatedGossip
 import StellarAgent
 import StellarCore

@@ -2,8 +2,8 @@ import Glibc
 
 /// Locates this package's binaries.
 ///
-/// If `STELLAR_PROGRAMS` is set, the binaries that a release ships come from that directory. `make test` sets it to the output
-/// of `make release`. Test tools always come from the test build.
+/// If `STELLAR_PROGRAMS` is set, the binaries that a release ships come from that directory. `make test FULL=1` sets it to
+/// `bin`. Test tools always come from the test build.
 package enum BuiltProduct {
     private static let shipped: Set = ["sctl", "stellar", "stellar-cni-ipam", "stellar-simulator"]
 
@@ -26,20 +26,10 @@ package enum BuiltProduct {
         let daemon = path("stellar")
         let logWriter = "\(daemon)-log"
         if access(logWriter, X_OK) == 0 {
-            let bundle = #filePath.replacing(
-                "Tools/StellarTestKit/Host/BuiltProduct.swift",
-                with: "scripts/build/bundle.sh"
-            )
+            let bundle = Checkout.path("scripts/build/bundle.sh")
             try await ChildProcess.check(bundle, [daemon, logWriter, "\(directory)/stellar"])
         } else {
             try await ChildProcess.check("cp", ["--remove-destination", daemon, directory])
         }
-    }
-}
-
-extension BuiltProduct {
-    /// The path of a program of Examples/Embedding, which `scripts/build/examples.sh` builds.
-    package static func example(_ name: String) -> String {
-        #filePath.replacing("Tools/StellarTestKit/Host/BuiltProduct.swift", with: ".build-examples/\(name)")
     }
 }

@@ -1,3 +1,4 @@
+import SeededRandom
 import Synchronization
 
 /// Network fault injection.

@@ -262,8 +262,7 @@ extension StellarCluster {
 
         /// Lists the resources that the daemon could leak on this host, one per line. See `scripts/test/leftovers.sh`.
         package func leftovers() async throws -> String {
-            let root = #filePath.replacing("/Tools/StellarTestKit/Host/StellarCluster+Node.swift", with: "")
-            let script = "\(root)/scripts/test/leftovers.sh"
+            let script = "\(Checkout.root)/scripts/test/leftovers.sh"
             let paths = [containerd?.address ?? "none", containerdNamespace, dataDirectory, stateDirectory]
             return try await ChildProcess.check(wrapper[0], Array(wrapper.dropFirst()) + [script] + paths)
         }
@@ -275,7 +274,7 @@ extension StellarCluster {
 
         /// The last lines of the log.
         package func tailOfLog(lines: Int = 60) -> String {
-            logged().split(separator: "\n").suffix(lines).map { $0 + "\n" }.joined()
+            FailureLogs.tail(of: log, lines: lines)
         }
     }
 }

@@ -37,7 +37,6 @@ package final class StellarCluster: Sendable {
         var shared: TestContainerd?
     }
 
-    private static let count = Mutex(0)
     /// The hub's own address on the bridge; the registry listens there.
     static let hubAddress = "10.77.0.254"
 
@@ -62,26 +61,23 @@ package final class StellarCluster: Sendable {
         containerd: Containerd = .none,
         _ body: (StellarCluster) async throws -> R
     ) async throws -> R {
-        let number = Self.count.withLock { count in
-            count += 1
-            return count
-        }
-        return try await TemporaryDirectory.with { directory in
+        try await TemporaryDirectory.with { directory in
             let cluster = StellarCluster(
                 count: count,
                 containerd: containerd,
                 directory: directory,
-                prefix: "stl\(getpid())x\(number)"
+                prefix: "stl\(uniqueName())"
             )
             do {
-                try await cluster.make()
-                let value = try await body(cluster)
-                for node in cluster.nodes { try DaemonCrash.check(node.logged()) }
+                let value = try await FailureLogs.showing(cluster.nodes.map(\.log)) {
+                    try await cluster.make()
+                    let value = try await body(cluster)
+                    for node in cluster.nodes { try DaemonCrash.check(node.logged()) }
+                    return value
+                }
                 await cluster.remove()
                 return value
             } catch {
-                // The logs of the daemons explain most failures.
-                for node in cluster.nodes { print("--- \(node.name)\n\(node.tailOfLog())---") }
                 await cluster.remove()
                 throw error
             }
@@ -170,13 +166,34 @@ package final class StellarCluster: Sendable {
     /// reference.
     @discardableResult
     package func pushRedis() async throws -> String {
-        let root = #filePath.replacing("/Tools/StellarTestKit/Host/StellarCluster.swift", with: "")
         let image = "library/redis:alpine"
         try await ChildProcess.check(
             wrapper[0],
-            Array(wrapper.dropFirst()) + ["\(root)/scripts/demo/make-image.sh", "127.0.0.1:5000/\(image)"]
+            Array(wrapper.dropFirst()) + ["\(Checkout.root)/scripts/demo/make-image.sh", "127.0.0.1:5000/\(image)"]
         )
         return "docker.io/\(image)"
+    }
+
+    /// Waits until the running daemons have the same records, and none is creating or removing a container. Call it between a
+    /// change on one node and a read from another. The network must not be partitioned.
+    package func settle() async throws {
+        struct Unsettled: Error { let rows: [Substring] }
+        let query = "SELECT bucket, key, stamp FROM entries UNION ALL SELECT 'journal', subject, operation FROM journal"
+        try await eventually("the cluster settles", every: .milliseconds(100)) {
+            var stores: [Set<Substring>] = []
+            for node in nodes where node.daemon != nil {
+                let rows = try await ChildProcess.check(
+                    "sqlite3",
+                    ["-readonly", "\(node.dataDirectory)/stellar.db", query]
+                )
+                stores.append(Set(rows.split(separator: "\n")))
+            }
+            let open = Set(stores.joined()).filter { row in
+                row.hasPrefix("journal|") || stores.contains { !$0.contains(row) }
+            }
+            guard open.isEmpty else { throw Unsettled(rows: open.sorted()) }
+            return true
+        }
     }
 
     /// The command prefix that runs a program in the hub's network namespace.

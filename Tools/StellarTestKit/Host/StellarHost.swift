@@ -41,7 +41,7 @@ package final class StellarHost {
     private let proxyPorts: [UInt16]
     /// The second octet of the host's addresses, 16 to 255.
     private let network: Int
-    private static let networks = Mutex(Int(getpid()) % 240)
+    private static let networks = Mutex(Int.random(in: 0..<240))
 
     private init(containerd: TestContainerd, registry: TestRegistry, directory: String) throws {
         self.containerd = containerd
@@ -81,15 +81,15 @@ package final class StellarHost {
                 try await TestContainerd.with(configuration: configuration) { containerd in
                     let host = try StellarHost(containerd: containerd, registry: registry, directory: directory)
                     do {
-                        if start { try await host.start() }
-                        let value = try await body(host)
-                        try DaemonCrash.check(text(of: host.log))
+                        let value = try await FailureLogs.showing([host.log]) {
+                            if start { try await host.start() }
+                            let value = try await body(host)
+                            try DaemonCrash.check(text(of: host.log))
+                            return value
+                        }
                         await host.remove()
                         return value
                     } catch {
-                        // The logs explain most failures.
-                        print("--- \(host.log)\n\(host.tailOfLog())---")
-                        print("--- \(containerd.log)\n\(lastLines(60, of: containerd.log))---")
                         await host.remove()
                         throw error
                     }
@@ -184,20 +184,15 @@ package final class StellarHost {
 
     /// Lists the resources that the daemon could leak on this host, one per line. See `scripts/test/leftovers.sh`.
     package func leftovers() async throws -> String {
-        let root = #filePath.replacing("/Tools/StellarTestKit/Host/StellarHost.swift", with: "")
         return try await ChildProcess.check(
-            "\(root)/scripts/test/leftovers.sh",
+            "\(Checkout.root)/scripts/test/leftovers.sh",
             [containerd.address, containerd.namespace, dataDirectory, stateDirectory, bridge]
         )
     }
 
     /// The last lines of the log of the daemon.
     package func tailOfLog(lines: Int = 60) -> String {
-        Self.lastLines(lines, of: log)
-    }
-
-    private static func lastLines(_ count: Int, of file: String) -> String {
-        text(of: file).split(separator: "\n").suffix(count).map { $0 + "\n" }.joined()
+        FailureLogs.tail(of: log, lines: lines)
     }
 
     private static func text(of file: String) -> String {

@@ -102,12 +102,12 @@ package struct TestRegistry: Sendable {
             wrapper: wrapper,
             server: try BackgroundProcess(command[0], Array(command.dropFirst()), log: log)
         )
-        try await eventually("a registry responds at \(host)") { () -> Bool? in
+        try await eventually("a registry responds at \(host)") {
             if let status = registry.server.status {
                 throw FileFailure(path: "docker-registry, see \(log)", operation: "run", number: status)
             }
             let result = try await registry.curl(["--insecure", "--output", "/dev/null", "\(registry.url)/v2/"])
-            return result.status == 0 ? true : nil
+            return result.status == 0
         }
         return registry
     }

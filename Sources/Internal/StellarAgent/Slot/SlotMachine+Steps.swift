@@ -1,4 +1,5 @@
 import StellarCore
+import StellarInvariants
 package import StellarState
 
 /// The transitions between the steps of an activity.
@@ -46,7 +47,7 @@ extension SlotMachine {
     /// Handles the result of the current step.
     mutating func stepped(_ result: SlotStepResult, now: SlotTime) -> [SlotEffect] {
         guard case .busy(let activity) = state else {
-            assertionFailure("\(id): a result without a step")
+            invariantFailure("\(id): a result without a step")
             return []
         }
         if case .stopping(let failure) = result { return halt(failure, activity) }
@@ -107,7 +108,7 @@ extension SlotMachine {
             journal = nil
             return undone(failure, run, activity)
         default:
-            assertionFailure("\(id): \(result) is not a valid result of \(step)")
+            invariantFailure("\(id): \(result) is not a valid result of \(step)")
             return []
         }
     }
@@ -154,7 +155,7 @@ extension SlotMachine {
         case (.removing(let delay), .failed(let failure)), (.finishing(let delay), .failed(let failure)):
             return notRemoved(failure, activity, after: delay, now)
         default:
-            assertionFailure("\(id): \(result) is not a valid result of \(step)")
+            invariantFailure("\(id): \(result) is not a valid result of \(step)")
             return []
         }
     }

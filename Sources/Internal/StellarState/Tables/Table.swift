@@ -1,3 +1,4 @@
+import StellarInvariants
 package import StellarStore
 
 /// One kind of replicated record, with typed keys and values. ``Tables`` declares all of them.
@@ -57,7 +58,7 @@ package struct Table<Key: TableKey, Value: Sendable>: Sendable {
     ///
     /// - Parameter value: nil deletes the record.
     package func put(_ value: Value?, at key: Key) -> StoreChange {
-        assert(Tables.layout(of: storeKey(key))?.prefix == layout.prefix, "add \(layout.contents) to Tables.all")
+        invariant(Tables.layout(of: storeKey(key))?.prefix == layout.prefix, "add \(layout.contents) to Tables.all")
         return StoreChange(storeKey(key), value.map(codec.encode))
     }
 

@@ -1,3 +1,4 @@
+import StellarInvariants
 import StellarSystem
 import Synchronization
 
@@ -13,7 +14,7 @@ extension ReplicatedStore {
             state.phase = .running
             return true
         }
-        assert(begins, "run() must be called only once")
+        invariant(begins, "run() must be called only once")
         guard begins else { return }
         await withTaskCancellationHandler {
             await withDiscardingTaskGroup { group in

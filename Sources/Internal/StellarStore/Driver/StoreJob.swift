@@ -1,3 +1,4 @@
+import StellarInvariants
 import Synchronization
 
 /// A queued input, and its result for the task that submitted it.
@@ -31,7 +32,7 @@ final class StoreJob: Sendable {
             case .awaited(let continuation):
                 state = .finished(outcome)
                 return continuation
-            case .finished: assertionFailure("a job must finish only once")
+            case .finished: invariantFailure("a job must finish only once")
             }
             return nil
         }

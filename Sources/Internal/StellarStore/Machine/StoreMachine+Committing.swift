@@ -1,11 +1,12 @@
+import StellarInvariants
 import StellarSystem
 
 /// Applies transactions that are on disk, and reports and forwards their entries.
 extension StoreMachine {
     /// Applies a transaction that is on disk. It must be the most recently begun one.
     package mutating func commit(_ transaction: StoreTransaction, now: StoreTime) {
-        assert(follows(transaction), "a transaction that does not follow the state was committed")
-        defer { assert(holds(transaction), "the state does not hold what was committed") }
+        invariant(follows(transaction), "a transaction that does not follow the state was committed")
+        defer { invariant(holds(transaction), "the state does not hold what was committed") }
         counters += transaction.counters
         let upserts = transaction.upserts
         for entry in upserts {

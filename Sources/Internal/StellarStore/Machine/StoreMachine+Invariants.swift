@@ -1,4 +1,4 @@
-/// Invariants that must hold regardless of what other nodes send. Debug builds assert them on every commit.
+/// Invariants that must hold regardless of what other nodes send. Tests check them on every commit.
 ///
 /// The cost of these checks is proportional to the transaction. Invariants that need a full scan, such as vectors and
 /// digests matching the contents, are checked by simulation and fuzzing.

@@ -1,3 +1,4 @@
+import StellarInvariants
 import StellarSystem
 
 /// Handles gossip user messages from other nodes.
@@ -87,7 +88,7 @@ extension StoreMachine {
             return plan.want(seen.node, at: now.monotonic)
         }
         let before = known[seen.node, default: VersionVector()][name]
-        assert(seen.upTo <= vector[name], "a watermark is ahead of this node's own writes")
+        invariant(seen.upTo <= vector[name], "a watermark is ahead of this node's own writes")
         known[seen.node, default: VersionVector()][name] = seen.upTo
         known[seen.node, default: VersionVector()][seen.node] = seen.own
         if seen.upTo > before { effects.append(.seen(by: seen.node, upTo: seen.upTo)) }

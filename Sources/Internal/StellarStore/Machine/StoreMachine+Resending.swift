@@ -1,3 +1,4 @@
+import StellarInvariants
 import StellarSystem
 
 /// Resends local writes to the nodes that gossip missed.
@@ -42,7 +43,7 @@ extension StoreMachine {
     mutating func remember(_ run: StoreRun, _ message: [UInt8]) {
         recent.append(RecentRun(previous: run.previous, upTo: run.upTo, message: message))
         if recent.count > Self.maximumRecentRuns { recent.removeFirst() }
-        assert(areRecentRunsInOrder, "own writes went out in another order than they were made in")
+        invariant(areRecentRunsInOrder, "own writes went out in another order than they were made in")
     }
 
     mutating func resend(now: StoreTime, using random: inout some RandomNumberGenerator) {

@@ -1,3 +1,4 @@
+import StellarInvariants
 import StellarSystem
 
 /// The replication logic of one node's store, as a state machine without I/O.
@@ -184,7 +185,7 @@ package struct StoreMachine: Sendable {
         let index = alive.firstIndex { $0 >= node } ?? alive.endIndex
         guard index == alive.endIndex || alive[index] != node else { return }
         alive.insert(node, at: index)
-        assert(zip(alive, alive.dropFirst()).allSatisfy { $0 < $1 }, "live nodes are in order, each once")
+        invariant(zip(alive, alive.dropFirst()).allSatisfy { $0 < $1 }, "live nodes are in order, each once")
         // A node that is new to the store becomes a member with its first exchange, or its first write.
         if members[node]?.lostSince != nil {
             effects.append(.store(.members([StoreMember(name: node, lostSince: nil)])))

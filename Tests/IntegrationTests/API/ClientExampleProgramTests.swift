@@ -1,0 +1,95 @@
+import FoundationEssentials
+import StellarClient
+import StellarCompose
+import StellarCore
+import StellarTestKit
+import Testing
+
+/// Uses the public APIs of StellarCompose and StellarClient, and their examples, against a real node.
+@Suite(.requires(.root, .netns, .containerd, .cni, .registry, .busybox), .timeLimit(.minutes(10)))
+struct ClientExampleProgramTests {
+    private func writeProject(on host: StellarHost, running command: String, extra: String = "") async throws -> String
+    {
+        try FileManager.default.createDirectory(
+            atPath: "\(host.directory)/shop/conf",
+            withIntermediateDirectories: true
+        )
+        _ = try host.file("shop/greeting", "hello ")
+        _ = try host.file("shop/token", "world\n")
+        let compose = """
+            services:
+              web:
+                image: \(try await host.push("busybox", .busybox()))
+                command: [sh, -c, "\(command)"]
+                stop_grace_period: 100ms
+                volumes: ["./greeting:/greeting:ro", "./conf:/conf"]
+                secrets: [token]
+                \(extra)
+            secrets:
+              token: {file: ./token}
+            """
+        _ = try host.file("shop/compose.yaml", compose)
+        return "\(host.directory)/shop"
+    }
+
+    @Test func examplesLoadAndDeployAProject() async throws {
+        try await StellarHost.with { host in
+            func run(_ example: String, _ directory: String) async throws -> ChildProcess.Result {
+                try await ChildProcess.run(
+                    "env",
+                    ["STELLAR_ADDR=\(host.address)", BuiltProduct.path(example), directory]
+                )
+            }
+            let invalid = try await run("LoadCompose", writeProject(on: host, running: "true", extra: "prots: []"))
+            #expect(invalid.status == 1 && invalid.output.hasPrefix("line 8: "), "\(invalid)")
+
+            let directory = try await writeProject(on: host, running: "cat /greeting /run/secrets/token; sleep 1000")
+            try await expectValue(run("LoadCompose", directory).output) { $0.contains("shop.web: 1 of ") }
+            let deployed = try await run("DeployProject", directory)
+            for text in ["shop.web.0 running\n", "deployed version 1", "shop.web.0 | hello"] {
+                #expect(deployed.status == 0 && deployed.output.contains(text), "\(deployed)")
+            }
+            #expect(deployed.output.contains("world\n"))
+
+            let broken = try await run("DeployProject", writeProject(on: host, running: "exit 3"))
+            #expect(broken.status == 2 && broken.output.contains("rolledBack: "), "\(broken)")
+        }
+    }
+
+    @Test func aVolumeIsKeptAndMisuseThrows() async throws {
+        try await StellarHost.with { host in
+            let directory = try await writeProject(
+                on: host,
+                running: "touch /conf/kept; while echo tick; do sleep 1; done"
+            )
+            let list = ["--addr", host.address, "exec", "shop.web", "ls", "/conf"]
+            let closed = try await ClusterClient.withClient(to: .address(host.address)) { client in
+                try await client.deploy(ComposeProject(directory: directory))
+                _ = try host.file("shop/conf/local", "")
+                let project = try ComposeProject(directory: directory)
+                try await client.deploy(project)
+                try await expectEqual(ChildProcess.check(BuiltProduct.path("sctl"), list), "kept\nlocal\n")
+                _ = try host.file("shop/conf/kept", "changed on both sides")
+                await #expect(throws: StellarError.self) { try await client.deploy(project) }
+
+                try await expectEqual(client.apps().flatMap(\.replicas).map(\.isReady), [true])
+                try await expectEqual(client.volumes().map(\.role), [.primary])
+                try await expectEqual(client.logs(of: "shop", last: 0, follow: true).first { _ in true }?.text, "tick")
+                let follower = Task { for try await _ in client.logs(of: "shop", follow: true) {} }
+                follower.cancel()
+                await #expect(throws: CancellationError.self) { try await follower.value }
+
+                let missing = await #expect(throws: StellarError.self) { try await client.status(of: "none") }
+                #expect(missing?.code == .notFound)
+                await #expect(throws: StellarError.self) { try await client.scale("shop.web", to: -1) }
+                await #expect(throws: StellarError.self) { for try await _ in client.logs(of: "shop", last: -1) {} }
+                return client
+            }
+            await #expect(throws: StellarError.self) { try await closed.apps() }
+            #expect(throws: ComposeError.self) { try ComposeProject(directory: "\(directory)/typo") }
+            try await ChildProcess.check("mkfifo", ["\(directory)/pipe"])
+            _ = try await writeProject(on: host, running: "true", extra: "env_file: pipe")
+            #expect(throws: ComposeError.self) { try ComposeProject(directory: directory) }
+        }
+    }
+}

@@ -1,0 +1,116 @@
+import FoundationEssentials
+import NIOCore
+import StellarAPI
+import StellarRPC
+import StellarTestKit
+import Testing
+
+/// No request may crash the daemon or make it use excessive memory.
+@Suite(.tags(.full), .requires(.root, .netns, .containerd, .cni, .registry, .busybox), .timeLimit(.minutes(10)))
+struct HostileRequestTests {
+    private func with(_ body: (StellarHost, RPCClient, ExtremeRequests) async throws -> Void) async throws {
+        try await StellarHost.with { host in
+            let client = RPCClient(address: .unix(path: "\(host.stateDirectory)/stellar.sock"))
+            let result: Result<Void, any Error>
+            do { result = .success(try await body(host, client, try ExtremeRequests())) } catch {
+                result = .failure(error)
+            }
+            await client.close()
+            try result.get()
+        }
+    }
+
+    private func call(_ client: RPCClient, _ method: RPCMethod, _ request: [UInt8]) async -> RPCCode {
+        do {
+            _ = try await client.unary(method, ByteBuffer(bytes: request), options: .init(timeout: .seconds(2)))
+            return .ok
+        } catch {
+            return (error as? RPCError)?.code ?? .unknown
+        }
+    }
+
+    @Test func extremeNumbersDoNotCrashDaemon() async throws {
+        try await with { host, client, requests in
+            let version = RPCMethod("stellar.services.version.v1.Version", "Version")
+            var count = 0
+            for method in requests.methods {
+                let bodies = requests.extremes(method.request)
+                await withTaskGroup { group in
+                    for body in bodies { group.addTask { _ = await self.call(client, method.method, body) } }
+                }
+                count += bodies.count
+                try await requireEqual(call(client, version, []), .ok, "after \(method.method)")
+            }
+            #expect(count > 300)
+        }
+    }
+
+    /// An untrusted request may use at most 50 MB.
+    @Test func emptyMessageFloodUsesLittleMemory() async throws {
+        try await with { host, client, requests in
+            let daemon = try #require(host.daemon)
+            for method in requests.methods {
+                for flood in requests.floods(method.request, count: 1 << 20) {
+                    // Resets VmHWM (proc(5), clear_refs).
+                    try Data("5".utf8).write(to: URL(filePath: "/proc/\(daemon.pid)/clear_refs"))
+                    let before = try daemon.kilobytes("VmHWM")
+                    await expectEqual(call(client, method.method, flood), .invalidArgument, "\(method.method)")
+                    try expectOrder(daemon.kilobytes("VmHWM") - before, <, 50_000, "\(method.method), in kilobytes")
+                }
+            }
+        }
+    }
+
+    /// Unfinished requests fill the daemon's buffers. Memory use must stay close to the limit, and drop again
+    /// afterwards.
+    @Test func requestBuffersStayNearMemoryLimit() async throws {
+        try await with { host, client, _ in
+            let daemon = try #require(host.daemon)
+            let before = try daemon.kilobytes("VmRSS")
+            let method = RPCMethod("stellar.services.application.v1.Application", "Create")
+            let request = ByteBuffer(repeating: 1, count: 1_000_000)
+            let limit = RPCServerLimits().maxTotalBufferedBytes
+            // Each client stays below the per-connection limit, but together they send twice the total limit.
+            let (clients, calls) = (12, 50)
+            #expect(clients * calls * request.readableBytes > 2 * limit)
+            try await withThrowingTaskGroup(of: Void.self) { group in
+                for _ in 0..<clients {
+                    let hoarder = RPCClient(address: client.address)
+                    for _ in 0..<calls {
+                        group.addTask {
+                            try? await hoarder.withCall(method) { call in
+                                try await call.send(request)
+                                for try await _ in call.responses {}
+                            }
+                        }
+                    }
+                }
+                try await eventually("the server closes connections", within: .seconds(120)) {
+                    try String(contentsOfFile: host.log, encoding: .utf8).contains("out of memory")
+                }
+                let version = RPCMethod("stellar.services.version.v1.Version", "Version")
+                await expectEqual(call(client, version, []), .ok)
+                group.cancelAll()
+            }
+            let growth = try daemon.kilobytes("VmHWM") - before
+            #expect(growth < limit / 1024 * 3 / 2, "in kilobytes")
+            try await eventually("it gives back the memory", within: .seconds(120)) {
+                try daemon.kilobytes("VmRSS") < before + 50_000
+            }
+        }
+    }
+
+    /// containerd runs the runtime binary on the host as root.
+    @Test func hostBinaryIsRejectedAsRuntime() async throws {
+        try await StellarHost.with { host in
+            let image = try await host.push("busybox", .busybox())
+            let text = """
+                {"name": "probe", "services": [
+                    {"name": "main", "image": "\(image)", "runtime": "/bin/false", "process": {"args": ["sleep", "9"]}}
+                ]}
+                """
+            let result = try await host.run("apps", "create", "-f", host.file("probe.json", text))
+            #expect(result.status != 0 && result.errors.contains("--allowed-runtime /bin/false"), "\(result.errors)")
+        }
+    }
+}

@@ -1,0 +1,303 @@
+import FoundationEssentials
+import StellarTestKit
+import Testing
+
+/// Tests access to a cluster with the default security settings, using real daemons on separate hosts.
+@Suite(.tags(.full), .requires(.root, .netns), .timeLimit(.minutes(10)))
+struct SecuredClusterTests {
+    /// The exit code of sctl for a refused call.
+    private static let refused: Int32 = 8
+
+    @Test func unauthenticatedClientsAndOtherUsersAreDenied() async throws {
+        try await StellarCluster.with(3) { cluster in
+            let (first, stranger) = (cluster.nodes[0], cluster.nodes[2])
+            for node in cluster.nodes.dropLast() {
+                node.flags = node === first ? [] : ["--peer", first.address]
+                try await node.start()
+            }
+            try await eventually("two nodes see each other") {
+                try await first.listed().filter { $0.node.status == "alive" }.count == 2
+            }
+            let nodes = [BuiltProduct.path("sctl"), "--addr", "\(first.address):9000", "cluster", "nodes"]
+            try await expectStatus(first.inside(nodes), 0)
+            try await expectEqual(stranger.inside(nodes).status, Self.refused)
+            try await expectEqual(stranger.inside(nodes + ["--skip-verify"]).status, Self.refused)
+            try await expectEqual(
+                first.inside(["setpriv", "--reuid=65534", "--clear-groups"] + nodes).status,
+                Self.refused
+            )
+            // Python's gRPC, for example, connects to IPv4 addresses with a dual-stack socket.
+            let dualStack = nodes.map { $0.replacing(first.address, with: "[::ffff:\(first.address)]") }
+            try await expectStatus(first.inside(dualStack), 0)
+            let nobody = ["setpriv", "--reuid=65534", "--clear-groups"]
+            try await expectEqual(first.inside(nobody + dualStack).status, Self.refused)
+            // The cluster's keys are readable only by root, and gossip is encrypted.
+            try expectEqual(first.gossipKeys().map(\.count), [32])
+        }
+    }
+
+    /// Uses `games`, a Debian group with no members. One user runs with that group and one without.
+    @Test func adminGroupMembersDoNotNeedRoot() async throws {
+        try await StellarCluster.with(1) { cluster in
+            let node = cluster.nodes[0]
+            node.flags = ["--admin-group", "no-such-group"]
+            try node.launch()
+            try await expectEqual(eventually("it ends") { node.daemon?.status }, 78)
+            #expect(node.logs("groupadd no-such-group"))
+            node.flags = ["--admin-group", "games"]
+            try await node.start()
+            // Test directories are accessible only to root.
+            try await ChildProcess.check("chmod", ["a+x", node.directory, "\(node.directory)/.."])
+            for address in ["\(node.address):9000", node.socket] {
+                let nodes = [BuiltProduct.path("sctl"), "--addr", address, "cluster", "nodes"]
+                // games is user 5 with group 60, news is user 9 with group 9.
+                let member = try await node.inside(["setpriv", "--reuid=5", "--regid=60", "--clear-groups"] + nodes)
+                #expect(member.status == 0, "\(address) \(member)")
+                let other = try await node.inside(["setpriv", "--reuid=9", "--regid=9", "--clear-groups"] + nodes)
+                #expect(other.status != 0, "\(address) \(other)")
+                let open = [BuiltProduct.path("sctl"), "--addr", address, "cluster", "admission", "open", "5m"]
+                try await expectStatus(node.inside(["setpriv", "--reuid=5", "--regid=60", "--clear-groups"] + open), 0)
+            }
+            try await eventually("both commands have the name of the user") {
+                try await node.sctl("events").ranges(of: "by games").count == 2
+            }
+        }
+    }
+
+    @Test func nodeIsAdmittedByCodeOrToken() async throws {
+        try await StellarCluster.with(4) { cluster in
+            let (first, second, third, fourth) = (
+                cluster.nodes[0], cluster.nodes[1], cluster.nodes[2], cluster.nodes[3]
+            )
+            try await first.shiftClock(by: .zero)
+            try await first.start()
+            func window(isClosed: Bool) async throws {
+                try await eventually("the window is closed: \(isClosed)") {
+                    try await first.sctl("cluster", "admission").contains("closed") == isClosed
+                }
+            }
+            // The window closes after 15 minutes, and setting the clock back does not reopen it.
+            for (seconds, isClosed) in [(0, false), (901, true), (-3600, true), (0, false)] {
+                try await first.shiftClock(by: .seconds(seconds))
+                try await window(isClosed: isClosed)
+            }
+            let open = try await first.run("cluster", "health").errors
+            #expect(open.contains("admission window is open") && first.logs("admission window is open"), "\(open)")
+            try await expectValue(first.sctl("cluster", "admission", "close")) { $0.contains("closed") }
+            try await expectValue(first.run("cluster", "health").errors) { !$0.contains("admission window") }
+            second.flags = ["--peer", first.address]
+            try second.launch()
+            let code = try await eventually("the host waits") { () -> String? in
+                let words = second.logged().split(whereSeparator: \.isWhitespace)
+                return words.firstIndex(of: "admit").map { words[$0 + 2].filter { $0 != "\"" } }
+            }
+            try await expectValue(first.sctl("cluster", "admission")) { $0.contains(code) }
+            try await expectValue(first.run("cluster", "admit", second.name, "0000-0000")) { $0.status != 0 }
+            try await expectValue(first.run("cluster", "admit", "other", code)) { $0.status != 0 }
+            let row = try await first.sctl("cluster", "nodes").split(separator: "\n").last?.split(separator: " ")
+            #expect(row?.map(String.init) == [second.name, second.address, "waiting"])
+            for answer in ["", "y"] {
+                let script = "echo \(answer) | \(BuiltProduct.path("sctl")) --addr \(first.socket) cluster admit"
+                let asked = try await ChildProcess.run("sh", ["-c", script])
+                try #require(asked.errors.contains(code) && (asked.status == 0) == (answer == "y"), "\(asked)")
+            }
+            try await second.responds()
+
+            // Any node can create a token, and each token admits one node.
+            let token = String(try await second.sctl("cluster", "token", "create").dropLast())
+            third.flags = ["--peer", second.address, "--join", token]
+            try await third.start()
+            fourth.flags = ["--peer", first.address, "--join", token]
+            try fourth.launch()
+            let status = try await eventually("the token is used up") { fourth.daemon?.status }
+            #expect(status == 78 && fourth.logs("token"), "\(fourth.tailOfLog())")
+            // The node waits for approval like any other, and joins when a new window opens.
+            fourth.flags = ["--peer", first.address]
+            try fourth.launch()
+            try await eventually("the host waits again") { fourth.logs("waiting to be admitted") }
+            try await first.sctl("cluster", "admission", "open", "5m")
+            try await fourth.responds()
+            try await cluster.seeEachOther()
+            let events = try await first.sctl("events")
+            #expect(events.contains("admitted node \(third.name) at \(third.address): token"), "\(events)")
+        }
+    }
+
+    @Test func loginWorksUntilRevoked() async throws {
+        try await StellarCluster.with(3) { cluster in
+            let (first, second, laptop) = (cluster.nodes[0], cluster.nodes[1], cluster.nodes[2])
+            try await first.start()
+            let home = ["env", "HOME=\(laptop.directory)", "XDG_CONFIG_HOME="]
+            func sctl(_ arguments: String...) async throws -> ChildProcess.Result {
+                // Hide any daemon on this machine, because sctl would prefer it to the login.
+                let hidden = [
+                    "unshare", "--mount", "sh", "-c",
+                    "mkdir -p /run/stellar && mount -t tmpfs none /run/stellar && exec \"$@\"", "-",
+                ]
+                return try await laptop.inside(hidden + home + [BuiltProduct.path("sctl")] + arguments)
+            }
+            let file = try await first.sctl("cluster", "access", "grant", "alice", "--role", "view")
+            let path = try laptop.file("alice", file)
+            let login = try await sctl("login", path)
+            #expect(login.status == 0, "\(login)")
+            try await expectStatus(sctl("login", "--name", "unused", path), 0)
+            try await expectStatus(sctl("context", "use", "default"), 0)
+            // A failed login leaves the saved one alone.
+            try await expectStatus(sctl("login", "--addr", "127.0.0.1:1", path), 5)
+            second.flags = ["--peer", first.address]
+            try await second.start()
+            try await expectValue(sctl("cluster", "nodes").output) { $0.contains(second.name) }
+            try await expectEqual(sctl("cluster", "rotate", "--gossip-key").status, Self.refused)
+            // The other node accepts the login too.
+            await first.stop()
+            try await expectStatus(sctl("apps", "list"), 0)
+            // A context that never saw the second node needs its address once.
+            try await expectStatus(sctl("context", "use", "unused"), 0)
+            try await expectValue(sctl("apps", "list").errors) { $0.contains("STELLAR_ADDR") }
+            try await expectStatus(sctl("--addr", second.address, "apps", "list"), 0)
+            try await second.sctl("cluster", "access", "revoke", "alice")
+            try await expectEqual(sctl("cluster", "nodes").status, Self.refused)
+        }
+    }
+
+    @Test func offlineNodeRejoinsAfterKeyRotationButRemovedNodeCannot() async throws {
+        try await StellarCluster.with(3) { cluster in
+            try await cluster.form()
+            let (first, second, third) = (cluster.nodes[0], cluster.nodes[1], cluster.nodes[2])
+            third.kill()
+            try await first.sees([(third, "dead")])
+            try await second.sctl("cluster", "rotate", "--gossip-key")
+            try expectEqual(Set(first.gossipKeys() + second.gossipKeys()).count, 1)
+            try await third.start()
+            try await cluster.seeEachOther()
+
+            try await expectValue(third.run("node", "remove", "--gone", "--force", third.name)) { $0.status != 0 }
+            let own = "\(third.dataDirectory)/pki/node"
+            let call = [BuiltProduct.path("sctl"), "--addr", "\(second.address):9000", "cluster", "nodes"]
+            let files = ["--cert", "\(own).pem", "--key", "\(own).key", "--skip-verify"]
+            try await expectStatus(third.inside(call + files), 0)
+            let removed = try await first.run("node", "remove", "--gone", "--force", third.name)
+            #expect(removed.status == 0, "\(removed)")
+            try await eventually("another node refuses its certificate") {
+                try await third.inside(call + files).status == Self.refused
+            }
+            try await expectEqual(second.listed().map(\.node.id).sorted(), [first.name, second.name])
+            // The removed node still has its certificate, the old gossip key, and its peers' addresses.
+            await third.stop()
+            try await third.start()
+            try await Task.sleep(for: .seconds(12))
+            try await expectValue(third.listed()) {
+                $0.allSatisfy { $0.node.id == third.name || $0.node.status != "alive" }
+            }
+            try await expectEqual(second.listed().count, 2)
+            // With an empty disk it can join again under its name, but only with approval.
+            try await expectValue(first.sctl("cluster", "admission")) { $0.contains("closed") }
+            try await first.sctl("cluster", "admission", "open", "5m")
+            await third.stop()
+            TemporaryDirectory.remove(third.dataDirectory)
+            try await third.start(approvedBy: first)
+            try await cluster.seeEachOther()
+        }
+    }
+
+    /// A stolen copy of a node's files, including the CA key, is useless after a rotation.
+    @Test func caRotationInvalidatesOldCertificates() async throws {
+        try await StellarCluster.with(3) { cluster in
+            try await cluster.form()
+            let (first, second, third) = (cluster.nodes[0], cluster.nodes[1], cluster.nodes[2])
+            let copy = "\(cluster.directory)/copy.pem"
+            try FileManager.default.copyItem(atPath: "\(second.dataDirectory)/pki/node.pem", toPath: copy)
+            func counts() async throws -> Bool {
+                let trusted = "\(first.dataDirectory)/pki/authority.pem"
+                return try await ChildProcess.run("openssl", ["verify", "-CAfile", trusted, copy]).status == 0
+            }
+            #expect(try await counts())
+
+            third.kill()
+            try await first.sees([(third, "dead")])
+            let early = try await first.run("cluster", "rotate")
+            #expect(early.status == 7 && early.errors.contains(third.name), "\(early)")
+            try await third.start()
+            try await cluster.seeEachOther()
+            try await second.sctl("cluster", "token", "create")
+            let keys = try first.gossipKeys()
+            try await second.sctl("cluster", "rotate")
+            try expectNotEqual(first.gossipKeys(), keys)
+            #expect(try await !counts())
+            try await expectOrder(
+                first.sctl("cluster", "access", "list", "--tokens").split(separator: "\n").count,
+                <=,
+                1
+            )
+            // New connections, and new processes, use the new certificates.
+            for node in cluster.nodes {
+                await node.stop()
+                try await node.start()
+            }
+            try await cluster.seeEachOther()
+            try await expectEqual(first.sctl("cluster", "access", "list").split(separator: "\n").count, 4)
+        }
+    }
+
+    /// After a theft, the operator must be able to rotate without waiting for `node remove --gone` to forget the node.
+    @Test func removedNodeDoesNotDelayRotation() async throws {
+        try await StellarCluster.with(3) { cluster in
+            try await cluster.form()
+            let (first, stolen) = (cluster.nodes[0], cluster.nodes[2])
+            let authorities = {
+                try cluster.nodes.map { try Data(contentsOf: URL(filePath: "\($0.dataDirectory)/pki/authority.pem")) }
+            }
+            let before = try authorities()
+            let command = ["--addr", first.socket, "node", "remove", "--gone", "--force", stolen.name]
+            let removal = try BackgroundProcess(BuiltProduct.path("sctl"), command, log: "\(first.directory)/removal")
+            defer { removal.kill() }
+            try await eventually("the node is refused") {
+                try String(contentsOfFile: removal.log, encoding: .utf8).contains("Removed node")
+            }
+            removal.kill()
+            try await first.sctl("cluster", "rotate")
+            let after = try authorities()
+            #expect(after[0] != before[0] && after[1] == after[0] && after[2] == before[2])
+        }
+    }
+
+    /// A node that joined during a rotation would keep trusting the old CA.
+    @Test func noNodeIsAdmittedDuringRotation() async throws {
+        try await StellarCluster.with(2) { cluster in
+            let (first, host) = (cluster.nodes[0], cluster.nodes[1])
+            try await first.start()
+            func authorities(_ node: StellarCluster.Node) throws -> String {
+                try String(contentsOfFile: "\(node.dataDirectory)/pki/authority.pem", encoding: .utf8)
+            }
+            let old = try authorities(first)
+            async let rotation = first.run("cluster", "rotate")
+            try await eventually("there are two authorities") { try authorities(first) != old }
+            // Interrupt the rotation.
+            first.kill()
+            _ = try await rotation
+            try await first.start()
+            host.flags = ["--peer", first.address]
+            try host.launch()
+            try await eventually("the host waits") { host.logs("rotating its CA") }
+            try await first.sctl("cluster", "rotate")
+            try await expectValue(first.sctl("cluster", "admission")) { $0.contains("closed") }
+            try await first.sctl("cluster", "admission", "open", "5m")
+            try await host.responds()
+            try expectEqual(authorities(host), authorities(first))
+            try expectValue(authorities(host)) { !$0.contains(old) }
+        }
+    }
+
+    @Test func joinTokenDoesNotSecureANodeOfAnInsecureCluster() async throws {
+        try await StellarCluster.with(2) { cluster in
+            try await cluster.form(["--insecure"])
+            let first = cluster.nodes[0]
+            await first.stop()
+            first.flags = ["--peer", cluster.nodes[1].address, "--join", "stl1-token"]
+            try first.launch()
+            try await expectEqual(eventually("it ends") { first.daemon?.status }, 78)
+            #expect(first.logs("contains the data of an unsecured cluster"))
+
+        }
+    }
+}

@@ -1,0 +1,87 @@
+import StellarTestKit
+import Testing
+
+@Suite(.tags(.full), .requires(.root, .netns, .containerd, .cni, .registry, .busybox), .timeLimit(.minutes(15)))
+struct BackupFaultTests {
+    /// Runs a backup, and holds restic at the first volume during `fault`, by replacing an uncached index file with a pipe.
+    private func backUp(
+        from node: StellarCluster.Node,
+        to url: String,
+        during fault: () async throws -> Void
+    ) async throws -> ChildProcess.Result {
+        let hold = """
+            cd $0; date +%s%N | RESTIC_PASSWORD=$1 restic -r . --no-cache backup -q --stdin
+            index=$(ls -t index/* | head -n 1); mv $index held; mkfifo $index
+            """
+        let release = "cd $0; index=$(find index -type p); exec 3<>$index; mv held $index; cat $index >&3"
+        try await ChildProcess.check("sh", ["-ec", hold, url, ClusterRestoreTests.password])
+        async let result = node.run("backups", "run")
+        try await eventually("restic has a lock", every: .milliseconds(200)) {
+            try await ChildProcess.check("sh", ["-c", "ls $0/locks | grep -Ex '.{64}'", url]).isEmpty ? nil : true
+        }
+        try await fault()
+        try await ChildProcess.check("sh", ["-ec", release, url])
+        return try await result
+    }
+
+    private func deploy(version: Int, of image: String, on node: StellarCluster.Node) async throws {
+        let text = """
+            {"name": "shop", "services": [
+              {"name": "db", "image": "\(image)", "volumes": ["data:/db"], "stop_grace_period": "1ms",
+               "update": {"min_healthy_time": "0s"},
+               "process": {"args": ["sleep", "1000"], "env": ["VERSION=\(version)"]}}]}
+            """
+        try await node.sctl("deploy", "-f", node.file("shop.json", text))
+    }
+
+    @Test func aKillAMoveADeployAndALostNodeLoseNothing() async throws {
+        try await StellarCluster.with(3, containerd: .each) { cluster in
+            let (first, second, new) = (cluster.nodes[0], cluster.nodes[1], cluster.nodes[2])
+            let (url, image) = ("\(cluster.directory)/backups", "shop.pushed.stellar/build/db:1")
+            let read = "echo $VERSION $(cat /db/row)"
+            try await first.start()
+            let built = try await cluster.randomImage("shop", bytes: 1000)
+            let plain = try await cluster.push("busybox", .busybox())
+            try await deploy(version: 1, of: plain, on: first)
+            try await first.sctl("exec", "shop.db", "--", "sh", "-c", "echo saved > /db/row")
+            let password = try first.file("password", ClusterRestoreTests.password)
+            try await first.sctl("backups", "setup", url, "--password-file", password)
+
+            let killed = try await backUp(from: first, to: url) { first.kill() }
+            try await first.start()
+            #expect(killed.status != 0)
+            try await expectValue(first.sctl("backups", "list")) { $0.contains("No backups yet") }
+            try await first.sctl("backups", "run")
+            try await requireEqual(ChildProcess.check("ls", ["\(url)/locks"]), "")
+
+            second.flags = ["--peer", first.address]
+            try await second.start()
+            for node in [first, second] { _ = try await node.sees([(first, "alive"), (second, "alive")]) }
+            let moved = try await backUp(from: first, to: url) {
+                try await first.sctl("volumes", "move", "shop.data", "--to", second.name)
+                try await first.sctl("exec", "shop.db", "--", "sh", "-c", "echo moved > /db/row")
+            }
+            #expect(moved.status == 0, "\(moved)")
+            try await first.sctl("backups", "restore", "shop", "--yes")
+            try await expectEqual(first.sctl("exec", "shop.db", "--", "sh", "-c", read), "1 moved\n")
+
+            let deployed = try await backUp(from: first, to: url) {
+                try await first.sctl("images", "push", built.layout.directory, "--name", "build/db:1", "--app", "shop")
+                try await deploy(version: 2, of: image, on: first)
+            }
+            #expect(deployed.status == 0, "\(deployed)")
+
+            // The last backup lacks the app, so the app comes from the one before.
+            second.kill()
+            _ = try await first.sees([(first, "alive"), (second, "dead")])
+            try await first.refuses("backups", "run", saying: "is partial")
+            first.kill()
+            try await new.start()
+            try await requireEqual(ClusterRestoreTests().restore(url, on: new), "")
+            try await new.sctl("backups", "restore", "shop", "--as", "copy")
+            for service in ["shop.db", "copy.db"] {
+                try await expectEqual(new.sctl("exec", service, "--", "sh", "-c", read), "2 moved\n")
+            }
+        }
+    }
+}

@@ -1,0 +1,64 @@
+import StellarTestKit
+import Testing
+
+/// Compose files that rely on how Docker treats health checks, exits and profiles.
+@Suite(.tags(.full), .requires(.root, .netns, .containerd, .cni, .registry, .busybox), .timeLimit(.minutes(10)))
+struct ComposeLifeCycleTests {
+    @Test func healthDoesNotCutAServiceOff() async throws {
+        try await StellarCluster.with(1, containerd: .shared) { cluster in
+            let image = try await cluster.push("busybox", .busybox())
+            let node = cluster.nodes[0]
+            try await node.start()
+            let server =
+                "image: \(image), command: sh -c 'echo hi > /tmp/index.html; exec httpd -f -h /tmp', stop_grace_period: 1ms"
+            let peers = """
+                name: peers
+                services:
+                  left: {\(server), healthcheck: {test: echo | nc -w 3 right 80}}
+                  right: {\(server), healthcheck: {test: echo | nc -w 3 left 80}}
+                  site: {\(server), ports: ["8443:443", "8080:80"]}
+                """
+            try await node.sctl("deploy", "-f", node.file("compose.yaml", peers))
+            try await expectEqual(node.request("http://localhost:8080"), "hi")
+
+            let broken = """
+                name: broken
+                services:
+                  site: {\(server), ports: ["8081:80"], healthcheck: {test: curl localhost || exit 1, start_period: 1h}}
+                """
+            let result = try await node.run("deploy", "-f", node.file("compose.yaml", broken))
+            #expect(result.status == 9 && result.errors.contains("lacks a program"), "\(result)")
+            try await eventually("the port answers") {
+                (try? await node.request("http://localhost:8081")) == "hi"
+            }
+        }
+    }
+
+    @Test func aSecondDeployMigratesAgainAndKeepsInactiveServices() async throws {
+        try await StellarCluster.with(1, containerd: .shared) { cluster in
+            let image = try await cluster.push("busybox", .busybox())
+            let node = cluster.nodes[0]
+            try await node.start()
+            func file(_ version: Int) throws -> String {
+                let text = """
+                    name: shop
+                    x-base: &base {image: \(image), init: true, volumes: ["notes:/notes"]}
+                    services:
+                      clock:
+                        <<: *base
+                        command: sh -c 'echo clock \(version) >> /notes/log; exec sleep 9999'
+                        depends_on: {schema: {condition: service_completed_successfully}}
+                      schema: {<<: *base, command: sh -c 'echo schema >> /notes/log'}
+                      fill: {<<: *base, command: sh -c 'echo fill >> /notes/once', profiles: [extra]}
+                      shell: {<<: *base, command: sh -c 'echo shell >> /notes/once; exec sleep 9999', profiles: [extra]}
+                    volumes: {notes: {}}
+                    """
+                return try node.file("compose.yaml", text)
+            }
+            try await node.sctl("deploy", "-f", file(1), "--profile", "extra")
+            try await node.sctl("deploy", "-f", file(2))
+            let notes = try await node.exec("shop.shell.0", "sh", "-c", "cat /notes/log; sort /notes/once").output
+            #expect(notes.split(separator: "\n") == ["schema", "clock 1", "schema", "clock 2", "fill", "shell"])
+        }
+    }
+}

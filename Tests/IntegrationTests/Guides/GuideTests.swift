@@ -1,0 +1,40 @@
+import FoundationEssentials
+import StellarTestKit
+import Testing
+
+/// Runs the README and the guides, one after the other on one cluster. `TutorialTests` runs the database guide.
+@Suite(
+    .tags(.full),
+    .requires(
+        .root,
+        .netns,
+        .containerd,
+        .cni,
+        .registry,
+        .busybox,
+        .caddy,
+        .pebble,
+        .postgres,
+        .redis,
+        .shop,
+        .buildah
+    ),
+    .timeLimit(.minutes(30))
+)
+struct GuideTests {
+    /// Set `GUIDE=Secrets` to run only the pages whose path contains that word.
+    @Test func commandsWork() async throws {
+        let directory = Checkout.path("Docs/Guides")
+        let names = try FileManager.default.contentsOfDirectory(atPath: directory).filter { $0 != "Databases.md" }
+        let filter = ProcessInfo.processInfo.environment["GUIDE"] ?? ".md"
+        let guides = try (["README.md"] + names.sorted().map { "Docs/Guides/\($0)" })
+            .filter { $0.contains(filter) }.map(Guide.init).filter { !$0.steps.isEmpty }
+        try #require(!guides.isEmpty)
+        try await GuideLab.with(guides) { lab in
+            for guide in guides {
+                // A failed step has recorded its issue. The other pages do not depend on this one.
+                do { try await lab.run(guide.steps, of: guide) } catch is ExpectationFailedError {}
+            }
+        }
+    }
+}

@@ -1,0 +1,138 @@
+import FoundationEssentials
+import StellarTestKit
+import Testing
+
+/// Behaviour that popular images rely on: databases, web servers that drop root, and entrypoints that edit files.
+@Suite(.tags(.full), .requires(.root, .netns, .containerd, .cni, .registry, .busybox), .timeLimit(.minutes(10)))
+struct ImageExpectationTests {
+    /// Runs a script as a service, and returns what it printed before `end`.
+    private func output(
+        _ host: StellarHost,
+        _ image: String,
+        _ script: String,
+        _ process: String = ""
+    ) async throws
+        -> [String]
+    {
+        let text = """
+            {"name": "probe", "services": [{"name": "main", "image": "\(image)", "stop_grace_period": "100ms", "network": true,
+                "process": {"args": ["sh", "-c", "\(script); echo end; exec sleep 1000"]\(process)}}]}
+            """
+        // The new container continues the log of an earlier probe.
+        let earlier = try await host.run("logs", "probe.main.0").output
+        try await host.sctl("apps", "create", "-f", host.file("probe.json", text))
+        let lines = try await eventually("the script is done") { () -> [String]? in
+            let text = try await host.sctl("logs", "probe.main.0").dropFirst(earlier.count)
+            return text.contains("end\n") ? text.split(separator: "\n").dropLast().map(String.init) : nil
+        }
+        try await host.sctl("apps", "delete", "probe")
+        return lines
+    }
+
+    @Test func nonRootServerBindsPort80AndResolvesOwnName() async throws {
+        try await StellarHost.with { host in
+            var builder = try await ImageBuilder.busybox(
+                further: [
+                    [
+                        .init("run/mysqld/socket-goes-here", .text("")),
+                        .init("srv/index.html", .text("page"), mode: 0o644),
+                    ]
+                ]
+            )
+            // A UID without a user name, as in the unprivileged nginx image.
+            builder.user = "101"
+            let image = try await host.push("web", builder)
+            let script =
+                "id -u; ls /run/mysqld; ulimit -Sn; ulimit -Hn; cat /etc/hostname; httpd -p 80 -h /srv; "
+                + "wget -q -O - http://$HOSTNAME/index.html; echo; cat /proc/self/oom_score_adj"
+            let lines = try await output(host, image, script)
+            let own = try String(contentsOf: URL(filePath: "/proc/self/oom_score_adj"), encoding: .utf8)
+            let score = max(Int(own.filter { $0.isNumber || $0 == "-" }) ?? 0, 0)
+            // Without CAP_SYS_RESOURCE, the open file limit cannot exceed the daemon's.
+            #expect(lines.count == 7 && Int(lines[3]) ?? 0 > 4096)
+            let others = lines.enumerated().filter { $0.offset != 3 }.map(\.element)
+            #expect(others == ["101", "socket-goes-here", "1024", "probe.main.0", "page", "\(score)"])
+            // The app file overrides the image.
+            try await expectEqual(output(host, image, "id -u", #", "uid": 0"#), ["0"])
+        }
+    }
+
+    @Test func containerHasItsOwnHostsFile() async throws {
+        try await StellarHost.with { host in
+            let image = try await host.push("busybox", .busybox())
+            let script = "echo 10.1.2.3 legacy >> /etc/hosts; grep -c legacy /etc/hosts; grep search /etc/resolv.conf"
+            try await expectEqual(output(host, image, script), ["1", "search ."])
+            try await expectEqual(output(host, image, "grep -c legacy /etc/hosts"), ["0"])
+        }
+    }
+
+    @Test func serviceOptionsApplyToContainer() async throws {
+        try await StellarHost.with { host in
+            let image = try await host.push("busybox", .busybox())
+            let output = "\(host.directory)/output"
+            let script = """
+                trap 'echo USR1 >> /out/signals; exit' USR1
+                { cat /proc/1/comm; hostname; cat /etc/hostname; grep -cE '10.0.0.5 ldap| db ' /etc/hosts; ulimit -Sn; ulimit -Hn; cat /proc/sys/net/core/somaxconn
+                df -k /dev/shm | awk 'END { print $2 }'; echo lost > /dev/hole && stat -c %F /dev/hole; echo end; } > /out/seen 2>&1
+                while :; do sleep 0.1; done
+                """
+            let text = """
+                {"name": "probe", "services": [{
+                    "name": "main", "image": "\(image)", "network": true, "init": true, "hostname": "db",
+                    "extra_hosts": ["ldap=10.0.0.5"], "ulimits": {"nofile": {"soft": 300, "hard": 400}}, "shm_size": "8MiB",
+                    "sysctls": {"net.core.somaxconn": "1234"}, "devices": ["/dev/null:/dev/hole:rw"], "stop_signal": "SIGUSR1",
+                    "process": {"entrypoint": ["sh", "-c"], "command": [\(JSONValue.string(script).text)]},
+                    "mounts": [{"source": "\(output)", "destination": "/out", "create": true}]
+                }]}
+                """
+            try await host.sctl("apps", "create", "-f", host.file("probe.json", text))
+            let seen = try await eventually("the script is done") { () -> [String]? in
+                let text = (try? String(contentsOf: URL(filePath: "\(output)/seen"), encoding: .utf8)) ?? ""
+                return text.hasSuffix("end\n") ? text.split(separator: "\n").dropLast().map(String.init) : nil
+            }
+            #expect(seen == ["docker-init", "db", "db", "2", "300", "400", "1234", "8192", "character special file"])
+            try await host.sctl("apps", "delete", "probe")
+            try expectEqual(String(contentsOf: URL(filePath: "\(output)/signals"), encoding: .utf8), "USR1\n")
+        }
+    }
+
+    /// All replicas run the image that the tag named at the last create.
+    @Test func repushedTagIsDeployedOnNextCreate() async throws {
+        try await StellarHost.with { host in
+            let image = try await host.push("page", .busybox(further: [[.init("version", .text("one"))]]))
+            let text =
+                #"{"name": "probe", "services": [{"name": "main", "image": "\#(image)", "replicas": 2, "stop_grace_period":"#
+                + #" "100ms", "update": {"min_healthy_time": "0s"}, "#
+                + #""process": {"args": ["sh", "-c", "cat /version; echo; exec sleep 1000"]}}]}"#
+            let file = try host.file("probe.json", text)
+            func versions() async throws -> [String] {
+                let lines = try await host.sctl("logs", "-n", "1", "probe").split(separator: "\n")
+                return lines.map { String($0.split(separator: " ").last ?? "") }
+            }
+            try await host.sctl("apps", "create", "-f", file)
+            try await eventually("both print their version") { try await versions() == ["one", "one"] }
+            _ = try await host.push("page", .busybox(further: [[.init("version", .text("two"))]]))
+            try await host.sctl("apps", "scale", "probe.main", "1")
+            try await host.sctl("apps", "scale", "probe.main", "2")
+            try await eventually("a scale does not change the image") {
+                try await versions() == ["one", "one"]
+            }
+            try await host.sctl("apps", "create", "-f", file)
+            try await eventually("both have the new image") { try await versions() == ["two", "two"] }
+        }
+    }
+
+    @Test func missingMountFileIsNotCreatedAsDirectory() async throws {
+        try await StellarHost.with { host in
+            let image = try await host.push("busybox", .busybox())
+            let source = "\(host.directory)/passwd"
+            let text = """
+                {"name": "probe", "services": [{"name": "main", "image": "\(image)", "process": {"args": ["sleep", "9"]},
+                    "mounts": [{"source": "\(source)", "destination": "/etc/passwd"}]}]}
+                """
+            let result = try await host.run("apps", "create", "-f", host.file("probe.json", text))
+            #expect(result.status != 0 && result.errors.contains("this node has no \(source)"), "\(result.errors)")
+            #expect(!FileManager.default.fileExists(atPath: source))
+        }
+    }
+}

@@ -1,0 +1,168 @@
+import StellarCore
+import StellarState
+import StellarTestKit
+import Testing
+
+@testable import StellarBackup
+
+@Suite struct RestorePlanTests {
+    private static let dump = #""backup": {"dump": "save", "restore": ["load"]}"#
+
+    /// The app `shop` on the nodes a and b, with data in all volumes. Its services are named s0, s1 and so on.
+    private func shop(_ services: String...) throws -> DesiredApp {
+        let list = services.enumerated().map { #"{"name": "s\#($0)", "image": "i\#($0)", \#($1)}"# }.joined(
+            separator: ","
+        )
+        let app = try AppFile.parse(#"{"name": "shop", "services": [\#(list)]}"#)
+        var desired = DesiredApp(
+            app: app,
+            assignment: try Placement.assign(app, to: [Node(id: "a"), Node(id: "b")]),
+            createdAt: 1
+        )
+        let claims = desired.claimNewVolumes(includingDeleted: true) { _ in nil }
+        desired.volumes.add(claims.map { $0.next(on: $0.node ?? "") })
+        return desired
+    }
+
+    private func backup(_ desired: DesiredApp) -> [String] {
+        let plan = BackupPlan(of: desired, volumes: desired.volumes)
+        return plan.volumeGroups.map { $0.map(\.description).joined(separator: "+") }
+            + plan.dumps.map { "dump \($0.replica)" }
+    }
+
+    private func restore(
+        _ desired: DesiredApp,
+        as name: String = "shop",
+        finished: Set<String> = [],
+        isRehearsal: Bool = false,
+        on nodes: [Node] = [Node(id: "new")]
+    ) throws -> RestorePlan {
+        let backup = BackupPlan(of: desired, volumes: desired.volumes)
+        var saved = SavedApp(desired: desired, finished: finished)
+        saved.volumes = backup.volumeGroups.joined().compactMap(desired.volumes.primary).map {
+            SavedVolume(status: VolumeStatus(claim: $0, role: .primary, createdAt: 0), snapshot: "", size: 0)
+        }
+        saved.dumps = backup.dumps.map {
+            SavedDump(replica: $0.replica, snapshot: "", size: 0, commands: .init(dump: [], restore: []), ports: [])
+        }
+        var input = PlacementInput(nodes: nodes)
+        input.hostPaths.contents = ["new": [:]]
+        var plan = RestorePlan(for: name, attempt: 1, input: input)
+        try plan.add(saved, replacing: nil, intact: [], isRehearsal: isRehearsal)
+        return plan
+    }
+
+    @Test func restoresOnANodeThatCanRunTheImage() throws {
+        var desired = try shop(#""volumes": ["data:/data"]"#)
+        let nodes = [("a", "linux/arm64"), ("b", "linux/amd64")].map {
+            Node(id: $0, capacity: NodeCapacity(platform: $1, cpuMillis: 1000, memory: 1 << 30))
+        }
+        for (node, platform) in [("a", "linux/arm64"), ("b", "linux/amd64")] {
+            desired.imagePlatforms = [desired.app.services[0].image: [platform]]
+            try expectEqual(Array(restore(desired, on: nodes).parts.keys), [node])
+        }
+        let mismatch = try restore(desired, on: [nodes[0]])
+        #expect(mismatch.volumes.count == 1 && mismatch.warnings.contains { $0.contains("CPU") })
+
+        desired.app.services.append(Service(name: "worker", image: desired.app.services[0].image))
+        try expectEqual(restore(desired, on: [nodes[0]]).warnings.count { $0.contains("CPU") }, 2)
+
+        desired.app.services[0].replicas = 0
+        desired.assignment = Assignment()
+        try expectEqual(restore(desired, on: nodes).parts["b"]?.volumes.count, 1)
+    }
+
+    @Test func theSettingIsStoredAndRestartsNothing() throws {
+        let apps = try [Self.dump, #""backup": false"#, #""backup": true"#].map { try shop($0).app }
+        #expect(
+            apps.map(\.services[0].backup) == [
+                .dump(.init(dump: ["/bin/sh", "-c", "save"], restore: ["load"])), .disabled, .files,
+            ]
+        )
+        try expectEqual(apps.map { try $0.validated() }, apps)
+        #expect(Set(apps.map { SpecificationHash(of: $0.services[0]) }).count == 1)
+        for invalid in [
+            #""backup": {"dump": "x"}"#, #""backup": {"dump": " ", "restore": "x"}"#, #""backup": 1"#,
+            Self.dump + #", "job": {}"#,
+        ] {
+            #expect(throws: AppFileErrors.self) { try shop(invalid) }
+        }
+    }
+
+    @Test(arguments: ["/bin/sh", "/bin/bash"], ["PATH=/bin", "PATH=/nonexistent"])
+    func aPipeCannotHideAFailedDump(shell: String, path: String) async throws {
+        for (script, succeeds) in [("false | echo data", false), ("false || echo 'a|b'", true)] {
+            let command = DumpContainer.strict([shell, "-c", script], refusesUncheckedPipes: true)
+            let result = try await ChildProcess.run("env", [path] + command)
+            #expect((result.status == 0) == succeeds, "\(script): \(result)")
+        }
+    }
+
+    @Test func aVolumeIsLeftOutOnlyIfNoServiceNeedsItsFiles() throws {
+        let (one, two) = (#""volumes": ["x:/x"]"#, #""volumes": ["x:/x", "y:/y"]"#)
+        try expectEqual(backup(shop(two, #""volumes": ["y:/y", "z:/z"]"#)), ["shop.x+shop.y+shop.z"])
+        try expectEqual(backup(shop(two + #", "backup": false"#, one)), ["shop.x"])
+        try expectEqual(backup(shop("\(two), \(Self.dump)", one)), ["shop.x", "dump shop.s0.0"])
+        try expectEqual(backup(shop("\(one), \(Self.dump)", one)), ["shop.x"])
+        var stopped = try shop("\(one), \(Self.dump)")
+        #expect(backup(stopped) == ["dump shop.s0.0"])
+        stopped.setReplicas(of: "s0", to: 0)
+        stopped.assignment = Assignment()
+        #expect(backup(stopped) == ["shop.x"])
+        try expectEqual(restore(stopped).parts["new"]?.volumes.count, 1)
+    }
+
+    @Test func anAppOfTwoNodesFitsOnANewOne() throws {
+        let desired = try shop(
+            #""node": "b", "volumes": ["x:/x"], \#(Self.dump)"#,
+            #""replicas": 2, "placement_preference": {"max_replicas_per_node": 1}, "volumes": [{"name": "y", "destination": "/y", "scope": "replica"}]"#,
+            #""mounts": [{"type": "bind", "source": "/srv/x", "destination": "/x"}]"#,
+            #""restart": false"#,
+            #""job": {}, "volumes": ["assets:/a"], "backup": false"#
+        )
+        let plan = try restore(desired, finished: ["s3"])
+        #expect(plan.definition?.app.services.map(\.replicas) == [1, 2, 1, 0, 1])
+        #expect(plan.definition?.app.services[2].mounts.map(\.createsSource) == [true])
+        #expect(
+            plan.parts["new"]?.volumes.map { "\($0.id) \($0.saved != nil)" } == [
+                "shop.s1.0.y true", "shop.s1.1.y true", "shop.x false", "shop.assets false",
+            ]
+        )
+        #expect(plan.dumpedServices == ["s0"] && plan.reruns == ["s4"])
+        #expect(plan.warnings.count == 5, "\(plan.warnings)")
+    }
+
+    @Test(arguments: [false, true], [false, true])
+    func onlyAdminsCorrectTheRestoreCommandOfAPrivilegedApp(wasPrivileged: Bool, isPrivileged: Bool) throws {
+        let old = try shop(#""privileged": \#(wasPrivileged), \#(Self.dump)"#)
+        let current = try shop(#""privileged": \#(isPrivileged), "backup": {"dump": "save", "restore": ["new"]}"#)
+        var plan = RestorePlan(for: "shop", attempt: 1, input: PlacementInput(nodes: [Node(id: "new")]))
+        try plan.add(SavedApp(desired: old), replacing: current, intact: [], isRehearsal: false)
+        let expected = wasPrivileged && !isPrivileged ? "load" : "new"
+        #expect(plan.definition?.app.services[0].backup.commands?.restore == [expected])
+    }
+
+    @Test func aCopyThatLosesItsPrivilegesGetsAWarning() throws {
+        let desired = try shop(#""mounts": [{"type": "bind", "source": "/etc/x", "destination": "/x"}]"#)
+        let warnings = try restore(desired, as: "copy").warnings.joined()
+        #expect(warnings.contains("the deploy role can read"))
+    }
+
+    @Test func aCopyCannotTouchTheOriginal() throws {
+        let desired = try shop(
+            """
+            "ports": ["8080:80"], "endpoints": [{"service": "web", "protocol": "http", "host": "shop.test", "port": 80}],
+            "mounts": [{"type": "bind", "source": "/srv/x", "destination": "/x"}],
+            "process": {"env": ["A=u@shop.s1.stellar:1/shop", "B=myshop.s1.stellar"]}
+            """,
+            #""job": {"schedule": "0 3 * * *"}"#
+        )
+        let services = try #require(try restore(desired, as: "copy").definition).app.services
+        #expect(services[0].ports.isEmpty && services[0].endpoints.isEmpty && services[0].mounts.isEmpty)
+        #expect(services[0].networks == [ServiceNetwork(name: "default")])
+        #expect(services[0].process.env == ["A=u@copy.s1.stellar:1/shop", "B=myshop.s1.stellar"])
+        #expect(services[1].job?.isManual == true)
+        try expectEqual(restore(desired, isRehearsal: true).definition?.app.services[1].job?.isManual, true)
+        try expectNotNil(restore(desired).definition?.app.services[1].job?.schedule)
+    }
+}

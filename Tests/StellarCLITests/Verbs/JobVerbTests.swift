@@ -1,0 +1,89 @@
+import FoundationEssentials
+import StellarAPI
+import StellarRPC
+import StellarRPCProtobuf
+import StellarTestKit
+import SwiftProtobuf
+import Testing
+
+@testable import StellarCLI
+
+@Suite struct JobVerbTests {
+    private static func run(_ state: String) -> JobsRun {
+        .with { run in
+            run.job = "shop.backup"
+            run.number = 7
+            run.node = "n2"
+            run.trigger = "manual"
+            run.state = state
+            run.attempts = 2
+            run.startedAt.seconds = 1000
+            run.finishedAt.seconds = 1090
+            run.reason = state == "failed" ? "exited with status 3" : ""
+        }
+    }
+
+    @Test(arguments: [("succeeded", SctlExit.ok), ("failed", .notRunning)])
+    func runShowsTheOutputAndReportsTheResult(state: String, status: SctlExit) async throws {
+        try await ScriptedDaemon.with { daemon in
+            [
+                daemon.unary(StellarMethods.Jobs.start) { (_: JobsStartRequest) in Self.run("running") },
+                daemon.streaming(StellarMethods.Jobs.logs, JobsLogsRequest.self) {
+                    (writer: RPCResponseWriter<JobsLogsResponse>) in
+                    try await writer.send(.with { $0.records = [.with { $0.text = .init("dumping".utf8) }] })
+                    try await writer.send(.with { $0.run = Self.run(state) })
+                },
+            ]
+        } _: { address, daemon in
+            let transcript = Transcript()
+            await expectEqual(transcript.sctl("-a", address, "jobs", "run", "shop"), status)
+            #expect(transcript.out == "dumping\n")
+            let failure = "run 7 of shop.backup failed after 2 attempts: it exited with status 3"
+            #expect(transcript.error.contains(failure) == (status != .ok), "\(transcript.error)")
+            #expect(daemon.requests.contains { $0.contains("run: 7") && $0.contains("n2") && $0.contains("follow") })
+
+            let json = Transcript()
+            await expectEqual(json.sctl("-a", address, "-o", "json", "jobs", "run", "shop"), status)
+            #expect(json.out.hasPrefix("{") && json.out.contains(state) && json.error.contains("dumping"))
+        }
+    }
+
+    @Test func tablesShowSchedulesAndRuns() {
+        var job = JobsJob()
+        job.name = "shop.backup"
+        job.schedule = "0 3 * * *"
+        job.node = "n2"
+        job.nextRun.seconds = 8400
+        job.runs = [Self.run("failed")]
+        #expect(
+            JobList.table(of: [job], now: 1200) == """
+                JOB           SCHEDULE          NODE   NEXT RUN     LAST RUN        RESULT
+                shop.backup   0 3 * * * (UTC)   n2     in 2 hours   3 minutes ago   failed: exited with status 3
+
+                """
+        )
+        #expect(JobList.table(of: [job], now: 9000).contains("10 minutes late"))
+        #expect(
+            JobList.table(of: job.runs, now: 1200) == """
+                RUN   TRIGGER   NODE   STARTED                DURATION   ATTEMPTS   RESULT
+                7     manual    n2     1970-01-01T00:16:40Z   1m30s      2          failed: exited with status 3
+
+                """
+        )
+    }
+
+    @Test func aDryRunShowsChangesAndDowntime() {
+        var plan = ApplicationPlanResponse()
+        plan.changes = [
+            .with { change in
+                change.name = "shop.db"
+                change.field = "process.env.PASSWORD"
+                change.newValue = "(secret)"
+            }
+        ]
+        #expect(PlanTable.text(plan).hasPrefix("shop.db:\n  process.env.PASSWORD: (not set) → (secret)\n\nREPLICA"))
+        #expect(PlanTable.text(plan).contains("No downtime"))
+        plan.downtime = [.with { $0.name = "shop.db" }]
+        #expect(PlanTable.text(plan).contains("Downtime for shop.db") && !PlanTable.text(plan).contains("No downtime"))
+    }
+}

@@ -1,0 +1,96 @@
+import StellarAPI
+import StellarCore
+import StellarTestKit
+import Synchronization
+import Testing
+
+@testable import DaemonFakes
+@testable import StellarAgent
+@testable import StellarDaemon
+@testable import StellarOrchestrator
+@testable import StellarSimulator
+@testable import StellarState
+
+@Suite(.timeLimit(.minutes(10)))
+struct HistoryTests {
+    private func app(_ version: Int) -> App {
+        var service = Service.sample("web")
+        service.node = "n1"
+        service.process.env = ["VERSION=\(version)"]
+        return App(name: "demo", services: [service])
+    }
+
+    private func environment(_ nodes: FakeNodes) throws -> [String] {
+        try nodes["n1"].reconciler.cache.current.desired("demo").app.services[0].process.env
+    }
+
+    @Test func aRollbackIsANewEntry() async throws {
+        try await FakeNodes.with { nodes in
+            let node = try nodes["n1"]
+            for version in 1...2 { try await node.apps.create(app(version)) { _ in } }
+            let before = try node.view.history(of: "demo")
+            try await node.apps.rollback("demo", to: "1") { _ in }
+            try await node.apps.scale("demo", to: 2) { _ in }
+            let history = try node.view.history(of: "demo")
+            #expect(history.map(\.number) == [3, 2, 1])
+            #expect(history.map(\.current) == [true, false, false])
+            #expect(history.map(\.id) == [before[1].id, before[0].id, before[1].id])
+            #expect(history[0].command == "rollback to 1" && history[0].changes == ["web: process"])
+            #expect(history[2] == before[1])
+            try await node.apps.rollback("demo", to: "") { _ in }
+            try expectEqual(environment(nodes), ["VERSION=2"])
+        }
+    }
+
+    @Test func aFailureMarkKeepsTheNodeAndTimeOfAnEntry() async throws {
+        try await FakeNodes.with { nodes in
+            try await nodes["n1"].apps.create(app(1)) { _ in }
+            try await nodes.exchangeAll()
+            let other = try nodes["n2"]
+            var expected = try other.view.history(of: "demo")
+            let desired = try other.reconciler.cache.current.desired("demo")
+            try await other.store.write(AppHistory(of: "demo", in: other.store).mark(desired, failure: "it failed"))
+            expected[0].failure = "it failed"
+            try expectEqual(other.view.history(of: "demo"), expected)
+            #expect(expected[0].node == "n1")
+        }
+    }
+
+    @Test func aRollbackSkipsARevisionThatAConcurrentDeploySuperseded() async throws {
+        try await FakeNodes.with { nodes in
+            try await nodes["n1"].apps.create(app(1)) { _ in }
+            try await nodes.exchangeAll()
+            // n2 writes version 2, but n1 deploys version 3 before it hears of that.
+            let other = try nodes["n2"]
+            let first = try other.reconciler.cache.current.desired("demo")
+            var superseded = first
+            superseded.app = app(2)
+            let history = AppHistory(of: "demo", in: other.store)
+            try await other.store.write(history.record(&superseded, replacing: first, node: "n2", time: 0))
+            try await nodes["n1"].apps.create(app(3)) { _ in }
+            try await nodes.exchangeAll()
+            try expectEqual(nodes["n1"].view.history(of: "demo").map(\.number), [2, 2, 1])
+            let error = await #expect(throws: AppError.self) {
+                try await nodes["n1"].apps.rollback("demo", to: "2") { _ in }
+            }
+            #expect(error?.code == .invalidArgument)
+            try await nodes["n1"].apps.rollback("demo", to: "") { _ in }
+            try expectEqual(environment(nodes), ["VERSION=1"])
+        }
+    }
+
+    @Test func failedDeploysDoNotPushOutTheRollbackTarget() async throws {
+        try await FakeNodes.with { nodes in
+            let node = try nodes["n1"]
+            try await node.apps.create(app(1)) { _ in }
+            let working = try node.reconciler.cache.current.desired("demo")
+            for version in 2...15 {
+                var next = working
+                next.app = app(version)
+                let history = AppHistory(of: "demo", in: node.store)
+                try await node.store.write(history.record(&next, replacing: working, node: "n1", time: 0))
+            }
+            try expectEqual(node.view.history(of: "demo").map(\.number), [15, 14, 13, 12, 11, 10, 9, 8, 7, 1])
+        }
+    }
+}

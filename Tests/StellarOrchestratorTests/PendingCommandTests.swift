@@ -1,0 +1,201 @@
+import StellarAPI
+import StellarCore
+import StellarStore
+import StellarTestKit
+import Synchronization
+import Testing
+
+@testable import DaemonFakes
+@testable import StellarAgent
+@testable import StellarDaemon
+@testable import StellarOrchestrator
+@testable import StellarSimulator
+@testable import StellarState
+
+/// Tests commands that are still pulling images and have no record yet. Every node can see and cancel them.
+@Suite struct PendingCommandTests {
+    private let app = App.sample("demo", [.sample("web", replicas: 3)])
+
+    /// Runs `body` while the first pull on another node waits.
+    private func whilePulling(
+        _ nodes: FakeNodes,
+        _ command: @escaping @Sendable () async throws -> Void,
+        _ body: () async throws -> Void
+    ) async throws -> (any Error)? {
+        nodes.state.withLock {
+            $0.tamper = { call, _ in if call == "prepare" { try await Task.sleep(for: .seconds(3600)) } }
+        }
+        async let outcome = failure(command)
+        try await eventually("the others know of it") {
+            try await nodes.exchangeAll()
+            return try nodes["n3"].store.pendingCommands(on: ["n1"], AppCache()).isEmpty ? nil : true
+        }
+        try await body()
+        return await outcome
+    }
+
+    private func failure(_ body: () async throws -> Void) async -> (any Error)? {
+        do {
+            try await body()
+            return nil
+        } catch {
+            return error
+        }
+    }
+
+    @Test func pendingFirstDeployCanBeSeenAndCancelledFromAnotherNode() async throws {
+        try await FakeNodes.with { nodes in
+            let (one, other) = (try nodes["n1"], try nodes["n3"])
+            let error = try await whilePulling(nodes, { try await one.apps.create(app) { _ in } }) {
+                let shown = try await other.view.application("demo")
+                #expect(shown.services.map(\.status.state) == ["pulling", "pulling", "pulling"])
+                try expectEqual(App(request: shown.definition), app)
+                await expectEqual(other.view.applications().map(\.name), ["demo"])
+                try await expectValue(other.view.why("demo").joined()) { $0.contains("sctl rm demo") }
+                try await other.apps.delete("demo") { _ in }
+                try await nodes.exchangeAll()
+            }
+            #expect((error as? AppError)?.code == .aborted)
+            try await nodes.exchangeAll()
+            await expectEmpty(other.view.applications())
+            for name in ["n1", "n2", "n3"] { try expectEmpty(nodes[name].host.things) }
+            await #expect(throws: AppError.self) { try await other.apps.delete("demo") { _ in } }
+        }
+    }
+
+    @Test func aChangeIsExplainedWhileItsImagesArePulled() async throws {
+        try await FakeNodes.with { nodes in
+            let one = try nodes["n1"]
+            try await one.apps.create(app) { _ in }
+            var changed = app
+            changed.services[0].process.env = ["A=1"]
+            let new = changed
+            _ = try await whilePulling(nodes, { try await one.apps.create(new) { _ in } }) {
+                let lines = try await nodes["n3"].view.why("demo")
+                #expect(lines.contains { $0.contains("is pulling the images") && $0.contains("n1") }, "\(lines)")
+                #expect(nodes.running.values.joined().count == 3)
+                try await one.apps.delete("demo") { _ in }
+            }
+        }
+    }
+
+    /// A command that was acknowledged while an earlier one was pulling images must not be undone.
+    @Test(arguments: ["n1", "n3"]) func aLaterCommandIsNotUndone(_ name: String) async throws {
+        try await FakeNodes.with { nodes in
+            let (one, other) = (try nodes["n1"], try nodes[name])
+            try await one.apps.create(app) { _ in }
+            try await nodes.exchangeAll()
+            var changed = app
+            changed.services[0].process.env = ["A=1"]
+            let new = changed
+            let error = try await whilePulling(nodes, { try await one.apps.create(new) { _ in } }) {
+                if name == "n3" { try await other.apps.scale("demo", to: 2) { _ in } }
+                try await other.apps.create(app) { _ in }
+                try await nodes.exchangeAll()
+            }
+            #expect((error as? AppError)?.code == .aborted, "\(String(describing: error))")
+            try await nodes.exchangeAll()
+            #expect(one.reconciler.cache.current.apps["demo"]?.app == app)
+        }
+    }
+
+    /// Two creates pull images at the same time, and the earlier one is done first.
+    @Test func laterOfTwoDeploysWins() async throws {
+        try await FakeNodes.with { nodes in
+            let (one, other) = (try nodes["n1"], try nodes["n3"])
+            let hasImages = Mutex(false)
+            nodes.state.withLock {
+                $0.tamper = { call, _ in
+                    while call == "prepare", !hasImages.withLock({ $0 }) {
+                        try await Task.sleep(for: .milliseconds(10))
+                    }
+                }
+            }
+            async let outcome = failure { try await one.apps.create(app) { _ in } }
+            try await eventually("the others know of the earlier one") {
+                try await nodes.exchangeAll()
+                return other.store.pendingCommands(on: ["n1"], AppCache()).isEmpty ? nil : true
+            }
+            let later = PendingCommand.Record(command: .deploy(app))
+            try await other.store.write([
+                StoreChange(PendingCommand.table.storeKey(NestedKey("n3", "demo")), later.encoded)
+            ])
+            try await nodes.exchangeAll()
+            hasImages.withLock { $0 = true }
+            let error = await outcome as? AppError
+            // n3 resumes any pending command that it finds, which may already be complete.
+            #expect(
+                error?.message.contains("superseded by a newer command (deploy) for demo from n3") == true,
+                "\(String(describing: error))"
+            )
+        }
+    }
+
+    @Test func daemonResumesCommandAfterRestart() async throws {
+        try await FakeNodes.with { nodes in
+            let one = try nodes["n1"]
+            _ = try await whilePulling(nodes, { try await one.apps.create(app) { _ in } }) {
+                try await nodes.restart("n1") { nodes.state.withLock { $0.tamper = nil } }
+            }
+            try await eventually("it runs") { nodes.running.values.joined().count == 3 }
+            try await eventually("nothing is under way") {
+                try nodes["n1"].store.pendingCommands(on: ["n1"], AppCache()).isEmpty
+            }
+        }
+    }
+
+    /// A restarted daemon accepts commands at once, but resumes interrupted ones only after it has synced with a peer.
+    @Test func deleteCancelsInterruptedDeployBeforeItResumes() async throws {
+        try await FakeNodes.with { nodes in
+            let one = try nodes["n1"]
+            _ = try await whilePulling(nodes, { try await one.apps.create(app) { _ in } }) {
+                try await nodes.restart("n1")
+            }
+            let restarted = try nodes["n1"]
+            try await restarted.apps.delete("demo") { _ in }
+            await expectEmpty(restarted.view.applications())
+            #expect(restarted.apps.commands.pending.interrupted().isEmpty)
+            // The record of the cancelled deploy must not cancel the next one.
+            nodes.state.withLock { $0.tamper = nil }
+            try await restarted.apps.create(app) { _ in }
+        }
+    }
+
+    @Test(arguments: [false, true])
+    func aDaemonThatLostItsDiskLearnsOfItsCommandsFromOthers(isOver: Bool) async throws {
+        try await FakeNodes.with { nodes in
+            if isOver {
+                try await nodes["n1"].apps.create(app) { _ in }
+                try await nodes["n1"].apps.delete("demo") { _ in }
+            }
+            let pending = PendingCommand.Record(command: .deploy(app))
+            let stamp = StoreStamp(rawValue: 1 << 40)
+            let key = PendingCommand.table.storeKey(NestedKey("n1", "demo"))
+            try await nodes["n1"].store.take([StoreEntry(key, pending.encoded, stamp: stamp, origin: "n1")])
+            // The daemon resumes a command that has not been superseded.
+            try await eventually("the command has its outcome") {
+                let isKnown = try nodes["n1"].store.value(key.bucket, key.key) != nil
+                return !isKnown && nodes.running.values.joined().count == (isOver ? 0 : 3)
+            }
+        }
+    }
+
+    @Test(arguments: ["start", "scale"]) func anInterruptedCommandDoesNotBecomeADeploy(verb: String) async throws {
+        try await FakeNodes.with { nodes in
+            let one = try nodes["n1"]
+            try await one.apps.create(app) { _ in }
+            let images = try one.apps.context.cache.current.desired("demo").images
+            try await one.apps.commands.run(.stop("demo")) { _ in }
+            one.host.state.withLock { $0.pushes[app.services[0].image] = 1 }
+            let command: @Sendable () async throws -> Void = {
+                try await one.apps.commands.run(verb == "start" ? .start("demo") : .scale("demo", replicas: 3)) { _ in }
+            }
+            _ = try await whilePulling(nodes, command) {
+                try await nodes.restart("n1") { nodes.state.withLock { $0.tamper = nil } }
+            }
+            try await eventually("it runs") { nodes.running.values.joined().count == 3 }
+            let after = try nodes["n1"].apps.context.cache.current.desired("demo")
+            #expect(after.images == images && after.stopped.isEmpty && after.scaled.isEmpty == (verb == "start"))
+        }
+    }
+}

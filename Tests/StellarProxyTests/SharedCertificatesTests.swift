@@ -1,0 +1,215 @@
+import Logging
+import StellarGossip
+import StellarStore
+import StellarSystem
+import StellarTestKit
+import StoreFakes
+import Synchronization
+import Testing
+
+@testable import StellarProxy
+@testable import StellarState
+
+/// Tests sharing Caddy's storage between nodes.
+@Suite struct SharedCertificatesTests {
+    private static let root = place("pki/authorities/local")
+    private static let host = place("certificates/ca/shop.org")
+    private static let challenge = place("acme/ca/challenge_tokens/shop.org.json")
+    private static let day: Int64 = 86400 * 1_000_000_000
+    private static let now = 1000 * day
+
+    private static func place(_ path: String) -> SharedStoragePath {
+        guard let place = SharedStoragePath(path) else { preconditionFailure(path) }
+        return place
+    }
+
+    @Test(arguments: [
+        ("pki/authorities/local", SharedStoragePath.Kind.authority), ("acme/ca/users/default", .account),
+        ("acme/ca/challenge_tokens/a.org.json", .challenge), ("certificates/ca/a.org", .certificate),
+        // These are signed locally by each node, or are not Caddy's directories.
+        ("certificates/local/a.test", nil), ("pki/authorities/other", nil), ("locks/a.lock", nil), ("", nil),
+        ("certificates/ca", nil), ("certificates/ca/a.org/b", nil), ("certificates/../../etc", nil),
+        ("certificates/ca/.new", nil), ("certificates//a.org", nil), ("/certificates/ca/a.org", nil),
+    ])
+    func onlyKnownStoragePathsAreShared(path: String, kind: SharedStoragePath.Kind?) {
+        #expect(SharedStoragePath(path)?.kind == kind)
+    }
+
+    /// Days before now.
+    @Test(
+        arguments: [
+            (Self.host, 1, nil, [SharingStep.share(Self.host)]), (Self.host, nil, 1, [.take(Self.host)]),
+            (Self.host, 1, 1, []), (Self.host, 1, 2, [.share(Self.host)]), (Self.host, 2, 1, [.take(Self.host)]),
+            // The older CA wins, because users already trust it.
+            (Self.root, 2, 1, [.share(Self.root)]), (Self.root, 1, 2, [.take(Self.root)]),
+            (Self.root, 900, nil, [.share(Self.root)]),
+            // Written while a clock was a year ahead.
+            (Self.host, 1, -365, [.share(Self.host)]), (Self.host, -365, 1, [.take(Self.host)]),
+            (Self.host, -365, nil, [.share(Self.host)]), (Self.host, -365, -365, []),
+            // Expired files are removed.
+            (Self.host, 500, nil, []), (Self.host, 500, 500, [.forget(Self.host)]),
+            (Self.host, 500, 1, [.take(Self.host)]),
+            (Self.challenge, 1, 1, [.remove(Self.challenge), .forget(Self.challenge)]),
+        ] as [(SharedStoragePath, Int64?, Int64?, [SharingStep])]
+    )
+    func syncStepsConvergeStorageAndStore(place: SharedStoragePath, own: Int64?, shared: Int64?, steps: [SharingStep]) {
+        func dates(_ days: Int64?) -> [SharedStoragePath: Int64] {
+            days.map { [place: Self.now - $0 * Self.day] } ?? [:]
+        }
+        #expect(SharingStep.steps(here: dates(own), shared: dates(shared), now: Self.now) == steps)
+    }
+
+    @Test func oneNodeOrdersForEachHost() {
+        let (hosts, nodes) = (Set((0..<90).map { "\($0).org" }), ["a", "b", "c"])
+        var orders = ["a": CertificateOrders(), "b": CertificateOrders(), "c": CertificateOrders()]
+        for turn in 0..<4 as Range<Int64> {
+            var counts: [String: Int] = [:]
+            for node in nodes {
+                let now = turn * CertificateOrders.turn
+                guard let plan = orders[node]?.plan(hosts, nodes: nodes, own: node, now: now) else { continue }
+                #expect(plan.orders.union(plan.waits) == hosts && plan.orders.isDisjoint(with: plan.waits))
+                for host in plan.orders { counts[host, default: 0] += 1 }
+                // Caddy may have lost it.
+                for (seconds, isRepeated) in [(1, false), (60, true), (61, false), (120, true), (180, false)] {
+                    let later = orders[node]?.plan(hosts, nodes: nodes, own: node, now: now + Int64(seconds)).orders
+                    #expect(later == (isRepeated ? plan.orders : []), "after \(seconds) seconds")
+                }
+                #expect((15...45).contains(plan.orders.count), "\(node) orders \(plan.orders.count) of 90")
+            }
+            #expect(counts.values.allSatisfy { $0 == 1 } && counts.count == hosts.count)
+        }
+        // Alone, or unknown to the others.
+        #expect(orders["a"]?.plan(["x.org"], nodes: [], own: "a", now: 0) == .init(orders: ["x.org"]))
+        orders["a"]?.reset()
+        #expect(orders["a"]?.plan(["x.org"], nodes: ["a"], own: "a", now: 0) == .init(orders: ["x.org"]))
+    }
+
+    /// Two nodes whose stores sync instantly.
+    @Test func filesAreReplicatedToAllNodes() async throws {
+        let (key, other) = (try #require(GossipKey(Array(0..<16))), try #require(GossipKey(Array(1..<33))))
+        let keys = Mutex([key])
+        try await TemporaryDirectory.with { directory in
+            let database = try await Database.open(path: "\(directory)/db")
+            let store = try await ReplicatedStore.alone(database, node: "n")
+            func node(_ name: String) -> (storage: CaddyStorage, certificates: SharedCertificates) {
+                let storage = CaddyStorage(directory: "\(directory)/\(name)")
+                let certificates = SharedCertificates(
+                    storage: storage,
+                    store: store,
+                    keys: { keys.withLock { $0 } },
+                    nodes: { ["n"] },
+                    logger: Logger(label: "test")
+                )
+                return (storage, certificates)
+            }
+            let (a, b) = (node("a"), node("b"))
+            let day: Int64 = 86400 * 1_000_000_000
+            let files = SharedFiles(
+                written: WallClock.nanoseconds() - day,
+                texts: ["shop.org.crt": "certificate", "shop.org.key": "secret", "shop.org.json": "{}"]
+            )
+            let root = SharedFiles(written: files.written, texts: ["root.crt": "first", "root.key": "x"])
+            try a.storage.write(files, to: Self.host)
+            try a.storage.write(root, to: Self.root)
+            // This one is newer, so it loses.
+            try b.storage.write(
+                .init(written: root.written + 1, texts: ["root.crt": "b", "root.key": "b"]),
+                to: Self.root
+            )
+            await expectEqual(a.certificates.synchronize(), false)
+            await expectEqual(b.certificates.synchronize(), false)
+            #expect(b.storage.read(Self.root) != root)
+            await b.certificates.retry()
+            await expectEqual(b.certificates.synchronize(), true)
+            #expect(b.storage.read(Self.host) == files && b.storage.read(Self.root) == root)
+            await expectEqual(b.certificates.synchronize(), false)
+            // The store has no plaintext.
+            let entry = try #require(store.get(Self.host.path, from: Tables.proxyFiles))
+            #expect(!String(decoding: entry, as: UTF8.self).contains("secret"))
+
+            // Renewed by the other node, under the cluster's next key.
+            keys.withLock { $0 = [other, key] }
+            let renewed = SharedFiles(written: files.written + 1, texts: files.texts.mapValues { $0 + "2" })
+            try b.storage.write(renewed, to: Self.host)
+            _ = await b.certificates.synchronize()
+            _ = await a.certificates.synchronize()
+            #expect(a.storage.read(Self.host) == renewed)
+
+            // Without a gossip key, nothing is shared.
+            keys.withLock { $0 = [] }
+            try a.storage.write(files, to: Self.place("certificates/ca/own.org"))
+            _ = await a.certificates.synchronize()
+            #expect(store.get("certificates/ca/own.org", from: Tables.proxyFiles) == nil)
+            await database.close()
+        }
+    }
+
+    /// Proxies can start simultaneously, and file timestamps have a resolution of a few milliseconds.
+    @Test func oneOfTwoCAsWithEqualTimestampsWins() async throws {
+        let key = try #require(GossipKey(Array(0..<16)))
+        try await TemporaryDirectory.with { directory in
+            let database = try await Database.open(path: "\(directory)/db")
+            let store = try await ReplicatedStore.alone(database, node: "n")
+            let storages = ["a", "b"].map { CaddyStorage(directory: "\(directory)/\($0)") }
+            let written = WallClock.nanoseconds()
+            for storage in storages {
+                let texts = ["root.crt": storage.directory, "root.key": "x"]
+                try storage.write(SharedFiles(written: written, texts: texts), to: Self.root)
+                let certificates = SharedCertificates(
+                    storage: storage,
+                    store: store,
+                    keys: { [key] },
+                    nodes: { ["n"] },
+                    logger: Logger(label: "test")
+                )
+                await certificates.retry()
+                await expectEqual(certificates.synchronize(), (storage.directory != storages[0].directory))
+                await expectEqual(certificates.synchronize(), false)
+            }
+            #expect(storages[0].read(Self.root) == storages[1].read(Self.root))
+            await database.close()
+        }
+    }
+
+    @Test func aRehearsalKeepsCaddyFromOrdering() async throws {
+        let key = try #require(GossipKey(Array(0..<16)))
+        try await TemporaryDirectory.with { directory in
+            let database = try await Database.open(path: "\(directory)/db")
+            let store = try await ReplicatedStore.alone(database, node: "n")
+            var settings = BackupSettings(location: BackupLocation(url: "/backups", password: "x"), series: 1)
+            settings.isRehearsal = true
+            try await store.write([Tables.backupSettings.put(settings, at: .only)])
+            let certificates = SharedCertificates(
+                storage: CaddyStorage(directory: directory),
+                store: store,
+                keys: { [key] },
+                nodes: { ["n"] },
+                logger: Logger(label: "test")
+            )
+            await certificates.plan(["shop.org"], authority: "ca")
+            #expect(ProcFile.read("\(directory)/locks/issue_cert_shop.org.lock") != nil)
+            await database.close()
+        }
+    }
+
+    /// Caddy reads its lock as JSON, and waits while it is fresh.
+    @Test func lockOfAnotherHolderIsLeftAlone() async throws {
+        try await TemporaryDirectory.with { directory in
+            let storage = CaddyStorage(directory: directory)
+            let file = "\(directory)/locks/issue_cert_shop.org.lock"
+            storage.lock("shop.org", now: 1_700_000_000)
+            #expect(ProcFile.read(file)?.hasPrefix(#"{"created":"2023-11-1"#) == true)
+            storage.unlock("shop.org")
+            #expect(ProcFile.read(file) == nil)
+            try TemporaryDirectory.write(#"{"created":"2023-11-14T22:13:20Z"}"#.utf8, to: file)
+            storage.lock("shop.org", now: 1_800_000_000)
+            storage.unlock("shop.org")
+            #expect(ProcFile.read(file) == #"{"created":"2023-11-14T22:13:20Z"}"#)
+        }
+    }
+
+    @Test func caDirectoryNameIsDerivedFromItsURL() {
+        #expect(ACMEAuthority().folder == "acme-v02.api.letsencrypt.org-directory")
+        #expect(ACMEAuthority(directory: "https://127.0.0.1:14000/dir/").folder == "127.0.0.1-14000-dir")
+    }
+}

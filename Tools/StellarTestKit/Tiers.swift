@@ -1,0 +1,22 @@
+public import Testing
+
+/// These tags tell `scripts/test/test.py` when to run a suite or a test. Without a tag, both forms of `make test` run it.
+extension Tag {
+    /// Runs only in `make test FULL=1`, because it is slow or needs large packages.
+    @Tag public static var full: Self
+
+    /// Runs only in `make test FULL=1`, and there with ``NewestPrograms``.
+    @Tag public static var needsNewest: Self
+
+    /// `make test FULL=1` runs it a second time, with ``NewestPrograms``.
+    @Tag public static var alsoNewest: Self
+
+    /// `make soak` runs its long form (see ``Soak``). Each test is one job, which must take under 20 minutes.
+    @Tag public static var soak: Self
+
+    /// Like `soak`, but each test is several jobs, which share its arguments through ``Soak/part(of:)``.
+    @Tag public static var soakInParts: Self
+
+    /// `make soak` runs its short form with ``NewestPrograms``.
+    @Tag public static var soakNewest: Self
+}
