@@ -197,10 +197,11 @@ def full(runner):
     downloads = Downloads()
     build = Build(runner, all_targets(), is_release=True, beside=lint() + downloads.jobs + [script("scripts/test/test-embedding.sh")])
     jobs = [script("scripts/test/test-servers.sh readme"), script("scripts/test/test-demo.sh"), script("scripts/test/test-checks.sh")]
+    jobs += [script("scripts/lint/check-tail-calls.sh", f"{build.products}/stellar", f"{build.products}/sctl")]
+    jobs += [script("scripts/generate/docs.sh")]
     jobs += downloads.suites(build, {"needsNewest", "alsoNewest"})
     jobs += build.suites(lambda name, tags: "needsNewest" not in tags)
-    jobs += [script("scripts/lint/check-tail-calls.sh", f"{build.products}/stellar", f"{build.products}/sctl")]
-    runner.stage_with_reruns("tests", jobs + [script("scripts/generate/docs.sh")] + build.checks())
+    runner.stage_with_reruns("tests", jobs + build.checks())
     cited = set(re.findall(r"`(\w+Tests)\b", Path("Docs/Concepts/Guarantees.md").read_text("utf-8")))
     for job in jobs:
         if job.name.split(".")[-1] in cited:

@@ -96,6 +96,8 @@ class Load:
 
     INTERVAL_SECONDS = 0.05
     WINDOW_SECONDS = 2
+    # Suites work in bursts, so a lower limit leaves the cores idle.
+    THREADS_PER_CORE = 2.5
 
     def __init__(self):
         self.threads = 0
@@ -108,7 +110,7 @@ class Load:
 
     def admit(self):
         """Whether there is CPU time for another job. If so, the job counts at once, before the samples show it."""
-        has_room = self.threads < 2 * CORES
+        has_room = self.threads < self.THREADS_PER_CORE * CORES
         self.threads += has_room
         return has_room
 

@@ -10,9 +10,9 @@ import Testing
 /// (``CommandLedger/Violation/Rule``).
 ///
 /// They run in the simulator's binary. `make sim` runs many more seeds.
-@Suite(.tags(.full))
+@Suite(.tags(.full, .soak))
 struct DaemonSeedTests {
-    @Test(arguments: [(64, [String]()), (4, ["--rollouts"]), (6, ["--volumes"])])
+    @Test(arguments: [(Soak.either(24, long: 100), [String]()), (4, ["--rollouts"]), (6, ["--volumes"])])
     func invariantsHold(seeds: Int, focus: [String]) async throws {
         let output = try await ChildProcess.check(
             BuiltProduct.path("stellar-simulator"),

@@ -49,14 +49,18 @@ struct SandboxTests {
 
     @Test(arguments: [
         "cat /etc/passwd", "cat /proc/self/status", "cat ../other", "touch /usr/bin/planted", "touch /planted",
-        "mkdir m && mount -t tmpfs none m", "mknod zero c 1 5 && head -c 1 zero", "kill -0 \(getpid())",
+        "mkdir m && mount -t tmpfs none m", "mknod zero c 1 5 && head -c 1 zero", "kill -0 $1",
         "ulimit -v unlimited", "dd if=/dev/null of=/dev/null bs=\(Sandbox.memoryLimit) count=1",
     ])
     func programCannot(_ command: String) async throws {
         try await TemporaryDirectory.with { directory in
             try await ChildProcess.check("sh", ["-ec", "cd \(directory); mkdir own; touch other"])
             let script = "cd \(directory)/own && touch file && { \(command) || echo refused; }"
-            let end = try await Sandbox(writable: ["\(directory)/own"]).run("bash", ["-c", script])
+            // The test's own PID can be 2 in its namespace, and so is the shell's in the sandbox.
+            let outsider = try BackgroundProcess("sleep", ["600"], log: "\(directory)/log")
+            defer { outsider.kill() }
+            let arguments = ["-c", script, "bash", "\(outsider.pid)"]
+            let end = try await Sandbox(writable: ["\(directory)/own"]).run("bash", arguments)
             #expect(end.output == "refused\n", "\(end)")
         }
     }
