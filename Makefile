@@ -79,7 +79,6 @@ test-unit:
 
 # The test runner needs Python, and installs the other packages itself.
 test:
-	$(if $(filter-out 0 1,$(FULL)),$(error FULL must be 0 or 1, not '$(FULL)'))
 	@scripts/build/packages.sh build unit
 	@scripts/test/test.py $(if $(filter 1,$(FULL)),full,quick)
 

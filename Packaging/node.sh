@@ -145,7 +145,7 @@ discard_binaries_on_exit() {
 
 # Removes the directories that an sctl left behind when it was killed between two commands, over a day ago.
 remove_stale_uploads() {
-    find .. -maxdepth 1 -type d -name 'stellar.????????' -uid "$(id -u)" -mtime +0 ! -samefile . \
+    find .. -maxdepth 1 -type d -name 'stellar.????????' -uid "$(id -u)" -perm 700 -mtime +0 ! -samefile . \
         -exec test -f '{}/node.sh' \; -exec rm -rf {} + 2> /dev/null || true
 }
 

@@ -23,9 +23,9 @@ jobs:
           clean: false
           # The upgrade test starts from the previous release's tag.
           fetch-depth: 0
-      - run: sudo env "PATH=$PATH" STELLAR_REQUIRE_NEWEST=1 make soak
+      - run: sudo env "PATH=$PATH" make soak
       - if: always()
-        run: sudo chown -R "$USER" .build/soak .build/test-logs || true
+        run: sudo chown -R "$USER" .
       - if: always()
         uses: actions/upload-artifact@v4
         with:

@@ -113,6 +113,7 @@ check "runner passes without a fault" has '1 passed, 0 failed' runner "${tests[@
 detects '1 passed, 1 failed' runner "${tests[@]}" 'passes|fails'
 detects 'did not finish' runner "${tests[@]}" crashes
 detects 'found no tests' runner "${tests[@]}" misspelled
+detects 'no test ran' runner true
 detects 'exited with status 1' runner false
 detects '0 passed, 1 failed' runner echo 'FAIL  but exits with 0'
 limit=0.01 detects 'timed out' runner sleep 600

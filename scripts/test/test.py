@@ -20,6 +20,7 @@ With `unit` and `only`, a test is skipped if it needs root or a program that is 
 their tests, or fails with STELLAR_REQUIRE_NEWEST=1.
 """
 
+import fcntl
 import functools
 import hashlib
 import json
@@ -204,13 +205,13 @@ def full(runner):
     runner.stage_with_reruns("tests", jobs + build.checks())
     cited = set(re.findall(r"`(\w+Tests)\b", Path("Docs/Concepts/Guarantees.md").read_text("utf-8")))
     for job in jobs:
-        if job.name.split(".")[-1] in cited:
+        if job.name.split()[0].split(".")[-1] in cited:
             job.failed += [f"{test} was skipped, but Guarantees.md cites its suite" for test in job.skipped]
 
 
 def only(runner, pattern):
     targets = [target for target in all_targets() if declares(target, pattern)]
-    no_match = f"test: no test matches {pattern}; names have the form StellarCoreTests.IPv4Tests/FUNCTION"
+    no_match = f"test: no test matches {pattern}; names have the form TARGET.SUITE/FUNCTION"
     if not targets:
         sys.exit(no_match)
     repeats = number("REPEAT", default=1, maximum=1000)
@@ -241,10 +242,10 @@ def soak(runner, pattern=""):
     install("full")
     downloads = Downloads()
     previous = script("scripts/test/previous-release.sh", minutes=FULL_MINUTES)
-    build = Build(runner, all_targets(), is_release=True, beside=downloads.jobs + [previous])
     # Do not record a failed download as the result of the jobs that need it.
-    if any(job.failed for job in runner.jobs):
-        return
+    for job in downloads.jobs + [previous]:
+        job.is_optional, job.is_prerequisite = False, True
+    build = Build(runner, all_targets(), is_release=True, beside=downloads.jobs + [previous])
     jobs = [script(journey) for journey in SOAK_JOURNEYS] + downloads.suites(build, {"soakNewest"})
     for name, tags in build.tags.items():
         if "soakInParts" in tags:
@@ -286,6 +287,14 @@ def main(name="", *patterns):
         except re.error as error:
             sys.exit(f"test: {pattern} is not a valid regular expression: {error}")
     os.chdir(Path(__file__).resolve().parents[2])
+    Path(".build").mkdir(exist_ok=True)
+    try:
+        # Two runs would replace each other's test binary and soak results.
+        fcntl.flock(os.open(".build", os.O_RDONLY), fcntl.LOCK_EX | fcntl.LOCK_NB)
+    except BlockingIOError:
+        sys.exit("test: another test run is using this checkout; wait for it to finish")
+    if os.environ.get("FULL", "") not in ("", "0", "1"):
+        sys.exit(f"test: FULL must be 0 or 1, not '{os.environ['FULL']}'")
     runner = Runner(logs=Path(".build/test-logs"))
     plan(runner, *patterns)
     runner.finish()

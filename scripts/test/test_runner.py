@@ -1,5 +1,7 @@
 """Runs test commands in parallel, and reports their results and times. test.py decides what to run."""
 
+import contextlib
+import glob
 import json
 import math
 import os
@@ -70,9 +72,14 @@ class Job:
             elif payload["kind"] == "issueRecorded" and not payload["issue"]["isKnown"]:
                 failed.add(test)
                 self.reasons += [": ".join(message["text"] for message in payload["messages"][:2])[:600]]
-        self.passed = sorted(tests & ended - failed)
-        self.skipped = sorted(tests & skipped)
-        self.failed = sorted(failed) + [f"{test} did not finish" for test in sorted(tests - ended - skipped - failed)]
+
+        def names(ids):
+            """Drops the arguments and the source location, which leaves the name that `test.py only` accepts."""
+            return sorted(test.split("(")[0] for test in ids)
+
+        self.passed = names(tests & ended - failed)
+        self.skipped = names(tests & skipped)
+        self.failed = names(failed) + [f"{test} did not finish" for test in names(tests - ended - skipped - failed)]
         if not tests:
             self.failed.append("found no tests")
 
@@ -89,6 +96,16 @@ def say(text):
     # A single write, so that the lines of parallel jobs do not mix.
     sys.stdout.write(text + "\n")
     sys.stdout.flush()
+
+
+def remove_empty_cgroups():
+    """Removes the cgroups of interrupted fixtures, which outlive their namespaces. The kernel refuses to remove one that is in use."""
+    for pattern in ("stl???????-[0-9]*", "stellar-test-*"):
+        # Version 1 has a tree for each controller.
+        for group in glob.glob(f"/sys/fs/cgroup/{pattern}") + glob.glob(f"/sys/fs/cgroup/*/{pattern}"):
+            for directory, _, _ in os.walk(group, topdown=False):
+                with contextlib.suppress(OSError):
+                    os.rmdir(directory)
 
 
 class Load:
@@ -158,6 +175,7 @@ class Runner:
             future.result()
         self.stages.append((name, time.monotonic() - start))
         if self.is_interrupted:
+            remove_empty_cgroups()
             sys.exit(130)
         if self.lacks_prerequisite():
             self.finish()
@@ -188,14 +206,22 @@ class Runner:
 
         def run_and_record(job):
             self.run(job)
-            if not self.is_interrupted:
+            if not self.is_interrupted and (job.passed or job.failed):
                 draft = results / "draft"
                 draft.write_text(json.dumps({key: getattr(job, key) for key in RECORDED}, indent=2))
                 draft.replace(record_of(job))
 
-        pending = [job for job in jobs if not record_of(job).exists()]
-        self.jobs += [replace(job, **json.loads(record_of(job).read_text())) for job in jobs if job not in pending]
-        say(f"\n{len(jobs) - len(pending)} of {len(jobs)} jobs already have a result in {results}. To repeat one, delete its file.")
+        pending = []
+        for job in jobs:
+            try:
+                record = json.loads(record_of(job).read_text())
+                self.jobs.append(replace(job, **{key: record[key] for key in RECORDED}))
+            except (FileNotFoundError, ValueError, KeyError, TypeError):
+                pending.append(job)
+                continue
+            if record["failed"]:
+                say(f"FAIL  {job.name}, in an earlier run. To repeat it, delete {record_of(job)}\n{record['output']}")
+        say(f"\n{len(jobs) - len(pending)} of {len(jobs)} jobs already have a result in {results}")
         self.stage(name, pending, workers=1, run=run_and_record)
 
     def run(self, job):
@@ -207,12 +233,13 @@ class Runner:
             self.execute(job, limit, Path(directory))
             if self.is_interrupted:
                 return
-            verdict, details = "skip" if job.skipped and not job.passed else "ok  ", []
+            verdict = "skip" if job.skipped and not job.passed else "ok  "
+            details = [line for line in job.output.splitlines() if " skipped: " in line][:1]
             if job.failed and job.is_optional:
                 job.failed, job.skipped = [], [f"the tests that need {job.name}"]
                 verdict, details = "skip", [job.output]
             elif job.failed:
-                saved = self.logs / f"{job.file_name}-{time.strftime('%m%d-%H%M%S')}"
+                saved = self.logs / f"{job.file_name}-{time.strftime('%m%d-%H%M%S')}-{self.jobs.index(job)}"
                 shutil.copytree(directory, saved, dirs_exist_ok=True)
                 job.output += f"\n    The full output and logs are in {saved}"
                 verdict, details = "FAIL", [job.output]
@@ -224,7 +251,9 @@ class Runner:
         start = time.monotonic()
         log, events = directory / "output", directory / "events"
         # A shell makes its background commands ignore these signals, which some tests send.
-        command = ["env", "--default-signal=INT,QUIT", "timeout", "--kill-after=30", str(limit)]
+        command = ["env", "--default-signal=INT,QUIT"]
+        # End the job even if the runner is killed.
+        command += ["setpriv", "--pdeathsig", "TERM", "timeout", "--kill-after=30", str(limit)]
         command += [events if word == EVENTS else word for word in job.command]
         # The name is short, because the path of a Unix socket has at most 107 bytes.
         with log.open("wb") as file, tempfile.TemporaryDirectory(prefix="", ignore_cleanup_errors=True) as scratch:
@@ -260,9 +289,11 @@ class Runner:
         slowest = sorted((job for job in self.jobs if job.passed), key=lambda job: -job.seconds)[:20]
         stages = self.stages + [("total", time.monotonic() - self.start)]
         passed = [test for job in self.jobs for test in job.passed]
-        failed = [f"{job.name}: {test}" for job in self.jobs for test in job.failed]
+        failed = [test if test.startswith(job.name) else f"{job.name}: {test}" for job in self.jobs for test in job.failed]
         if not self.allows_flaky:
             failed += [f"{job.name}: FLAKY: {test}" for job in self.flaky for test in job.failed]
+        if not passed and not failed:
+            failed = ["no test ran"]
         sections = {
             "slowest suites (elapsed, CPU)": [f"{duration(job.seconds)}  {duration(job.cpu_seconds)}  {job.name}" for job in slowest],
             "stages": [f"{duration(seconds)}  {name}" for name, seconds in stages],

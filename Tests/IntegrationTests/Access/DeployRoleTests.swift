@@ -5,7 +5,7 @@ import StellarTestKit
 import Testing
 
 /// Checks that the `deploy` role cannot access a privileged app, its containers or its volumes.
-@Suite(.requires(.root, .netns, .containerd, .cni, .registry, .busybox), .timeLimit(.minutes(10)))
+@Suite(.requires(.root, .netns, .containerd, .cni, .registry, .busybox, .h2load), .timeLimit(.minutes(10)))
 struct DeployRoleTests {
     /// The exit code of sctl for a refused call.
     private static let refused: Int32 = 8

@@ -2,7 +2,7 @@ import StellarTestKit
 import Testing
 
 /// Tests the `api` and `userns` options, and hostile strings in app files.
-@Suite(.requires(.root, .netns, .containerd, .cni, .registry, .busybox), .timeLimit(.minutes(10)))
+@Suite(.tags(.full), .requires(.root, .netns, .containerd, .cni, .registry, .busybox), .timeLimit(.minutes(10)))
 struct ContainerSecurityTests {
     private func create(_ app: String, _ fields: String, at node: StellarCluster.Node, _ image: String) async throws {
         let command = "echo hello > /dev/stdout; httpd -p 80 -h /etc; httpd -f -p 8080 -h /etc"

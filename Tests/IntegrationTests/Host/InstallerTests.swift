@@ -102,11 +102,12 @@ struct InstallerTests {
             let commands = """
                 cd \(directory); mkdir stellar.notsctls
                 for name in abandond inuse123 ourownid; do install -D \(Self.script) stellar.$name/node.sh; done
-                touch -d '2 days ago' stellar.abandond stellar.notsctls stellar.ourownid
+                chmod 700 stellar.*; install -D \(Self.script) stellar.usercopy/node.sh
+                touch -d '2 days ago' stellar.abandond stellar.notsctls stellar.ourownid stellar.usercopy
                 printf client | sh stellar.ourownid/node.sh upload sctl 6 && ls
                 """
             let output = try await ChildProcess.check("sh", ["-c", commands])
-            #expect(output == "stellar.inuse123\nstellar.notsctls\nstellar.ourownid\n")
+            #expect(output == "stellar.inuse123\nstellar.notsctls\nstellar.ourownid\nstellar.usercopy\n")
         }
     }
 

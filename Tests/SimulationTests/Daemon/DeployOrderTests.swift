@@ -2,6 +2,7 @@ import SimulatedGossip
 import StellarAgent
 import StellarCore
 import StellarState
+import StellarTestKit
 import Synchronization
 import Testing
 
@@ -9,6 +10,7 @@ import Testing
 @testable import StellarSimulator
 
 /// `depends_on`, `pre_start` and jobs that run in a deploy. The tests judge by the processes that the hosts started.
+@Suite(.tags(.full))
 struct DeployOrderTests {
     /// A database, a web service with a migration that takes 12 seconds, and a worker.
     private static func shop(_ version: Int, migrationExits status: Int = 0, asJob: Bool = false) throws -> App {

@@ -1,12 +1,14 @@
 import StellarAgent
 import StellarCore
 import StellarState
+import StellarTestKit
 import Testing
 
 @testable import StellarOrchestrator
 @testable import StellarSimulator
 
 /// `sctl volumes move`. The database starts on n0, and n2 runs the commands. The simulator checks every write in these tests.
+@Suite(.tags(.full))
 struct MovingTests {
     @Test func theReplicaRunsDuringTheFirstPassAndIsStoppedForTheLast() async throws {
         for (step, expected) in [(VolumeProgress.Step.copying, ["shop.db.0 on n0"]), (.finishing, [])] {

@@ -1,11 +1,13 @@
 import StellarAgent
 import StellarCore
 import StellarState
+import StellarTestKit
 import Testing
 
 @testable import StellarOrchestrator
 @testable import StellarSimulator
 
+@Suite(.tags(.full))
 struct ScheduledJobTests {
     private static let replica = ContainerID(app: "shop", service: "report", replica: 0)
 

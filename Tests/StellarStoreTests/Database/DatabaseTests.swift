@@ -7,16 +7,9 @@ import Testing
 struct DatabaseDirectory: ~Copyable {
     let path: String
 
-    init() throws {
-        var template = Array("/tmp/stellar-storage-XXXXXX".utf8CString)
-        let made = try #require(mkdtemp(&template))
-        path = String(cString: made)
-    }
+    init() throws { path = try TemporaryDirectory.make() }
 
-    deinit {
-        for name in ["test.db", "test.db-wal", "test.db-shm", "copy.db", "copy.db-wal"] { unlink("\(path)/\(name)") }
-        rmdir(path)
-    }
+    deinit { TemporaryDirectory.remove(path) }
 }
 
 @Suite(.timeLimit(.minutes(10)))
