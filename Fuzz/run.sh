@@ -16,8 +16,8 @@ shift || true
 if [ -z "${FUZZ_BIN:-}" ]; then
     ../scripts/build/packages.sh build unit
     echo "fuzz: building, which takes several minutes the first time"
-    # gold cannot link the sanitizer's coverage tables. A cached build plan would miss new files in the parent package.
-    STELLAR_FUZZ=1 quietly ../scripts/build/debug.sh --package-path Fuzz --disable-build-manifest-caching -Xswiftc -sanitize=fuzzer -Xswiftc -use-ld=lld
+    # A cached build plan would miss new files in the parent package.
+    STELLAR_FUZZ=1 quietly ../scripts/build/debug.sh --package-path Fuzz --disable-build-manifest-caching -Xswiftc -sanitize=fuzzer
     export FUZZ_BIN=$PWD/.build/debug/StellarFuzz
 fi
 targets=$(env -u FUZZ_TARGET "$FUZZ_BIN")

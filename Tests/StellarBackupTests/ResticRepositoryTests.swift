@@ -159,7 +159,7 @@ struct ResticRepositoryTests {
         }
     }
 
-    @Test(.tags(.full), .requires(.s3)) func s3WorksWithPrivateCAAndRecentRestic() async throws {
+    @Test(.tags(.needsS3), .requires(.s3)) func s3WorksWithPrivateCAAndRecentRestic() async throws {
         try await ResticBench.with { bench in
             let server = try await S3Server(in: bench.directory, tls: true)
             defer { server.process.kill() }

@@ -343,8 +343,7 @@ struct TranslationTests {
     }
 
     @Test func theReferenceHasTheCurrentSupportTable() throws {
-        let root = URL(filePath: #filePath).appending(path: "../../..").standardized
-        let data = try Data(contentsOf: root.appending(path: "Docs/Reference/ComposeKeys.md"))
+        let data = try Data(contentsOf: URL(filePath: Checkout.path("Docs/Reference/ComposeKeys.md")))
         let isCurrent = String(decoding: data, as: UTF8.self).hasSuffix(ComposeKey.table)
         #expect(isCurrent, "run: make reference; the page must end with:\n\(ComposeKey.table)")
     }

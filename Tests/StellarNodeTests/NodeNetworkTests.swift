@@ -255,7 +255,7 @@ struct NodeNetworkTests {
                     group.addTask {
                         await #expect(throws: CancellationError.self) { try await node.confirmedSubnet() }
                     }
-                    _ = try? await eventually("it waits") { await node.waiters.count == 1 ? true : nil }
+                    _ = try? await eventually("it waits") { await node.waiters.count == 1 }
                     group.cancelAll()
                 }
                 await expectEmpty(node.waiters)

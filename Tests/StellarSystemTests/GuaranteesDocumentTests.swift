@@ -1,11 +1,9 @@
 import FoundationEssentials
+import StellarTestKit
 import Testing
 
 /// A promise of Docs/Concepts/Guarantees.md is worth the test beside it: each that is named there exists.
 @Suite struct GuaranteesDocumentTests {
-    // why: #filePath is the one way to the sources; Tests/StellarSystemTests/ is two folders down.
-    private static let root = URL(filePath: #filePath).deletingLastPathComponent().appending(path: "../../")
-
     /// `Suite.test`, or `.test` of the suite named before, or `Suite`: what is between backticks.
     static func named(in document: String) -> [(suite: String, test: String?)] {
         var suite = ""
@@ -26,7 +24,7 @@ import Testing
 
     /// The functions of each suite, wherever parts of it are.
     private static func suites() throws -> [String: Set<String>] {
-        let tests = root.appending(path: "Tests").path
+        let tests = Checkout.path("Tests")
         var suites: [String: Set<String>] = [:]
         for path in try FileManager.default.subpathsOfDirectory(atPath: tests) where path.hasSuffix(".swift") {
             let text = try String(contentsOfFile: "\(tests)/\(path)", encoding: .utf8)
@@ -45,7 +43,7 @@ import Testing
 
     @Test func everyNamedTestExists() throws {
         let suites = try Self.suites()
-        let document = try String(contentsOf: Self.root.appending(path: "Docs/Concepts/Guarantees.md"), encoding: .utf8)
+        let document = try String(contentsOfFile: Checkout.path("Docs/Concepts/Guarantees.md"), encoding: .utf8)
         let named = Self.named(in: document)
         #expect(named.count >= 30, "\(named.count)")
         for (suite, test) in named {

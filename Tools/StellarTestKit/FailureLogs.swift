@@ -33,10 +33,14 @@ package enum FailureLogs {
         return try outcome.get()
     }
 
+    /// A whole log; empty if it does not exist.
+    static func text(of log: String) -> String {
+        String(decoding: FileManager.default.contents(atPath: log) ?? Data(), as: UTF8.self)
+    }
+
     /// The last lines of a log; empty if it does not exist.
     static func tail(of log: String, lines: Int = 60) -> String {
-        let text = String(decoding: FileManager.default.contents(atPath: log) ?? Data(), as: UTF8.self)
-        return text.split(separator: "\n").suffix(lines).map { $0 + "\n" }.joined()
+        text(of: log).split(separator: "\n").suffix(lines).map { $0 + "\n" }.joined()
     }
 
     private static func show(_ log: String) {

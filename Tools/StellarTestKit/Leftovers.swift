@@ -69,7 +69,7 @@ enum Leftovers {
                 // A killed process leaves its cgroup a moment later.
                 if rmdir(group) != 0, errno != ENOENT { isEmpty = false }
             }
-            return isEmpty ? true : nil
+            return isEmpty
         }
     }
 

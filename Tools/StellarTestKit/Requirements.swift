@@ -47,8 +47,10 @@ extension Requirement {
     package static let root = Requirement("root", remedy: "run the tests as root") { geteuid() == 0 }
 
     /// Permission to create network namespaces.
-    package static let netns = Requirement("netns", remedy: "run as root with CAP_SYS_ADMIN, install iproute2") {
-        await succeeds("unshare", ["--net", "ip", "link", "set", "lo", "up"])
+    package static let netns = Requirement("netns", remedy: "run as root with CAP_SYS_ADMIN, install iproute2 sqlite3")
+    {
+        // A cluster of namespaces reads its stores with sqlite3, to see when they agree.
+        await succeeds("unshare", ["--net", "ip", "link", "set", "lo", "up"]) && finds(["sqlite3"])
     }
 
     /// containerd, its shim, runc and ctr, and permission to use them.

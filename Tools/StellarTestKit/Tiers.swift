@@ -8,6 +8,15 @@ extension Tag {
     /// Runs only in `make test FULL=1`, and there with ``NewestPrograms``.
     @Tag public static var needsNewest: Self
 
+    /// Runs only in `make test FULL=1`, after the runner has downloaded an S3 server.
+    @Tag public static var needsS3: Self
+
+    /// Runs only in `make test FULL=1`, after the runner has downloaded the packages of WordPress and MariaDB.
+    @Tag public static var needsWordPress: Self
+
+    /// Runs only in `make test FULL=1`, after the runner has downloaded axe-core.
+    @Tag public static var needsAxe: Self
+
     /// `make test FULL=1` runs it a second time, with ``NewestPrograms``.
     @Tag public static var alsoNewest: Self
 

@@ -9,13 +9,15 @@
 #   wordpress               moves Examples/wordpress from Docker, once on the server and once over SSH
 #   media                   services that share a host directory
 #
+# --list prints the names of the apps.
 # KEEP=1 leaves the machines running. To run other apps on them, set SERVERS_DIR as printed.
 set -euo pipefail
 source "$(dirname "$0")/../lib.sh"
 help_if_requested "$@"
 cd "$(dirname "$0")/../.."
-bin=$(realpath "${1:-bin}")
 all='etcd rabbitmq mongo redis patroni prometheus wordpress media'
+if [ "${1:-}" = --list ]; then exec echo "$all"; fi
+bin=$(realpath "${1:-bin}")
 apps=${*:2}
 for app in $apps; do [[ " $all " == *" $app "* ]] || { echo "test-apps: unknown app '$app'; choose from: $all" >&2; exit 2; }; done
 checkout=$PWD

@@ -121,6 +121,7 @@ fails_once=(sh -c 'if mkdir "$0"; then echo first output; exit 1; fi; echo "ok  
 check "a flaky job passes with its first output" has $'FLAKY  job: exited with status 1\n    first output' runner "${fails_once[@]}" "$work/a"
 allows_flaky=False detects 'job: FLAKY' runner "${fails_once[@]}" "$work/b"
 detects '1 passed, 1 failed' plan 'runner.stage("a", [Job("a", ["false"])]); runner.stage("b", [Job("b", ["echo", "ok    b"])])'
+detects 'another test run' flock .build scripts/test/test.py only NoSuchSuite
 
 # soak BUILD: runs three jobs. The second fails, and the third interrupts the first run.
 soak() {

@@ -35,6 +35,7 @@ from test_runner import EVENTS, Job, Runner
 
 INTEGRATION = "IntegrationTests"
 SIMULATIONS = "SimulationTests"
+SLOW_TAGS = {"full", "soak", "soakInParts", "needsAxe", "needsWordPress"}
 # CI stops a run after 90 minutes, so end it in time to report.
 FULL_MINUTES = 88
 # The number of jobs for a test with the tag `soakInParts`.
@@ -44,7 +45,6 @@ SOAK_MINUTES = 10
 SOAK_JOURNEYS = [
     *(f"scripts/test/test-servers.sh {journey}" for journey in ("installer", "lifecycle")),
     *(f"scripts/test/test-nat.sh {journey}" for journey in ("replace", "hidden", "relay")),
-    *(f"scripts/test/test-apps.sh bin {app}" for app in "etcd rabbitmq mongo redis patroni prometheus wordpress media".split()),
     "scripts/test/test-restore.sh",
     "env DEPLOYS=40 scripts/test/test-small-server.sh",
     "scripts/test/test-package.sh",
@@ -75,7 +75,7 @@ def declares(target, pattern):
 
 
 def is_quick(name, tags):
-    return not tags & {"full", "needsNewest"}
+    return not any(tag == "full" or tag.startswith("needs") for tag in tags)
 
 
 class Build:
@@ -89,7 +89,7 @@ class Build:
         else:
             build = script("scripts/build/debug.sh --build-tests", "--scratch-path", directory, *flags, minutes=FULL_MINUTES)
             self.products = f"{directory}/debug"
-        build.is_prerequisite = True
+        build.on_failure = "stop"
         build.environment["STELLAR_TARGETS"] = " ".join(targets)
         runner.stage("build", [build, *beside], workers=2)
         os.environ.update(STELLAR_BUILD=self.products, STELLAR_CHECK_INVARIANTS="1")
@@ -97,6 +97,8 @@ class Build:
         self.command = [f"{self.products}/stellarPackageTests.xctest", "--testing-library", "swift-testing", "--no-parallel"]
         self.command += ["--event-stream-version", "0", "--event-stream-output-path"]
         self.tags = self.list_tests()
+        if INTEGRATION in targets and not any(self.tags.values()):
+            sys.exit("test: this version of Swift Testing does not list tags in `_tags`; update list_tests in test.py")
 
     def list_tests(self):
         """Maps the name of each test to its tags and those of its suites."""
@@ -117,14 +119,15 @@ class Build:
             environment["SWIFT_DETERMINISTIC_HASHING"] = "1"
         if can_isolate():
             command = ["scripts/test/isolate.sh"] + command
-        return Job(name, command, environment={"NO_COLOR": "1", **environment})
+        tags = set().union(*(self.tags[test] for test in tests))
+        return Job(name, command, environment={"NO_COLOR": "1", **environment}, tags=tags)
 
     def suites(self, is_wanted, label="", **environment):
         """One job for each suite, with those of its tests for which `is_wanted(name, tags)` is true."""
         suites = {}
         # The longest kinds start first, so that short suites fill the end of the run.
         def order(name):
-            return not name.startswith(INTEGRATION), not name.startswith(SIMULATIONS), -len(self.tags[name])
+            return not name.startswith(INTEGRATION), not name.startswith(SIMULATIONS), not self.tags[name] & SLOW_TAGS
 
         for name in sorted(self.tags, key=order):
             if is_wanted(name, self.tags[name]):
@@ -146,23 +149,30 @@ class Downloads:
     def __init__(self):
         # This directory is outside the checkout, which the proxy's unprivileged user may be unable to read.
         self.directory = tempfile.TemporaryDirectory()
-        self.newest = script("scripts/test/newest-programs.sh", self.directory.name)
-        s3 = script("scripts/test/fetch-s3.sh")
-        self.newest.is_optional = s3.is_optional = os.environ.get("STELLAR_REQUIRE_NEWEST") != "1"
         os.environ["STELLAR_WORDPRESS"] = f"{self.directory.name}/apps"
-        apps = script("scripts/test/app-packages.sh", os.environ["STELLAR_WORDPRESS"])
-        self.jobs = [self.newest, s3, apps, script("scripts/test/fetch-axe.sh"), script("scripts/lab/servers.sh image")]
+        self.by_tag = {
+            "needsNewest": script("scripts/test/newest-programs.sh", self.directory.name),
+            "needsS3": script("scripts/test/fetch-s3.sh"),
+            "needsWordPress": script("scripts/test/app-packages.sh", os.environ["STELLAR_WORDPRESS"]),
+            "needsAxe": script("scripts/test/fetch-axe.sh"),
+        }
 
-    def suites(self, build, wanted_tags):
-        """The suites with one of these tags, run with the newest programs."""
-        if self.newest.skipped or self.newest.failed:
-            return []
-        return with_newest(build, self.directory.name, lambda name, tags: tags & wanted_tags)
+    def fetch(self, runner, jobs, more=()):
+        """Downloads what the jobs need. A failure ends the run, so that it does not count as the result of those jobs."""
+        needed = [download for tag, download in self.by_tag.items() if any(tag in job.tags for job in jobs)] + list(more)
+        for download in needed:
+            download.on_failure = "stop"
+        if needed:
+            runner.stage("downloads", needed, workers=2)
 
-
-def with_newest(build, directory, is_wanted):
-    path = f"{directory}/usr/bin:{os.environ['PATH']}"
-    return build.suites(is_wanted, " with the newest programs", STELLAR_NEWEST=directory, PATH=path)
+    def with_newest(self, build, is_wanted):
+        """Like `Build.suites`, but the tests run with the newest programs."""
+        directory = self.directory.name
+        path = f"{directory}/usr/bin:{os.environ['PATH']}"
+        jobs = build.suites(is_wanted, " with the newest programs", STELLAR_NEWEST=directory, PATH=path)
+        for job in jobs:
+            job.tags.add("needsNewest")
+        return jobs
 
 
 @functools.cache
@@ -196,11 +206,16 @@ def full(runner):
     runner.allows_flaky = False
     install("full")
     downloads = Downloads()
-    build = Build(runner, all_targets(), is_release=True, beside=lint() + downloads.jobs + [script("scripts/test/test-embedding.sh")])
+    newest = downloads.by_tag["needsNewest"]
+    if os.environ.get("STELLAR_REQUIRE_NEWEST") != "1":
+        newest.on_failure = downloads.by_tag["needsS3"].on_failure = "skip"
+    beside = [*lint(), *downloads.by_tag.values(), script("scripts/lab/servers.sh image"), script("scripts/test/test-embedding.sh")]
+    build = Build(runner, all_targets(), is_release=True, beside=beside)
     jobs = [script("scripts/test/test-servers.sh readme"), script("scripts/test/test-demo.sh"), script("scripts/test/test-checks.sh")]
     jobs += [script("scripts/lint/check-tail-calls.sh", f"{build.products}/stellar", f"{build.products}/sctl")]
     jobs += [script("scripts/generate/docs.sh")]
-    jobs += downloads.suites(build, {"needsNewest", "alsoNewest"})
+    if not newest.skipped and not newest.failed:
+        jobs += downloads.with_newest(build, lambda name, tags: tags & {"needsNewest", "alsoNewest"})
     jobs += build.suites(lambda name, tags: "needsNewest" not in tags)
     runner.stage_with_reruns("tests", jobs + build.checks())
     cited = set(re.findall(r"`(\w+Tests)\b", Path("Docs/Concepts/Guarantees.md").read_text("utf-8")))
@@ -219,12 +234,11 @@ def only(runner, pattern):
     names = {name for name in build.tags if re.search(pattern, name)}
     if not names:
         sys.exit(no_match)
-    newest = {name for name in names if "needsNewest" in build.tags[name]}
-    with tempfile.TemporaryDirectory() as directory:
-        if newest:
-            runner.stage("downloads", [script("scripts/test/newest-programs.sh", directory)])
-        jobs = build.suites(lambda name, tags: name in names - newest) + with_newest(build, directory, lambda name, tags: name in newest)
-        runner.stage("tests", [job.again() for _ in range(repeats) for job in jobs])
+    downloads = Downloads()
+    jobs = build.suites(lambda name, tags: name in names and "needsNewest" not in tags)
+    jobs += downloads.with_newest(build, lambda name, tags: name in names and "needsNewest" in tags)
+    downloads.fetch(runner, jobs)
+    runner.stage("tests", [job.again() for _ in range(repeats) for job in jobs])
 
 
 def asan(runner):
@@ -233,20 +247,21 @@ def asan(runner):
     options.parent.mkdir(exist_ok=True)
     subprocess.check_call(["clang", "-c", "-fPIC", "-o", options, "scripts/test/asan-options.c"])
     flags = ["--sanitize=address", "-Xlinker", options]
-    build = Build(runner, all_targets(without=[SIMULATIONS]), directory=".build-asan", flags=flags, beside=[script("scripts/test/fetch-axe.sh")])
-    runner.stage("tests with AddressSanitizer", build.suites(lambda name, tags: True))
+    build = Build(runner, all_targets(without=[SIMULATIONS]), directory=".build-asan", flags=flags)
+    jobs = build.suites(lambda name, tags: not tags & {"needsNewest", "needsS3"})
+    downloads = Downloads()
+    downloads.fetch(runner, jobs)
+    runner.stage("tests with AddressSanitizer", jobs)
 
 
 def soak(runner, pattern=""):
     minutes = str(number("SOAK", default=SOAK_MINUTES, maximum=SOAK_MINUTES))
     install("full")
     downloads = Downloads()
-    previous = script("scripts/test/previous-release.sh", minutes=FULL_MINUTES)
-    # Do not record a failed download as the result of the jobs that need it.
-    for job in downloads.jobs + [previous]:
-        job.is_optional, job.is_prerequisite = False, True
-    build = Build(runner, all_targets(), is_release=True, beside=downloads.jobs + [previous])
-    jobs = [script(journey) for journey in SOAK_JOURNEYS] + downloads.suites(build, {"soakNewest"})
+    build = Build(runner, all_targets(), is_release=True)
+    apps = subprocess.check_output(["scripts/test/test-apps.sh", "--list"], text=True).split()
+    jobs = [script(journey) for journey in SOAK_JOURNEYS + [f"scripts/test/test-apps.sh bin {app}" for app in apps]]
+    jobs += downloads.with_newest(build, lambda name, tags: "soakNewest" in tags)
     for name, tags in build.tags.items():
         if "soakInParts" in tags:
             parts = [f"{part + 1}/{SOAK_PARTS}" for part in range(SOAK_PARTS)]
@@ -256,6 +271,10 @@ def soak(runner, pattern=""):
     selected = [job for job in jobs if re.search(pattern, job.name)]
     if not selected:
         sys.exit("\n  ".join([f"test: no soak job matches {pattern}; the jobs are:", *(job.name for job in jobs)]))
+    # The journeys would build these themselves, but not within their time limit.
+    builds = {"scripts/lab/servers.sh image": "scripts/test/", "scripts/test/previous-release.sh": "test-servers.sh lifecycle"}
+    needed = [command for command, user in builds.items() if any(user in job.name for job in selected)]
+    downloads.fetch(runner, selected, more=[script(command, minutes=FULL_MINUTES) for command in needed])
     runner.resume("soak", selected, Path(".build/soak", f"{fingerprint(build)}-{minutes}min"))
 
 

@@ -36,10 +36,10 @@ class Job:
     # A generous limit, meant only to catch hangs.
     minutes: float = 20
     environment: dict = field(default_factory=dict)
-    # If an optional job fails, it counts as skipped.
-    is_optional: bool = False
-    # If a prerequisite fails, no further job starts.
-    is_prerequisite: bool = False
+    # "continue" with the other jobs, "skip" to count this one as skipped, or "stop" to start no further job.
+    on_failure: str = "continue"
+    # The tags of the job's tests.
+    tags: set = field(default_factory=set)
     output: str = ""
     passed: list = field(default_factory=list)
     failed: list = field(default_factory=list)
@@ -176,12 +176,11 @@ class Runner:
         self.stages.append((name, time.monotonic() - start))
         if self.is_interrupted:
             remove_empty_cgroups()
-            sys.exit(130)
-        if self.lacks_prerequisite():
+        if self.is_interrupted or self.lacks_prerequisite():
             self.finish()
 
     def lacks_prerequisite(self):
-        return any(job.is_prerequisite and job.failed for job in self.jobs)
+        return any(job.on_failure == "stop" and job.failed for job in self.jobs)
 
     def stage_with_reruns(self, name, jobs):
         """Runs the jobs, and then each failed one again, alone."""
@@ -191,7 +190,9 @@ class Runner:
             self.stage("failed suites again, one at a time", [second for _, second in pairs], workers=1)
         for first, second in pairs:
             self.jobs.remove(second if second.failed else first)
-            if not second.failed:
+            if second.failed:
+                first.failed += [test for test in second.failed if test not in first.failed]
+            else:
                 self.flaky.append(first)
 
     def resume(self, name, jobs, results):
@@ -232,10 +233,11 @@ class Runner:
         with tempfile.TemporaryDirectory() as directory:
             self.execute(job, limit, Path(directory))
             if self.is_interrupted:
+                job.failed, job.reasons = [], []
                 return
             verdict = "skip" if job.skipped and not job.passed else "ok  "
             details = [line for line in job.output.splitlines() if " skipped: " in line][:1]
-            if job.failed and job.is_optional:
+            if job.failed and job.on_failure == "skip":
                 job.failed, job.skipped = [], [f"the tests that need {job.name}"]
                 verdict, details = "skip", [job.output]
             elif job.failed:
@@ -292,6 +294,8 @@ class Runner:
         failed = [test if test.startswith(job.name) else f"{job.name}: {test}" for job in self.jobs for test in job.failed]
         if not self.allows_flaky:
             failed += [f"{job.name}: FLAKY: {test}" for job in self.flaky for test in job.failed]
+        if self.is_interrupted:
+            failed.append("the run was interrupted")
         if not passed and not failed:
             failed = ["no test ran"]
         sections = {
@@ -306,4 +310,4 @@ class Runner:
             if lines:
                 say("\n".join([f"\n== {title}", *lines]))
         say(f"\n{len(passed)} passed, {len(failed)} failed")
-        sys.exit(1 if failed else 0)
+        sys.exit(130 if self.is_interrupted else 1 if failed else 0)

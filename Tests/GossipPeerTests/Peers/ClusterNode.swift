@@ -37,8 +37,8 @@ final class ClusterNode: Sendable {
             }
         let node = try ClusterNode(kind, name, program: program, in: folder, options)
         try await eventually("\(name) listens") {
-            if kind != .serf { return try node.output().contains("ready") ? true : nil }
-            return try await node.present().isEmpty ? nil : true
+            if kind != .serf { return try node.output().contains("ready") }
+            return try await !node.present().isEmpty
         }
         return node
     }

@@ -3,17 +3,13 @@ import Testing
 
 /// Deploys `Examples/wordpress` on three nodes, and uses the site as its owner would.
 @Suite(
-    .tags(.full),
+    .tags(.needsWordPress),
     .requires(.root, .netns, .containerd, .cni, .registry, .busybox, .caddy),
     .enabled(if: WordPressImages.packages != nil, "needs STELLAR_WORDPRESS (the test runner sets it)"),
     .timeLimit(.minutes(20))
 )
 struct WordPressTests {
     @Test func composeFileDeploysUnchanged() async throws {
-        try #require(
-            WordPressImages.packages != nil,
-            "run scripts/test/app-packages.sh, and set STELLAR_WORDPRESS"
-        )
         try await StellarCluster.with(3, containerd: .each) { cluster in
             let nodes = cluster.nodes
             _ = try await cluster.push("library/wordpress", tag: "6", WordPressImages.wordpress())

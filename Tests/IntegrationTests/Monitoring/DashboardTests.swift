@@ -4,7 +4,7 @@ import Testing
 
 /// The dashboard in Chromium, on a laptop that reaches three nodes. One test, because the lab and the browser are slow to start.
 @Suite(
-    .tags(.full),
+    .tags(.needsAxe),
     .requires(.root, .netns, .containerd, .cni, .registry, .busybox, .caddy, .webDriver),
     .timeLimit(.minutes(15))
 )

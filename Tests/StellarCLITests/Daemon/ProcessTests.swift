@@ -91,7 +91,7 @@ struct ProcessTests {
                 func said() throws -> String {
                     String(decoding: try FileBytes.read(log, limit: 1 << 20), as: UTF8.self)
                 }
-                _ = try await eventually("progress") { try said().contains("pulling") ? true : nil }
+                try await eventually("progress") { try said().contains("pulling") }
                 create.signal(signal)
                 let status = try await eventually("end of sctl") { create.status }
                 #expect(status == 128 + signal)

@@ -1,4 +1,5 @@
 import FoundationEssentials
+import StellarTestKit
 import Testing
 
 @testable import StellarCore
@@ -7,11 +8,8 @@ import Testing
 ///
 /// The defaults and limits in the reference come from the schema, whose descriptions interpolate the constants.
 @Suite struct AppFileDocumentTests {
-    // why: only #filePath leads to the checkout; Tests/StellarCoreTests/AppFile/ is three directories down.
-    static let root = URL(filePath: #filePath).deletingLastPathComponent().appending(path: "../../../")
-
     static func file(_ path: String) throws -> String {
-        try String(contentsOf: root.appending(path: path), encoding: .utf8)
+        try String(contentsOfFile: Checkout.path(path), encoding: .utf8)
     }
 
     /// Returns the JSON code blocks of a Markdown document.
@@ -24,7 +22,7 @@ import Testing
 
     /// Returns the JSON app files in the README and in all Markdown files under Docs.
     static func examples() throws -> [(document: String, text: String)] {
-        let paths = try FileManager.default.subpathsOfDirectory(atPath: root.appending(path: "Docs").path)
+        let paths = try FileManager.default.subpathsOfDirectory(atPath: Checkout.path("Docs"))
         let documents = ["README.md"] + paths.filter { $0.hasSuffix(".md") }.sorted().map { "Docs/\($0)" }
         var examples: [(document: String, text: String)] = []
         for document in documents {

@@ -16,7 +16,7 @@ import Testing
 
     /// The documents that the published schema accepts.
     private func accepted(_ documents: [String]) async throws -> [String] {
-        let schema = AppFileDocumentTests.root.appending(path: "Docs/app.schema.json").path
+        let schema = Checkout.path("Docs/app.schema.json")
         let output = try await ChildProcess.check("/usr/bin/python3", ["-c", Self.validator, schema] + documents)
         let verdicts = output.split(separator: "\n")
         #expect(verdicts.count == documents.count)
@@ -38,7 +38,7 @@ import Testing
     func acceptsTheExamplesAndWhatTheEncoderWrites() async throws {
         func files(in directory: String, suffixes: [String]) throws -> [String] {
             try FileManager.default.contentsOfDirectory(
-                atPath: AppFileDocumentTests.root.appending(path: directory).path
+                atPath: Checkout.path(directory)
             )
             .filter { name in suffixes.contains { name.hasSuffix($0) } }
             .map { try AppFileDocumentTests.file("\(directory)/\($0)") }

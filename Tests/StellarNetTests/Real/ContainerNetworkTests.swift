@@ -68,7 +68,7 @@ struct ContainerNetworkTests {
         // The kernel removes a dead namespace's interfaces a moment later.
         _ = try? await eventually("nothing is left") {
             left = try await Leftovers.list().filter { !before.contains($0) }
-            return left.isEmpty ? true : nil
+            return left.isEmpty
         }
         #expect(left == [])
     }

@@ -7,9 +7,7 @@ import StellarTestKit
 enum InteropPython {
     private static let interpreter = "/usr/bin/python3"
 
-    private static func script(_ name: String, file: String = #filePath) -> String {
-        file.prefix(through: file.lastIndex(of: "/") ?? file.startIndex) + name
-    }
+    private static func script(_ name: String) -> String { Checkout.path("Tests/StellarRPCTests/Interop/\(name)") }
 
     /// Runs one scenario of client.py, which checks everything itself.
     static func run(_ scenario: String, against target: String, tls: [String] = []) async throws {

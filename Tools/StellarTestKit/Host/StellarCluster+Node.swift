@@ -269,7 +269,7 @@ extension StellarCluster {
 
         /// The log of the daemon.
         package func logged() -> String {
-            FileManager.default.contents(atPath: log).map { String(decoding: $0, as: UTF8.self) } ?? ""
+            FailureLogs.text(of: log)
         }
 
         /// The last lines of the log.

@@ -68,8 +68,9 @@ package final class StellarCluster: Sendable {
                 directory: directory,
                 prefix: "stl\(uniqueName())"
             )
+            let runtimeLogs = ([directory] + cluster.nodes.map(\.directory)).map { "\($0)/containerd/containerd.log" }
             do {
-                let value = try await FailureLogs.showing(cluster.nodes.map(\.log)) {
+                let value = try await FailureLogs.showing(runtimeLogs + cluster.nodes.map(\.log)) {
                     try await cluster.make()
                     let value = try await body(cluster)
                     for node in cluster.nodes { try DaemonCrash.check(node.logged()) }

@@ -84,7 +84,7 @@ package final class StellarHost {
                         let value = try await FailureLogs.showing([host.log]) {
                             if start { try await host.start() }
                             let value = try await body(host)
-                            try DaemonCrash.check(text(of: host.log))
+                            try DaemonCrash.check(FailureLogs.text(of: host.log))
                             return value
                         }
                         await host.remove()
@@ -184,7 +184,7 @@ package final class StellarHost {
 
     /// Lists the resources that the daemon could leak on this host, one per line. See `scripts/test/leftovers.sh`.
     package func leftovers() async throws -> String {
-        return try await ChildProcess.check(
+        try await ChildProcess.check(
             "\(Checkout.root)/scripts/test/leftovers.sh",
             [containerd.address, containerd.namespace, dataDirectory, stateDirectory, bridge]
         )
@@ -195,17 +195,13 @@ package final class StellarHost {
         FailureLogs.tail(of: log, lines: lines)
     }
 
-    private static func text(of file: String) -> String {
-        FileManager.default.contents(atPath: file).map { String(decoding: $0, as: UTF8.self) } ?? ""
-    }
-
     private func remove() async {
         kill()
         // The proxy outlives its daemon.
         for process in Leftovers.servers(below: directory) { _ = Glibc.kill(process, SIGKILL) }
         _ = try? await ChildProcess.run("ip", ["link", "delete", bridge])
         // The record is empty unless this daemon enabled IPv6 forwarding.
-        if !Self.text(of: "\(stateDirectory)/closed-interfaces6").isEmpty {
+        if !FailureLogs.text(of: "\(stateDirectory)/closed-interfaces6").isEmpty {
             _ = try? await ChildProcess.run("sh", ["-c", "echo 0 > /proc/sys/net/ipv6/conf/all/forwarding"])
         }
         // Network namespaces are mounted under the state directory, which is itself a mount.
