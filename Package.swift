@@ -276,7 +276,7 @@ let internalLibraries = [
     library("StellarRPCProtobuf", in: internals, ["StellarRPC", nioCore, protobuf]),
     library("StellarSystem", in: internals, ["COpenSSL", "CStellarLinux", "StellarCore", subprocess, swiftSystem]),
     library("StellarPlatform", in: internals, ["CShellPipe", swiftSystem]),
-    library("StellarVolumeSync", in: internals, ["COpenSSL", "StellarPlatform"]),
+    library("StellarVolumeSync", in: internals, ["COpenSSL", "StellarCore", "StellarPlatform"]),
     library("StellarLimits", in: internals, ["StellarInvariants", nioCore]),
     library("StellarInvariants", in: internals, []),
     // A logger process runs for each container, so this target has no dependencies.

@@ -5,6 +5,9 @@ inputs:
   login:
     description: The output of `sctl cluster access grant`. Pass it from a secret.
     required: true
+  pull:
+    description: The services that get the newest image of their tag, separated by commas, or `all` or `none`.
+    required: true
   arguments:
     description: More arguments for `sctl deploy`, separated by spaces.
     default: ""
@@ -25,6 +28,7 @@ runs:
       working-directory: ${{ inputs.directory }}
       env:
         LOGIN: ${{ inputs.login }}
+        PULL: ${{ inputs.pull }}
         ARGUMENTS: ${{ inputs.arguments }}
         RELEASE: ${{ inputs.release-url }}
         PUBLIC_KEY: ${{ inputs.public-key }}

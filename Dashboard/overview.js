@@ -42,8 +42,9 @@ function summary() {
 }
 
 function apps() {
+  const updates = app => app.image_updates?.length ? h('div.muted', `Update available: ${app.image_updates.join(', ')}`) : null;
   const rows = state.apps.map(app =>
-    [h('b', appLink(app.name)), status(appStatus(app)), squares(replicasOf(app)), h('div.urls', urls(app))]);
+    [h('b', appLink(app.name)), h('div', status(appStatus(app)), updates(app)), squares(replicasOf(app)), h('div.urls', urls(app))]);
   return card('Apps', null, rows.length
     ? table(['Name', 'Status', 'Replicas', '~URL'], rows)
     : empty('No apps yet. Run ', h('code', 'sctl deploy'), ' in a directory with a compose file.'));

@@ -4,6 +4,8 @@ set -euo pipefail
 fail() { echo "$1" >&2; exit 2; }
 [ -n "$LOGIN" ] || fail "The input 'login' is empty. Check the secret's name; pull requests from forks get no secrets."
 [ -z "$RELEASE" ] || [ -n "$PUBLIC_KEY" ] || fail "The input 'release-url' needs 'public-key', so that the mirror cannot change sctl."
+[ -n "$PULL" ] || fail "Set the input 'pull' to the services whose tags this pipeline pushes, such as 'web,worker', or to 'all' or 'none'."
+[ "$PULL" = none ] || ARGUMENTS="--pull=${PULL// /} $ARGUMENTS"
 login=$LOGIN
 unset LOGIN
 

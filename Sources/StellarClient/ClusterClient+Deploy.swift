@@ -17,6 +17,10 @@ extension ClusterClient {
     ///   - project: The project. This method does not build images, so no service may have `build`.
     ///   - allowingEmptyVolumes: Lets a replica start on a new volume although an existing one would no longer be used.
     ///   - onConflict: What to do if a mounted file has changed on both sides. With nil, the deploy is refused.
+    ///   - untracked: Whether to send the files that Git does not track, by the path of their writable mount. A deploy that
+    ///     needs this choice is refused unless it is given here, or the cluster remembers it.
+    ///   - pulling: The services whose tags are looked up again. The others keep their digests, as in Docker Compose.
+    ///   - acceptingRisks: Allows an upload of over 1 GB, and the removal of read-only files that only another checkout has.
     ///   - progress: Receives the progress.
     /// - Returns: The new version and its URLs.
     /// - Throws: ``DeployError`` if the deploy was accepted but did not succeed. `StellarError` if it was refused or the
@@ -26,27 +30,27 @@ extension ClusterClient {
         _ project: ComposeProject,
         allowingEmptyVolumes: Bool = false,
         onConflict: ConflictResolution? = nil,
+        untracked: [String: UntrackedFiles] = [:],
+        pulling: Set<String> = [],
+        acceptingRisks: Bool = false,
         progress: @escaping ProgressHandler = { _ in }
     ) async throws -> DeployResult {
         var project = project
         do {
-            var seeds = try VolumeSeeds(project)
-            try await Self.convertingErrors {
-                try await seeds.compare(api) {
-                    await progress(.message($0))
-                } resolve: { _, conflicts in
-                    if let onConflict { return onConflict }
-                    throw StellarError(
-                        .aborted,
-                        (conflicts + ["choose a version with onConflict"]).joined(separator: "; ")
-                    )
-                }
+            var answers = FixedAnswers(onConflict: onConflict, acceptsRisks: acceptingRisks, progress: progress)
+            let content = try await Self.convertingErrors {
+                try await ProjectContent(preparing: &project, api, prompts: &answers)
             }
+            var seeds = try VolumeSeeds(project, untracked: untracked)
+            try await Self.convertingErrors { try await seeds.compare(api, prompts: &answers) }
             project.app = seeds.applied(to: project.app)
+            var request = try ApplicationCreateRequest(project)
+            request.pull = pulling.sorted()
             return try await deploy(
-                ApplicationCreateRequest(project),
+                request,
                 of: project.app,
                 seeds: seeds,
+                content: content,
                 allowingEmptyVolumes,
                 progress
             )
@@ -140,6 +144,7 @@ extension ClusterClient {
         _ request: ApplicationCreateRequest,
         of app: App,
         seeds: VolumeSeeds? = nil,
+        content: ProjectContent = ProjectContent(),
         _ allowsEmptyVolumes: Bool,
         _ progress: @escaping ProgressHandler
     ) async throws -> DeployResult {
@@ -151,9 +156,11 @@ extension ClusterClient {
         request.allowEmptyVolumes = allowsEmptyVolumes
         request.watchStartup = true
         return try await follow(progress) {
-            try await seeds?.upload(for: request, api) { source, sent, total in
+            let report: VolumeSeeds.Progress = { source, sent, total in
                 if sent == total { await progress(.message("uploaded \(source) (\(HumanSize.format(total)))")) }
             }
+            try await seeds?.upload(for: request, api, progress: report)
+            try await content.upload(for: &request, api, progress: report)
             try await api.application.create(request, progress: $0)
         }
     }
@@ -179,6 +186,29 @@ extension ClusterClient {
     }
 }
 
+/// Answers from the arguments of a deploy. A question without an answer refuses the deploy.
+private struct FixedAnswers: MountPrompts {
+    var onConflict: ConflictResolution?
+    var acceptsRisks: Bool
+    var progress: ClusterClient.ProgressHandler
+
+    func note(_ text: String) async { await progress(.message(text)) }
+    func warn(_ text: String) async { await note("warning: \(text)") }
+
+    func resolve(conflicts: [String], in source: String) throws -> ConflictResolution {
+        if let onConflict { return onConflict }
+        throw StellarError(.aborted, (conflicts + ["choose a version with onConflict"]).joined(separator: "; "))
+    }
+
+    func chooseUntracked(in source: String, situation: String) throws -> UntrackedFiles {
+        throw StellarError(.aborted, "\(situation); choose whether to send them with the argument untracked")
+    }
+
+    func confirm(_ risk: String) throws {
+        guard acceptsRisks else { throw StellarError(.aborted, "\(risk). To deploy anyway, set acceptingRisks") }
+    }
+}
+
 extension ApplicationCreateRequest {
     package mutating func changeApp(_ change: (inout App) -> Void) throws {
         var submitted = try AppSpec(request: self)
@@ -192,5 +222,6 @@ extension ApplicationCreateRequest {
         self.init(project.spec)
         files = project.files
         secrets = project.secrets
+        keepDigests = project.document.composeName != nil
     }
 }

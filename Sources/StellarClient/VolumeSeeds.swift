@@ -9,45 +9,83 @@ import SwiftProtobuf
 
 /// What a deploy does if a mounted file has changed both in the project and in its volume.
 ///
-/// A file that was deleted from the project counts as such a conflict if containers write to its volume.
+/// Deleting a file that Git does not track counts as such a conflict. So does replacing or deleting a binary file, once
+/// containers have written to its volume.
 public enum ConflictResolution: String, Sendable, CaseIterable {
     /// Keep the volume's version of these files, and apply the other local changes.
     case keep
-    /// Apply all local changes.
+    /// Apply all local changes. The node keeps the files that this replaces for a week.
     case overwrite
     /// Leave the whole volume as it is. The next deploy finds the same conflicts.
     case skip
 }
 
-/// Uploads the local files of a project's volumes. Create it, and call ``compare(_:imported:note:resolve:)`` and then
+/// Answers the questions about a project's mounted files, and gets the messages about them.
+package protocol MountPrompts {
+    mutating func note(_ text: String) async
+    mutating func warn(_ text: String) async
+    /// - Parameter conflicts: One sentence for each conflict.
+    mutating func resolve(conflicts: [String], in source: String) throws -> ConflictResolution
+    /// - Parameter situation: A sentence that describes the files.
+    mutating func chooseUntracked(in source: String, situation: String) throws -> UntrackedFiles
+    /// Throws unless the deploy may go on despite a risk.
+    mutating func confirm(_ risk: String) throws
+}
+
+extension UntrackedFiles {
+    /// The option of `sctl deploy` that makes this choice for a mount.
+    package func flag(for source: String) -> String {
+        let isPlain = source.allSatisfy { $0.isLetter || $0.isNumber || "./-_".contains($0) }
+        return "--untracked \(isPlain ? source : source.shellQuoted)=\(rawValue)"
+    }
+}
+
+extension MountPrompts {
+    /// Asks before an upload of a gigabyte or more.
+    mutating func confirmUpload(of size: UInt64, from source: String) throws {
+        if size >= 1_000_000_000 { try confirm("this deploy would upload \(HumanSize.format(size)) from \(source)") }
+    }
+}
+
+/// Uploads the local files of a project's volumes. Create it, and call ``compare(_:fromDocker:adopting:prompts:)`` and then
 /// ``upload(for:_:progress:)``.
 package struct VolumeSeeds: Sendable {
-    /// Gets a volume's source, and the bytes that have been sent of its total.
+    /// Gets a mount's source, and the bytes that have been sent of its total.
     package typealias Progress = @Sendable (_ source: String, _ sent: UInt64, _ total: UInt64) async -> Void
 
     private struct Seed {
         var id: VolumeID
         var source: String
         var local: LocalSeed
-        var digest: String
+        var git: GitListing?
+        var untracked: UntrackedFiles?
+        var manifest = SeedManifest([])
+        var digest = ""
         /// nil if there is nothing to upload.
-        var action: VolumeSeedAction? = .upload
+        var action: VolumeSeedAction?
         var isNew = true
 
-        /// - Parameter current: the seed of the deployed app.
-        mutating func resolve(_ changes: VolumeSeedChanges, by choice: ConflictResolution, current: String) throws {
-            switch choice {
-            case .skip: (action, digest) = (nil, current)
-            case .overwrite: action = .overwrite
-            case .keep where changes.written > 0 && changes.changedOnBothSides.contains(where: local.isBinary):
-                throw StellarError(
-                    .aborted,
-                    "\(source) may be a database, which a mix of two versions would corrupt. Deploy with --on-conflict skip, "
-                        + "or first replace the conflicting local files with the cluster's (see: sctl cp)"
-                )
-            case .keep: action = .keep
-            }
+        func selection(from base: SeedBase, _ choice: UntrackedFiles?) -> SeedSelection {
+            SeedSelection(local, git: git, base: base, choice: choice)
         }
+
+        mutating func plan(_ action: VolumeSeedAction, of selection: SeedSelection) {
+            self.action = action
+            manifest = selection.manifest
+            digest = manifest.digest
+        }
+
+        func name(of path: String) -> String {
+            local.isFile || path.isEmpty ? source : source + (source.hasSuffix("/") ? "" : "/") + path
+        }
+
+        /// Such as `./data/a, ./data/b, ./data/c and 4 more`.
+        func list(_ files: [SeedManifest.Entry]) -> String {
+            files.prefix(3).map { name(of: $0.displayPath) }.joined(separator: ", ")
+                + (files.count > 3 ? " and \(files.count - 3) more" : "")
+        }
+
+        func flag(_ choice: UntrackedFiles) -> String { choice.flag(for: source) }
     }
 
     private static let chunkSize = 256 << 10
@@ -58,30 +96,31 @@ package struct VolumeSeeds: Sendable {
 
     /// Reads the files. Blocking.
     ///
-    /// - Parameter cacheDirectory: Where to remember the hashes of large directories.
-    package init(_ project: ComposeProject, cacheDirectory: String? = nil) throws(ComposeError) {
-        let volumes = project.app.seededVolumes
+    /// - Parameters:
+    ///   - untracked: The user's choices, by the paths of their mounts.
+    ///   - cacheDirectory: Where to remember the hashes of large directories.
+    package init(_ project: ComposeProject, untracked: [String: UntrackedFiles], cacheDirectory: String? = nil) throws {
+        func absolute(_ path: String) -> String { LexicalPath.absolute(path, in: project.directory) }
         // An exported app names seeds that the cluster has, and may be deployed from any directory.
-        for (id, volume) in volumes.sorted(by: { $0.key < $1.key }) where volume.seed.isEmpty {
+        let volumes = project.app.seededVolumes.filter(\.value.seed.isEmpty)
+        for path in untracked.keys.sorted() where !volumes.contains(where: { absolute($1.source) == absolute(path) }) {
+            let known = volumes.map(\.value.source).sorted().joined(separator: ", ").nonEmpty ?? "none"
+            throw StellarError(
+                .invalidArgument,
+                "--untracked: \(path) is not a writable mount; the project has: \(known)"
+            )
+        }
+        for (id, volume) in volumes.sorted(by: { $0.key < $1.key }) {
             let path = try project.localPath(of: volume)
-            let cache = cacheDirectory.map { "\($0)/\(fingerprint(of: path))" }
             let local = LocalSeed(
                 path: path,
                 fileName: volume.subpath.nonEmpty,
                 mountPoints: project.volumes(inside: volume).mapValues { $0.isFile ? .file : .directory },
-                cache: cache.flatMap { try? FileBytes.read($0, limit: SeedManifest.maximumSize) }.flatMap(
-                    SeedManifest.init(encoded:)
-                )
+                cacheDirectory: cacheDirectory
             )
-            if let cache, let cacheDirectory, local.manifest.entries.reduce(0, { $0 + max($1.size, 4096) }) > 16 << 20 {
-                try? FileManager.default.createDirectory(
-                    atPath: cacheDirectory,
-                    withIntermediateDirectories: true,
-                    attributes: [.posixPermissions: 0o700]
-                )
-                _ = FileManager.default.createFile(atPath: cache, contents: Data(local.manifest.encoded))
-            }
-            seeds.append(Seed(id: id, source: volume.source, local: local, digest: local.manifest.digest))
+            let git = try GitListing(path: path, isFile: volume.isFile, project: project.directory.realPath)
+            let choice = untracked.first { absolute($0.key) == absolute(volume.source) }?.value
+            seeds.append(Seed(id: id, source: volume.source, local: local, git: git, untracked: choice))
         }
     }
 
@@ -100,51 +139,134 @@ package struct VolumeSeeds: Sendable {
     /// Decides what to do with each volume. Changes nothing in the cluster.
     ///
     /// - Parameters:
-    ///   - imported: The volumes that have just been copied from Docker. The local files only become their base.
-    ///   - resolve: Gets the sentences that describe one volume's conflicts.
+    ///   - fromDocker: The volumes whose data comes from Docker. Their untracked local files are local data.
+    ///   - adopting: Those of them that are copies of the local files, which therefore only become their base.
     package mutating func compare(
         _ api: APIClient,
-        imported: Set<VolumeID> = [],
-        note: (String) async -> Void,
-        resolve: (_ source: String, _ conflicts: [String]) throws -> ConflictResolution
+        fromDocker: Set<VolumeID> = [],
+        adopting: Set<VolumeID> = [],
+        prompts: inout some MountPrompts
     ) async throws {
         guard let app = seeds.first?.id.app else { return }
-        let existing = try await api.volumeSummaries(of: app)
+        let existing = try await api.volumeSummaries(of: app).map(\.id)
         let deployed = try await api.deployedApp(app)?.seededVolumes ?? [:]
         for index in seeds.indices {
             var seed = seeds[index]
             defer { seeds[index] = seed }
-            let (roles, current) = (existing.filter { $0.id == seed.id }.map(\.role), deployed[seed.id]?.seed ?? "")
-            seed.isNew = roles.isEmpty && !imported.contains(seed.id)
-            if imported.contains(seed.id) {
-                seed.action = .adopt
+            seed.digest = deployed[seed.id]?.seed ?? ""
+            seed.isNew = !existing.contains(seed.id) && !adopting.contains(seed.id)
+            if fromDocker.contains(seed.id) { seed.untracked = seed.untracked ?? .never }
+            guard !adopting.contains(seed.id) else {
+                seed.plan(.adopt, of: seed.selection(from: SeedBase(), .once))
                 continue
             }
-            if let path = seed.local.unreadable.first {
-                let advice = "run sctl as a user who can, or add --from-docker if it is Docker's data"
-                guard !seed.isNew else { throw StellarError(.permissionDenied, "cannot read \(path); \(advice)") }
-                await note("warning: cannot read \(path), so local changes to it are not deployed")
+            var base = SeedBase()
+            do {
+                if !seed.isNew { base = try await api.seedBase(of: seed.id, deployed: seed.digest) }
+            } catch let error as RPCError where error.code == .unavailable {
+                // The rest of the app can be deployed, unless that would leave out a change to the source.
+                let source = seed.selection(from: base, nil).manifest
+                guard source.entries.allSatisfy({ $0.kind == .directory }) || source.digest == seed.digest else {
+                    throw error
+                }
+                await prompts.warn("\(seed.source) stays as it is in the cluster: \(error.message)")
+                continue
             }
-            guard !seed.isNew else { continue }
-            if seed.local.isEmpty || seed.digest == current && !roles.contains(.primary) {
-                if seed.digest != current {
-                    await note("\(seed.source) has nothing to upload, so volume \(seed.id) stays as it is")
-                }
-                (seed.action, seed.digest) = (nil, current)
-            } else if let changes = try await Self.send(seed, .compare, api) {
-                if let path = seed.local.unreadable.first, changes.deleted > 0 {
-                    throw StellarError(.permissionDenied, "cannot read \(path); run sctl as a user who can")
-                }
-                if changes.conflicts > 0 {
-                    let choice = try resolve(seed.source, changes.conflicts(in: seed.source, isFile: seed.local.isFile))
-                    try seed.resolve(changes, by: choice, current: current)
-                } else if changes.written > 0 || changes.deleted > 0 {
-                    await note("Files in \(seed.source): \(changes.written) changed or new, \(changes.deleted) deleted")
-                }
-            } else {
-                seed.action = nil
+            try await Self.compare(&seed, with: base, api, prompts: &prompts)
+        }
+    }
+
+    private static func compare(
+        _ seed: inout Seed,
+        with base: SeedBase,
+        _ api: APIClient,
+        prompts: inout some MountPrompts
+    ) async throws {
+        let current = seed.digest
+        let selection = try await select(for: &seed, from: base, prompts: &prompts)
+        seed.plan(.upload, of: selection)
+        guard !seed.isNew else { return try prompts.confirmUpload(of: seed.manifest.size, from: seed.source) }
+        if let old = base.manifest, old.digest == seed.digest {
+            let tracksSameFiles = old.entries.map(\.isTracked) == seed.manifest.entries.map(\.isTracked)
+            if tracksSameFiles, seed.untracked == base.untracked { seed.action = nil }
+            return
+        }
+        guard let changes = try await send(seed, .compare, api) else { return }
+        try prompts.confirmUpload(of: changes.size, from: seed.source)
+        guard changes.conflicts > 0 else {
+            guard changes.written > 0 || changes.deleted > 0 else { return }
+            return await prompts.note(
+                "Files in \(seed.source): \(changes.written) changed or new, \(changes.deleted) deleted"
+            )
+        }
+        switch try prompts.resolve(conflicts: changes.sentences(naming: seed.name), in: seed.source) {
+        case .skip:
+            seed.action = nil
+            seed.digest = current
+        case .keep:
+            try checkMixesNoDatabase(seed, base: base, keeping: changes.changedOnBothSides + changes.binary)
+            seed.action = .keep
+        case .overwrite:
+            seed.action = .overwrite
+            await prompts.warn(
+                "overwriting these files. To get them back within a week: sctl volumes backup \(seed.id) --replaced > files.tar"
+            )
+        }
+    }
+
+    /// Chooses the files to send, and asks about the untracked ones if the cluster has no answer.
+    private static func select(
+        for seed: inout Seed,
+        from base: SeedBase,
+        prompts: inout some MountPrompts
+    ) async throws -> SeedSelection {
+        // The remembered answer is about data. Without Git, it would apply to the source too.
+        let lacksGit = seed.git == nil && base.manifest?.entries.contains(where: \.isTracked) == true
+        seed.untracked = seed.untracked ?? (lacksGit ? nil : base.untracked)
+        var selection = seed.selection(from: base, seed.untracked)
+        let reason = seed.git == nil ? "are not in a Git repository" : "Git does not track"
+        if seed.untracked == nil, !selection.skipped.isEmpty {
+            let subject = base.isWritten ? "the app writes to \(seed.source), and your copy" : seed.source
+            let situation = "\(subject) has new or changed files that \(reason): \(seed.list(selection.skipped))"
+            seed.untracked = try prompts.chooseUntracked(in: seed.source, situation: situation)
+            selection = seed.selection(from: base, seed.untracked)
+        } else {
+            let groups = Dictionary(grouping: selection.skipped) { seed.git?.unadded.contains($0.path) == false }
+            if let ignored = groups[true] { await prompts.note("Skipped local data: \(seed.list(ignored))") }
+            if let others = groups[false] {
+                let advice = seed.git == nil ? "use \(seed.flag(.once))" : "run git add"
+                await prompts.warn(
+                    "skipped local files that \(reason): \(seed.list(others)). To deploy them, \(advice)"
+                )
             }
         }
+        if let kept = selection.retained.filter({ $0.isTracked || seed.untracked != .never }).nonEmpty {
+            await prompts.warn("this checkout lacks files that stay in the cluster: \(seed.list(kept))")
+        }
+        let tracked = (seed.git?.tracked ?? []).filter { !LocalSeed.placeholders.contains($0.name) }
+        for path in seed.local.unreadable
+        where seed.untracked != .never || tracked.contains(where: { $0.starts(with: path) }) {
+            let name = seed.name(of: String(decoding: path, as: UTF8.self))
+            let advice = "If it is local data, add \(seed.flag(.never)). To move it from Docker, add --from-docker"
+            guard !seed.isNew else { throw StellarError(.permissionDenied, "cannot read \(name). \(advice)") }
+            await prompts.warn("cannot read \(name), so local changes to it are not deployed")
+            break
+        }
+        return selection
+    }
+
+    /// Throws if some of the changed binary files would be sent, and others would not.
+    private static func checkMixesNoDatabase(_ seed: Seed, base: SeedBase, keeping kept: [String]) throws {
+        let old = base.manifest?.entriesByPath ?? [:]
+        let binary = seed.manifest.entries.filter {
+            $0.kind == .file && !$0.hasContent(of: old[$0.path]) && isBinary(file: seed.local.open($0))
+        }.map(\.displayPath)
+        guard binary.contains(where: kept.contains), !binary.allSatisfy(kept.contains) else { return }
+        throw StellarError(
+            .aborted,
+            "\(seed.source) may be a database, which a mix of two versions would corrupt. Deploy with --on-conflict skip, "
+                + "or first replace the conflicting local files with the cluster's (see: sctl cp)"
+        )
     }
 
     /// Checks the deploy, creates the new volumes where it would place their services, and uploads the seeds.
@@ -161,17 +283,19 @@ package struct VolumeSeeds: Sendable {
         }
     }
 
-    /// - Returns: nil if the volume has this seed already.
+    /// - Returns: nil if the node has compared nothing.
     private static func send(
         _ seed: Seed,
         _ action: VolumeSeedAction,
         _ api: APIClient,
         progress: Progress = { _, _, _ in }
     ) async throws -> VolumeSeedChanges? {
-        let (entries, manifest) = (seed.local.manifest.entries, seed.local.manifest.encoded)
+        let (entries, manifest) = (seed.manifest.entries, seed.manifest.encoded)
+        let local = seed.local.manifest.entriesByPath
         var first = VolumeSeedRequest()
         (first.start.name, first.start.digest) = ("\(seed.id)", seed.digest)
         (first.start.manifestSize, first.start.action) = (UInt64(manifest.count), action)
+        first.start.untracked = seed.untracked?.rawValue ?? ""
         return try await api.volumes.seed { call in
             // If a send fails, the call has ended, and its responses have the reason.
             try? await call.send(first)
@@ -183,6 +307,13 @@ package struct VolumeSeeds: Sendable {
                     try? await call.send(.with { $0.data = Data(manifest[start...].prefix(chunkSize)) })
                 }
                 let files = response.files.map(Int.init).filter(entries.indices.contains).map { entries[$0] }
+                // The other entries come from the node, which must not choose what is read here.
+                if let other = files.first(where: { $0.size > 0 && !$0.hasContent(of: local[$0.path]) }) {
+                    throw StellarError(
+                        .aborted,
+                        "another deploy has just changed \(seed.name(of: other.displayPath)); try again"
+                    )
+                }
                 try await read(files, of: seed) { data in
                     sent += UInt64(data.count)
                     await progress(seed.source, sent, changes?.size ?? 0)
@@ -223,12 +354,13 @@ package struct VolumeSeeds: Sendable {
 }
 
 extension VolumeSeedChanges {
-    fileprivate func conflicts(in source: String, isFile: Bool) -> [String] {
-        func name(_ path: String) -> String { isFile ? source : source + (source.hasSuffix("/") ? "" : "/") + path }
-        let lines =
-            changedOnBothSides.map { "\(name($0)) has changed both here and in the cluster" }
-            + missingLocally.map { "\(name($0)) was deleted here, but the app may still need it" }
-        return lines + (conflicts > lines.count ? ["\(source) has \(conflicts) such conflicts in all"] : [])
+    fileprivate func sentences(naming name: (String) -> String) -> [String] {
+        var lines = changedOnBothSides.map { "\(name($0)) has changed both here and in the cluster" }
+        lines += missingLocally.map { "\(name($0)) was deleted here, but the app may still need it" }
+        lines += binary.map {
+            "\(name($0)) has changed here, but it is a binary file and may be part of the app's data"
+        }
+        return lines + (conflicts > lines.count ? ["\(name("")) has \(conflicts) such conflicts in all"] : [])
     }
 }
 
@@ -256,7 +388,60 @@ extension App {
     }
 }
 
+extension LocalSeed {
+    /// Reads the files. If there are many, their hashes are remembered in `cacheDirectory`.
+    init(path: String, fileName: String?, mountPoints: [String: SeedManifest.Kind], cacheDirectory: String?) {
+        let cache = cacheDirectory.map { "\($0)/\(fingerprint(of: path))" }
+        let known = cache.flatMap { try? FileBytes.read($0, limit: SeedManifest.maximumSize) }
+        self.init(
+            path: path,
+            fileName: fileName,
+            mountPoints: mountPoints,
+            cache: known.flatMap(SeedManifest.init(encoded:))
+        )
+        guard let cache, let cacheDirectory, manifest.entries.reduce(0, { $0 + max($1.size, 4096) }) > 16 << 20 else {
+            return
+        }
+        try? FileManager.default.createDirectory(
+            atPath: cacheDirectory,
+            withIntermediateDirectories: true,
+            attributes: [.posixPermissions: 0o700]
+        )
+        _ = FileManager.default.createFile(atPath: cache, contents: Data(manifest.encoded))
+    }
+}
+
 extension APIClient {
+    /// - Parameter deployed: The seed that the deployed app names.
+    /// - Throws: `RPCError` with Unavailable if the volume's node is down or has not been upgraded.
+    func seedBase(of volume: VolumeID, deployed: String) async throws -> SeedBase {
+        var request = VolumeSeedRequest()
+        request.start.name = "\(volume)"
+        request.start.digest = deployed
+        request.start.action = .describe
+        return try await volumes.seed { call in
+            try? await call.send(request)
+            var state: VolumeSeedState?
+            var bytes: [UInt8] = []
+            for try await response in call.responses {
+                guard !response.needsManifest, bytes.count <= SeedManifest.maximumSize else { break }
+                if response.hasState { state = response.state }
+                bytes += response.manifest
+            }
+            guard let state else {
+                throw RPCError(
+                    .unavailable,
+                    "the node of volume \(volume) is older than this client; run: sctl cluster upgrade"
+                )
+            }
+            var base = SeedBase()
+            base.manifest = SeedManifest(encoded: bytes)
+            base.isWritten = state.written
+            base.untracked = [.never, .always].first { $0.rawValue == state.untracked }
+            return base
+        }
+    }
+
     package func deployedApp(_ name: String) async throws -> App? {
         do {
             return try await application.get(name).definition.decodedSpec

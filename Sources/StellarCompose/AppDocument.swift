@@ -15,6 +15,7 @@ package struct AppDocument: Sendable {
     package var diagnostics: [Diagnostic] = []
     /// The project's name as Docker Compose spells it; nil for an app file.
     package var composeName: String?
+    package var contentMounts: [ContentMount] = []
 
     /// Reads a compose project, or each of several app files.
     package static func load(
@@ -84,7 +85,8 @@ package struct AppDocument: Sendable {
             options: model.options,
             environment: model.environment,
             diagnostics: translation.diagnostics.map(model.sources.locate),
-            composeName: model.name
+            composeName: model.name,
+            contentMounts: translation.contentMounts
         )
     }
 

@@ -100,6 +100,7 @@ public struct ComposeProject: Sendable {
         for volume in app.services.flatMap(\.volumes) where !volume.source.isEmpty && volume.seed.isEmpty {
             _ = try localPath(of: volume)
         }
+        for source in app.services.flatMap(\.mounts).compactMap(\.contentPath) { _ = try localPath(of: source) }
     }
 
     /// The app as it is submitted. A service keeps its scale unless the file, or a change to ``app``, sets its replicas.
@@ -116,13 +117,20 @@ public struct ComposeProject: Sendable {
 
     /// The path on this machine of a volume's ``Volume/source``, without links if it exists.
     package func localPath(of volume: Volume) throws(ComposeError) -> String {
-        let path = LexicalPath.absolute(volume.source, in: directory)
-        let kind = document.reader.kind(of: path)
-        guard volume.isFile == (kind == .file), kind != .other else {
+        let (path, isFile) = try localPath(of: volume.source)
+        guard volume.isFile == isFile else {
             throw ComposeError("\(volume.source) must be a directory, or a file whose name is the volume's \"subpath\"")
         }
-        do { return kind == nil ? path : try document.reader.resolve(path) } catch {
-            throw ComposeError("cannot read \(volume.source): \(error)")
+        return path
+    }
+
+    /// The path on this machine of a mount's source, without links if it exists.
+    package func localPath(of source: String) throws(ComposeError) -> (path: String, isFile: Bool) {
+        let path = LexicalPath.absolute(source, in: directory)
+        let kind = document.reader.kind(of: path)
+        guard kind != .other else { throw ComposeError("\(source) must be a directory or a regular file") }
+        do { return (kind == nil ? path : try document.reader.resolve(path), kind == .file) } catch {
+            throw ComposeError("cannot read \(source): \(error)")
         }
     }
 }

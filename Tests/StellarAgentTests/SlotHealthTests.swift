@@ -102,7 +102,7 @@ import Testing
         // A check with other timings keeps the result.
         var running = SlotRunner.Running(pid: 7, address: SlotTable.address)
         running.check = HealthCheck(probe: .tcp(port: 1), interval: .seconds(6), retries: 2)
-        world.effects = world.machine.check(running, world.now)
+        world.effects = world.machine.check(running, wasServing: false, world.now)
         #expect(world.machine.status.healthReason == "worse; it will not be restarted: the restart policy is never")
         try world.check(.healthy)
         #expect(world.machine.status.isServing && world.machine.status.healthReason.isEmpty)

@@ -31,6 +31,18 @@ struct TranslationTests {
         )
     }
 
+    @Test(arguments: ["type: bind, source: ./up", "type: volume, source: up"], [false, true])
+    func startFirstNeedsADeclaredScope(mount: String, isDeclared: Bool) throws {
+        let scope = isDeclared ? "x-stellar: {scope: app}" : ""
+        let service = "image: a, volumes: [{\(mount), target: /up, \(mount.contains("bind") ? scope : "")}]"
+        for worker in ["", "worker: {\(service)}"] {
+            let web = "web: {\(service), deploy: {update_config: {order: start-first}}}"
+            let result = translate("{services: {\(web), \(worker)}, volumes: {up: {\(scope)}}}", files: ["up/a": ""])
+            try expectEqual(result.app().service(named: "web")?.startsFirst, isDeclared)
+            #expect(result.messages(.warning).isEmpty == isDeclared)
+        }
+    }
+
     /// Each case is the keys of a compose service, and the fields that the same service has in an app file.
     @Test(arguments: [
         (

@@ -7,6 +7,7 @@ import Testing
 @testable import StellarRuntime
 
 /// Merges a project's directory into a volume. In the scripts, `p` is the project's directory and `v` is the volume.
+/// Git ignores the names that start with `local`.
 @Suite(.requires(.root))
 struct SeedStoreTests {
     private struct Fixture {
@@ -21,14 +22,32 @@ struct SeedStoreTests {
         /// The volume's files, as `PATH:CONTENT`.
         func files() async throws -> String { String(try await sh("cd v; echo $(grep -r . | sort)").dropLast()) }
 
-        func deploy(overwrites: Bool = false, applies: Bool = true) throws -> (seed: String, conflicts: [String]) {
-            let local = LocalSeed(path: "\(directory)/p")
-            let manifest = try #require(SeedManifest(encoded: local.manifest.encoded))
-            let plan = try store.plan(manifest, overwrites: overwrites)
+        func selection(_ untracked: UntrackedFiles? = nil) throws -> SeedSelection {
+            let base = try store.base(deployed: "")
+            let git = try GitListing(path: "\(directory)/p", isFile: false, project: directory)
+            return SeedSelection(
+                LocalSeed(path: "\(directory)/p"),
+                git: git,
+                base: base,
+                choice: untracked ?? base.untracked
+            )
+        }
+
+        func deploy(
+            overwrites: Bool = false,
+            applies: Bool = true,
+            untracked: UntrackedFiles? = nil,
+            commits: Bool = true
+        ) async throws -> (seed: String, conflicts: [String]) {
+            if commits { try await sh("git add --all p") }
+            let untracked = try untracked ?? store.base(deployed: "").untracked
+            let encoded = try selection(untracked).manifest.encoded
+            let manifest = try #require(SeedManifest(encoded: encoded))
+            let plan = try store.plan(manifest, overwrites: overwrites, untracked: untracked)
             let missing = try store.missingFiles(of: manifest, plan).map { manifest.entries[$0] }
             let data = missing.compactMap { FileManager.default.contents(atPath: "\(directory)/p/\($0.displayPath)") }
             #expect(try store.writer(of: missing).write(Data(data.joined())))
-            try store.add(manifest, plan)
+            try store.add(manifest, plan, untracked: untracked)
             try store.prune(keeping: [])
             if applies { try store.apply(manifest.digest, .deploy, containers: []) }
             return (manifest.digest, plan.conflicts.map { String(decoding: $0.path, as: UTF8.self) })
@@ -41,7 +60,8 @@ struct SeedStoreTests {
             try await fixture.sh(
                 "mkdir -p a.v/data p/d; ln -s a.v/data v; echo 1 >p/a; echo 1 >p/d/b; : >p/e; ln -s a p/l"
             )
-            let first = try fixture.deploy()
+            try await fixture.sh("git init -q; echo 'local*' >.gitignore")
+            let first = try await fixture.deploy()
             #expect(try fixture.store.isUnchanged())
             #expect(first.conflicts.isEmpty)
             try await body(fixture, first.seed)
@@ -50,10 +70,15 @@ struct SeedStoreTests {
 
     @Test(arguments: [".gitkeep", ".DS_Store"]) func aPlaceholderIsNotData(name: String) async throws {
         try await TemporaryDirectory.with { directory in
+            var paths: [String] {
+                SeedSelection(LocalSeed(path: directory), git: nil, base: SeedBase(), choice: nil).manifest.entries.map(
+                    \.displayPath
+                )
+            }
             try await Fixture(directory: directory).sh("echo 1 >\(name)")
-            #expect(LocalSeed(path: directory).isEmpty)
+            #expect(paths == [""])
             try await Fixture(directory: directory).sh("echo 1 >.env")
-            #expect(!LocalSeed(path: directory).isEmpty)
+            #expect(paths.contains(".env"))
         }
     }
 
@@ -69,16 +94,116 @@ struct SeedStoreTests {
             ["echo 2 >p/a; echo 3 >v/a; echo 4 >p/c", "a", "a:3 c:4 d/b:1", "a:2 c:4 d/b:1"],
             ["echo 2 >p/c; echo 3 >v/c", "c", "a:1 c:3 d/b:1", "a:1 c:2 d/b:1"],
             ["echo 2 >p/a; rm v/a", "a", "d/b:1", "a:2 d/b:1"],
-            ["rm p/a; echo 2 >v/upload", "a", "a:1 d/b:1 upload:2", "d/b:1 upload:2"],
+            ["rm p/a; echo 2 >v/cache", "", "cache:2 d/b:1"],
+            ["rm p/a; echo 2 >v/a", "a", "a:2 d/b:1", "d/b:1"],
         ],
         [false, true]
     )
     func merges(example: [String], overwrites: Bool) async throws {
         try await withVolume { volume, _ in
             try await volume.sh(example[0])
-            try expectEqual(volume.deploy(overwrites: overwrites).conflicts.joined(), example[1])
+            try await expectEqual(volume.deploy(overwrites: overwrites).conflicts.joined(), example[1])
             try await expectEqual(volume.files(), (overwrites ? example.last : example[2]))
-            try expectEmpty(volume.deploy().conflicts)
+            try await expectEmpty(volume.deploy().conflicts)
+        }
+    }
+
+    /// Each case is the edits, the choice, and the files that are held back.
+    @Test(
+        arguments: [
+            ("echo 2 | tee p/new p/local", nil, ["local"]),
+            ("echo 2 | tee p/new p/local v/upload", nil, ["local", "new"]),
+            ("echo 2 | tee p/a p/new p/local", .never, ["local", "new"]),
+            ("echo 2 | tee p/new p/local v/upload", .always, []),
+            ("rm -r .git; echo 2 | tee p/a p/local", nil, []),
+            ("rm -r .git; echo 2 | tee p/a v/upload", nil, ["a"]),
+        ] as [(String, UntrackedFiles?, [String])]
+    )
+    func gitTellsSourceFromData(edits: String, choice: UntrackedFiles?, skipped: [String]) async throws {
+        try await withVolume { volume, _ in
+            try await volume.sh(edits)
+            try expectEqual(volume.selection(choice).skipped.map(\.displayPath), skipped)
+        }
+    }
+
+    @Test(arguments: UntrackedFiles.allCases) func aFreshCheckoutHasTheSameSeed(choice: UntrackedFiles) async throws {
+        try await withVolume { volume, _ in
+            try await volume.sh("mkdir -p p/local/empty; echo 2 | tee p/local/x p/d/local")
+            let seed = try await volume.deploy(untracked: choice).seed
+            try await expectEqual(volume.files(), choice == .never ? "a:1 d/b:1" : "a:1 d/b:1 d/local:2 local/x:2")
+            try await volume.sh("git clean -qdfx p; chmod -R g+w p")
+            try await expectEqual(volume.deploy().seed, seed)
+        }
+    }
+
+    @Test(arguments: [UntrackedFiles.once, .always]) func theChoiceIsRemembered(choice: UntrackedFiles) async throws {
+        try await withVolume { volume, first in
+            try await volume.sh("mkdir p/local; echo 2 >p/local/x")
+            _ = try await volume.deploy(untracked: choice)
+            try volume.store.apply(first, .undo, containers: [])
+            try expectEqual(volume.store.base(deployed: first).untracked, choice == .once ? nil : choice)
+            try await expectEqual(volume.files().contains("local"), choice == .once)
+            _ = try await volume.deploy(untracked: choice)
+            try await volume.sh("mv p/local/x p/local/y")
+            try await expectEmpty(volume.deploy().conflicts)
+            try await expectEqual(volume.files(), "a:1 d/b:1 local/\(choice == .once ? "x" : "y"):2")
+        }
+    }
+
+    @Test(arguments: [
+        "git update-index --skip-worktree p/d/b; rm p/d/b",
+        "git rm -qf p/d/b; mkdir p/d; git update-index --add --cacheinfo 160000,$(git hash-object p/a),p/d",
+    ])
+    func aPartialCheckoutDeletesNothing(edits: String) async throws {
+        try await withVolume { volume, first in
+            try await volume.sh(edits)
+            try expectEqual(volume.selection().manifest.digest, first)
+        }
+    }
+
+    @Test func deletingAnUntrackedFileIsAConflict() async throws {
+        try await withVolume { volume, _ in
+            try await volume.sh("echo 2 | tee p/x p/y")
+            _ = try await volume.deploy(commits: false)
+            try await volume.sh("rm p/x")
+            try await expectEqual(volume.deploy(commits: false).conflicts, ["x"])
+        }
+    }
+
+    @Test(
+        arguments: [
+            ("echo 2 >>p/db", []), ("echo 2 >>p/db; : >v/log", ["db"]), ("rm p/db; : >v/log", ["db"]),
+            ("cp p/db p/db-wal", ["db-wal"]), ("cp p/db p/logo; : >v/log", []),
+        ] as [(String, [String])]
+    )
+    func trackedDatabasesNeedConsent(edits: String, conflicts: [String]) async throws {
+        try await withVolume { volume, _ in
+            try await volume.sh("head -c 9 /dev/zero >p/db")
+            _ = try await volume.deploy()
+            let before = try await volume.sh("\(edits); cksum v/db*")
+            try await expectEqual(volume.deploy().conflicts, conflicts)
+            if !conflicts.isEmpty { try await expectEqual(volume.sh("cksum v/db*"), before) }
+        }
+    }
+
+    @Test(arguments: [false, true]) func anOverwrittenFileCanBeRecovered(isRewritten: Bool) async throws {
+        try await withVolume { volume, first in
+            try await volume.sh("echo orders >v/d/c; echo test >p/d/c")
+            _ = try await volume.deploy(overwrites: true)
+            try volume.store.prune(keeping: [first])
+            if isRewritten { try await volume.sh("echo later >v/d/c") }
+            try volume.store.apply(first, isRewritten ? .undo : .keep, containers: [])
+            try await expectEqual(volume.files(), "a:1 d/b:1 d/c:orders")
+            try await expectEqual(volume.sh("sort a.v/replaced/*/d/c"), isRewritten ? "later\norders\n" : "orders\n")
+            try expectEmpty(volume.store.expiredReplacements())
+        }
+    }
+
+    @Test func gitRunsNoProgramOfTheRepository() async throws {
+        try await withVolume { volume, _ in
+            try await volume.sh("git config core.fsmonitor \"touch $PWD/ran #\"")
+            _ = try volume.selection()
+            try await volume.sh("test ! -e ran; git status; test -e ran")
         }
     }
 
@@ -86,7 +211,7 @@ struct SeedStoreTests {
         try await withVolume { volume, first in
             let inode = try await volume.sh("stat -c %i v/a")
             try await volume.sh("echo 2 >p/a; echo own >v/a; rm -r p/d; echo 3 >p/new; echo 4 | tee v/upload p/upload")
-            _ = try volume.deploy(overwrites: true)
+            _ = try await volume.deploy(overwrites: true)
             try await expectEqual(volume.files(), "a:2 new:3 upload:4")
             try volume.store.apply(first, containers: [])
             try await expectEqual(volume.files(), "a:own d/b:1 upload:4")
@@ -97,7 +222,7 @@ struct SeedStoreTests {
     @Test func undoRestoresAFileThatTheFailedVersionRewrote() async throws {
         try await withVolume { volume, first in
             try await volume.sh("echo broken >p/a")
-            _ = try volume.deploy()
+            _ = try await volume.deploy()
             try await volume.sh("echo rewritten >v/a; echo 2 >v/d/b")
             try volume.store.apply(first, .undo, containers: [])
             try await expectEqual(volume.files(), "a:1 d/b:2")
@@ -107,7 +232,7 @@ struct SeedStoreTests {
     @Test func aChangeAfterTheUploadFailsTheDeploy() async throws {
         try await withVolume { volume, first in
             try await volume.sh("echo 2 >p/a; echo 2 >p/d/b")
-            let seed = try volume.deploy(applies: false).seed
+            let seed = try await volume.deploy(applies: false).seed
             try await volume.sh("echo saved >v/d/b")
             #expect(throws: SpecError.self) { try volume.store.apply(seed, .deploy, containers: []) }
             try await expectEqual(volume.files(), "a:1 d/b:saved")
@@ -118,7 +243,7 @@ struct SeedStoreTests {
     @Test func keepsTheOwnersThatAContainerSet() async throws {
         try await withVolume { volume, _ in
             try await volume.sh("chown 33 v/a; chmod 640 v/a; echo 2 >p/a; install -o 999 -m 600 p/a p/c")
-            _ = try volume.deploy()
+            _ = try await volume.deploy()
             try await expectEqual(volume.sh("stat -c %u:%a v/a v/c"), "33:640\n999:600\n")
         }
     }
@@ -128,7 +253,7 @@ struct SeedStoreTests {
             try await volume.sh("mv v/d host; ln -s $PWD/host v/d; ln -sf $PWD/host/b v/a; rm v/e; mkfifo v/e")
             let before = try await volume.sh("ls -ld host host/*; cat host/*")
             try await volume.sh("echo 2 | tee p/a p/d/b p/d/c p/e; chmod 777 p/d")
-            try expectEqual(volume.deploy(overwrites: true).conflicts, ["a", "d/b", "d/c", "e"])
+            try await expectEqual(volume.deploy(overwrites: true).conflicts, ["a", "d/b", "d/c", "e"])
             try await expectEqual(volume.sh("ls -ld host host/*; cat host/*"), before)
         }
     }

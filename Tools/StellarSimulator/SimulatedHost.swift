@@ -68,6 +68,7 @@ final class SimulatedHost: RuntimePort, NetworkPort, FilesPort, ProcessPort, Pro
         var listeners: [UInt16: String] = [:]
         /// How long this host's proxy needs to finish its requests to a replica that is draining.
         var requestDuration = Duration.zero
+        var isImageDiskFull = false
         var faults = HostFaults()
         var volumeDefect: SimulatedVolumes.Defect?
         fileprivate var numberedFault = NumberedFault.none
@@ -465,6 +466,8 @@ final class SimulatedHost: RuntimePort, NetworkPort, FilesPort, ProcessPort, Pro
         self.simulation == nil ? ["last words of \(id)"] : []
     }
 
+    func imageDiskShortage() -> String? { self.isImageDiskFull ? "the disk with the images is full" : nil }
+
     func prepareSandbox(for slot: Slot) {}
 
     // MARK: ProbePort
@@ -478,8 +481,19 @@ final class SimulatedHost: RuntimePort, NetworkPort, FilesPort, ProcessPort, Pro
         }
         let faults = self.faults
         let isSick = containers["\(id)"]?.service.process.args.contains { $0 == faults.sickArgument } ?? false
-        let fails = chance(faults.sickness) || isSick || self.unhealthy.contains(id.service)
+        let fails =
+            chance(faults.sickness) || isSick || isStarting(id) || check.probe == .exec(command: ["typo"])
+            || self.unhealthy.contains(id.service)
         return fails ? .unhealthy("simulated failure") : .healthy
+    }
+
+    /// A process with the argument `starts-in=SECONDS` fails its health checks for that long.
+    private func isStarting(_ id: ContainerID) -> Bool {
+        let prefix = "starts-in="
+        guard let argument = containers["\(id)"]?.service.process.args.first(where: { $0.hasPrefix(prefix) }),
+            let seconds = UInt16(argument.dropFirst(prefix.count)), let start = self.starts.last(where: { $0.id == id })
+        else { return false }
+        return self.simulation?.cluster.time ?? 0 < start.time + Int64(seconds) * 1_000_000_000
     }
 
     func listeningSockets(ofProcess pid: UInt32) -> [Listener] { [] }

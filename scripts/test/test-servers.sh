@@ -164,7 +164,7 @@ deploys_from_ci() {
     tar -C "$checkout" -c Packaging Sources/Internal/StellarAPI/StellarVersion.swift | tar -C "$work/action" -x
     readme_block yaml | sed s/hello.example/ci.example/ > "$SERVERS_DIR/laptop/root/home/alice/compose.yaml"
     has https://ci.example.com laptop runuser -u alice -- env -C /home/alice HOME=/home/alice PATH=/usr/bin RUNNER_TEMP=/home/alice/job \
-        GITHUB_PATH=path LOGIN="$login" ARGUMENTS='--yes' RELEASE=$release PUBLIC_KEY="$(< "$SERVERS_DIR/signing-key.pub")" \
+        GITHUB_PATH=path LOGIN="$login" PULL=all ARGUMENTS='--yes' RELEASE=$release PUBLIC_KEY="$(< "$SERVERS_DIR/signing-key.pub")" \
         "$work/action/Packaging/action.sh"
     eventually has 'Welcome to nginx' laptop curl -fsS -m 10 https://ci.example.com
     refused 'No such file' laptop cat /home/alice/.config/stellar/login

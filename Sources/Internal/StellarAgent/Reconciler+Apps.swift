@@ -104,7 +104,8 @@ extension Reconciler {
 
     /// Pulls the images of the given slots, and changes nothing else.
     ///
-    /// - Throws: `SlotFailure` if an image cannot be pulled. Any other error means that this node is not working.
+    /// - Throws: `SlotFailure` if an image cannot be pulled, or a running replica has no room for a successor.
+    ///   Any other error means that this node is not working.
     package func prepare(_ images: [Slot], _ progress: @escaping Progress) async throws {
         let runner = runner
         try await withThrowingTaskGroup { group in
@@ -123,6 +124,11 @@ extension Reconciler {
                 }
             }
             try await group.waitForAll()
+        }
+        // A rollout can go on without this node if the service has replicas elsewhere.
+        for id in images.map(\.id)
+        where machines[id]?.hasProcess == true && cache.current.apps[id.app]?.nodes(of: id.service) == [node.id] {
+            try await runner.checkRoom(toReplace: id, on: node.id)
         }
     }
 

@@ -187,6 +187,11 @@ extension Reconciler {
             try await withVolumes(of: slot, starts: false) {}
             _ = try slot.joining(shared)
         }
+        if container?.task?.isAlive == true, container?.specification != SpecificationHash(of: slot.service),
+            cache.current.apps[slot.id.app]?.canRollBack == true
+        {
+            try await runner.checkRoom(toReplace: slot.id, on: node.id)
+        }
         if let old = container?.labels, old.dictionary != slot.service.labels.dictionary,
             container?.specification == SpecificationHash(of: slot.service)
         {
@@ -208,7 +213,8 @@ extension Reconciler {
             observation.startedAt = status.pid == task.pid ? status.startedAt : time
             let past = PreviousSlotStatus(status, at: time, task)
             (observation.restarts, observation.restartsInARow) = (past.restarts, past.restartsInARow)
-            if case .known(let health) = status.health { observation.health = health }
+            if case .known(let health) = status.newCheck ?? status.health { observation.health = health }
+            observation.isTryingNewCheck = status.newCheck != nil
             observation.wasNeverHealthy = status.wasNeverHealthy == true
         }
         if container?.task?.isAlive == true { observation.check = await runner.healthCheck(slot.service) }

@@ -51,7 +51,9 @@ package struct AlertTracker: Sendable {
     package func changes(since sent: [Alert]) -> Changes {
         let severities = Dictionary(sent.map { ($0.id, $0.severity) }, uniquingKeysWith: max)
         let firing = current.compactMap { sightings[$0] }.filter { sighting in
-            let delay = sighting.alert.severity == .info ? Self.infoDelay : Self.delay
+            let delay =
+                sighting.alert.severity == .info && sighting.alert.kind != Alert.imageUpdate
+                ? Self.infoDelay : Self.delay
             return now - sighting.first >= delay
                 && severities[sighting.alert.id].map { $0 < sighting.alert.severity } ?? true
         }

@@ -291,6 +291,8 @@ extension Alert {
     static let certificateMissing = "certificate_missing"
     /// Warning. The last notification could not be delivered to a receiver.
     static let deliveryFailed = "delivery_failed"
+    /// Info. A service's tag has a newer image. It is sent once to each receiver, and is not listed as a problem.
+    static let imageUpdate = "image_update"
 
     package var message: MonitorAlert {
         .with {

@@ -64,6 +64,8 @@ package struct ClusterSnapshot: Sendable {
     package var services: [ServiceState] = []
     package var jobs: [JobsJob] = []
     var failedDeploys: [FailedDeploy] = []
+    /// The notifications about tags that have moved. They are not problems, so ``alerts`` leaves them out.
+    var imageUpdates: [Alert] = []
     /// The record of each node, by `app.service`.
     var outOfMemoryKills: [String: [OutOfMemoryKills]] = [:]
     package var volumes: [(report: VolumeReport, standby: StandbyPolicy?)] = []
@@ -140,6 +142,16 @@ extension ClusterSnapshot {
                 return ReplicaState(node: node, condition: isCrashing ? .crashing : .init(status))
             }
             services.append(ServiceState(app: app, spec: spec, replicas: replicas))
+        }
+        imageUpdates += store.imageUpdates(of: desired).map { service, digest in
+            Alert(
+                kind: Alert.imageUpdate,
+                subject: "\(app).\(service.name)@\(digest.prefix(19))",
+                severity: .info,
+                summary: "\(app).\(service.name) can be updated: \(service.image) has a newer image.",
+                hint: "sctl deploy --pull \(service.name)",
+                app: app
+            )
         }
         if let rollout = desired.rollout, rollout.state == .paused, !rollout.reason.isEmpty {
             failedDeploys.append(FailedDeploy(app: app, isPaused: true, time: now))

@@ -46,6 +46,7 @@ package final class Orchestrator: Sendable {
             group.addTask { await self.rescheduler.run() }
             group.addTask { await self.standby.run() }
             group.addTask { await RecordCollector(context: self.context).run() }
+            group.addTask { await ImageUpdateCheck(context: self.context).run() }
         }
     }
 }

@@ -26,8 +26,16 @@ package struct FileHasher: ~Copyable {
         return hasher.finish()
     }
 
-    /// Hashes the first `size` bytes of a file, and closes it. Returns nil if they cannot be read.
     package static func hash(ofFile descriptor: CInt, size: UInt64) -> [UInt8]? {
+        hash(ofFile: descriptor, size: size) { _ in }
+    }
+
+    /// Hashes the first `size` bytes of a file, and closes it. Returns nil if they cannot be read.
+    package static func hash(
+        ofFile descriptor: CInt,
+        size: UInt64,
+        copyingTo sink: (ArraySlice<UInt8>) throws -> Void
+    ) rethrows -> [UInt8]? {
         guard descriptor >= 0 else { return nil }
         defer { close(descriptor) }
         var hasher = FileHasher()
@@ -37,10 +45,18 @@ package struct FileHasher: ~Copyable {
             let count = read(descriptor, &buffer, Int(min(remaining, 1 << 18)))
             guard count > 0 else { return nil }
             hasher.update(buffer[..<count])
+            try sink(buffer[..<count])
             remaining -= UInt64(count)
         }
         return hasher.finish()
     }
+}
+
+/// Whether a file is not text, judging by a zero byte near its start, as Git does. Closes the file.
+package func isBinary(file descriptor: CInt) -> Bool {
+    defer { close(descriptor) }
+    var start = [UInt8](repeating: 1, count: 8192)
+    return read(descriptor, &start, 8192) > 0 && start.contains(0)
 }
 
 extension [UInt8] {

@@ -4,22 +4,21 @@ import StellarPlatform
 /// A directory or file on this machine, as the seed of a volume.
 package struct LocalSeed: Sendable {
     package private(set) var manifest = SeedManifest([])
-    /// The paths that this user may not read. They are not in the manifest.
-    package private(set) var unreadable: [String] = []
-    /// Whether there are no files other than ``placeholders``.
-    package private(set) var isEmpty = true
+    /// The paths that this user may not read. Their content is not in the manifest.
+    package private(set) var unreadable: [SeedManifest.Path] = []
 
     private let path: String
     package let isFile: Bool
     /// The paths that other volumes are mounted on.
-    private let mountPoints: [SeedManifest.Path: SeedManifest.Kind]
+    let mountPoints: [SeedManifest.Path: SeedManifest.Kind]
     private var entries: [SeedManifest.Entry] = []
     private var cached: [SeedManifest.Path: SeedManifest.Entry] = [:]
 
     /// The files that Git users and the macOS Finder leave in a directory that is otherwise empty.
     package static let placeholders = [".gitkeep", ".keep", ".gitignore", ".DS_Store"].map { Array($0.utf8) }
 
-    /// Reads and hashes the files. Links are not followed, and sockets, pipes and devices are left out. Blocking.
+    /// Reads and hashes the files. Links are not followed. Sockets, pipes, devices and the project's `.git` are left out.
+    /// Blocking.
     ///
     /// - Parameters:
     ///   - path: A path without links. A missing directory counts as empty.
@@ -40,12 +39,9 @@ package struct LocalSeed: Sendable {
         if access(path, F_OK) == 0 || errno != ENOENT {
             let parent = access(path, F_OK) == 0 ? OpenDirectory(bytes.parent + "/".utf8) : nil
             if parent.map({ add(bytes.name, in: $0, as: Array((fileName ?? "").utf8)) }) != true {
-                unreadable.append(path)
+                unreadable.append(Array((fileName ?? "").utf8))
             }
         }
-        isEmpty = !entries.contains { $0.kind != .directory && (isFile || !Self.placeholders.contains($0.path.name)) }
-        // A database refuses to initialize a directory that has a placeholder in it.
-        if isEmpty { entries.removeAll { $0.kind != .directory } }
         addMountPoints()
         manifest = SeedManifest(entries)
         (entries, cached) = ([], [:])
@@ -54,7 +50,9 @@ package struct LocalSeed: Sendable {
     /// - Returns: false if the entry cannot be read.
     private mutating func add(_ name: SeedManifest.Path, in parent: OpenDirectory, as path: SeedManifest.Path) -> Bool {
         guard let status = parent.status(of: name), path.count <= SeedManifest.maximumPathLength else { return false }
-        guard let kind = SeedManifest.Kind(status), mountPoints[path] == nil else { return true }
+        guard let kind = SeedManifest.Kind(status), mountPoints[path] == nil, !path.elementsEqual(".git".utf8) else {
+            return true
+        }
         var entry = SeedManifest.Entry(path: path, kind: kind, mode: UInt16(status.st_mode & 0o7777))
         (entry.uid, entry.gid, entry.isOwn) = (status.st_uid, status.st_gid, status.st_uid == geteuid())
         switch kind {
@@ -62,7 +60,7 @@ package struct LocalSeed: Sendable {
         case .directory:
             guard let directory = OpenDirectory(name, in: parent), let names = directory.names() else { return false }
             for child in names where !add(child, in: directory, as: path.appending(name: child)) {
-                unreadable.append("\(self.path)/\(String(decoding: path.appending(name: child), as: UTF8.self))")
+                unreadable.append(path.appending(name: child))
             }
         case .file:
             (entry.size, entry.modified) = (UInt64(clamping: status.st_size), status.times.modified)
@@ -83,7 +81,7 @@ package struct LocalSeed: Sendable {
     private mutating func addMountPoints() {
         var kinds = Dictionary(entries.map { ($0.path, $0.kind) }) { first, _ in first }
         for (point, kind) in mountPoints.merging([[]: .directory], uniquingKeysWith: { $1 }) {
-            let paths = Array(sequence(first: point) { $0.isEmpty ? nil : $0.parent })
+            let paths = [point] + point.ancestors
             guard paths.dropFirst().allSatisfy({ kinds[$0] ?? .directory == .directory }) else { continue }
             for path in paths where kinds[path] == nil {
                 var entry = SeedManifest.Entry(path: path, kind: path == point ? kind : .directory, mode: 0o755)
@@ -93,15 +91,6 @@ package struct LocalSeed: Sendable {
                 entries.append(entry)
             }
         }
-    }
-
-    /// Whether a file of the manifest is not text, judging by a zero byte near its start.
-    package func isBinary(_ path: String) -> Bool {
-        guard let entry = manifest.entries.first(where: { $0.path.elementsEqual(path.utf8) }) else { return false }
-        let descriptor = open(entry)
-        defer { close(descriptor) }
-        var start = [UInt8](repeating: 1, count: 8192)
-        return read(descriptor, &start, 8192) > 0 && start.contains(0)
     }
 
     /// Opens a file of the manifest for reading; -1 if that fails.

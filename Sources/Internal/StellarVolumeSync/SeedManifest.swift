@@ -1,7 +1,7 @@
 /// Lists the files of a seed: one version of a project's directory or file, which a deploy merges into a volume.
 ///
-/// The encoding is a sequence of entries in ascending byte order of their paths. Each has the fields of ``Entry`` in order.
-/// Numbers are big-endian, and a byte string starts with its length in two bytes.
+/// The encoding is a sequence of entries in ascending byte order of their paths. Each has the fields of ``Entry`` in order,
+/// with its two flags in one byte. Numbers are big-endian, and a byte string starts with its length in two bytes.
 package struct SeedManifest: Sendable, Hashable {
     /// A relative path, which need not be UTF-8. It is empty for the top directory.
     package typealias Path = [UInt8]
@@ -16,6 +16,8 @@ package struct SeedManifest: Sendable, Hashable {
         package var mode: UInt16
         /// Whether the owner is the user who deploys. That user's ID differs from machine to machine.
         package var isOwn = true
+        /// Whether Git tracks the file. Version 0.4.0 did not record that.
+        package var isTracked = false
         package var uid: UInt32 = 0
         package var gid: UInt32 = 0
         /// A file's size in bytes.
@@ -45,16 +47,23 @@ package struct SeedManifest: Sendable, Hashable {
 
     package init(_ entries: [Entry]) { self.entries = entries.sorted { $0.path.lexicographicallyPrecedes($1.path) } }
 
-    /// Identifies the seed. It ignores what differs between two checkouts of a project: the times, and the user's own ID.
+    /// Identifies the seed. It ignores what differs between two checkouts of a project: the times, the user's own ID,
+    /// and what has been added to Git.
     package var digest: String {
         var hasher = FileHasher()
         for var entry in entries {
             (entry.modified, entry.changed) = (0, 0)
+            entry.isTracked = false
             if entry.isOwn { (entry.uid, entry.gid) = (0, 0) }
             hasher.update(Self.encode(entry))
         }
         return "sha256:" + hasher.finish().hexadecimal
     }
+
+    package var entriesByPath: [Path: Entry] { Dictionary(entries.map { ($0.path, $0) }) { first, _ in first } }
+
+    /// The size of all files, in bytes.
+    package var size: UInt64 { entries.reduce(0) { $0 &+ $1.size } }
 
     package var encoded: [UInt8] { entries.flatMap(Self.encode) }
 
@@ -67,7 +76,7 @@ package struct SeedManifest: Sendable, Hashable {
         add(UInt16(clamping: entry.content.count))
         bytes += entry.content
         add(entry.mode)
-        bytes.append(entry.isOwn ? 1 : 0)
+        bytes.append((entry.isOwn ? 1 : 0) | (entry.isTracked ? 2 : 0))
         for id in [entry.uid, entry.gid] { add(id) }
         for number in [entry.size, entry.modified, entry.changed] { add(number) }
         return bytes
@@ -104,8 +113,10 @@ package struct SeedManifest: Sendable, Hashable {
             guard let kind = Kind(rawValue: number()) else { return nil }
             let content = string()
             var entry = Entry(path: path, kind: kind, mode: number())
-            let ownFlag: UInt8 = number()
-            (entry.content, entry.isOwn) = (content, ownFlag == 1)
+            let flags: UInt8 = number()
+            entry.content = content
+            entry.isOwn = flags & 1 != 0
+            entry.isTracked = flags & 2 != 0
             (entry.uid, entry.gid) = (number(), number())
             (entry.size, entry.modified, entry.changed) = (number(), number(), number())
             let isContentValid =
@@ -114,7 +125,7 @@ package struct SeedManifest: Sendable, Hashable {
                 case .directory: content.isEmpty
                 case .link: !content.isEmpty && !content.contains(0)
                 }
-            return isValid && isContentValid && ownFlag <= 1 && entry.mode <= 0o7777 && entry.size < 1 << 43
+            return isValid && isContentValid && flags <= 3 && entry.mode <= 0o7777 && entry.size < 1 << 43
                 ? entry : nil
         }
 
@@ -135,6 +146,8 @@ package struct SeedManifest: Sendable, Hashable {
 extension SeedManifest.Path {
     package var parent: Self { Array(self[..<(lastIndex(of: UInt8(ascii: "/")) ?? 0)]) }
     package var name: Self { Array(self[(lastIndex(of: UInt8(ascii: "/")).map { $0 + 1 } ?? 0)...]) }
+    /// The directories that contain this path, from its parent to the top.
+    package var ancestors: [Self] { [Self](sequence(first: self) { $0.isEmpty ? nil : $0.parent }.dropFirst()) }
     package func appending(name: Self) -> Self { isEmpty ? name : self + [UInt8(ascii: "/")] + name }
     package var cString: [CChar] { map(CChar.init(truncatingIfNeeded:)) + [0] }
 }

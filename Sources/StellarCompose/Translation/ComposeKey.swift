@@ -39,7 +39,7 @@ package struct ComposeKey: Sendable {
         ComposeKey(
             "pull_policy",
             as: .translated { $0.pullPolicy($1) },
-            "by default, each deploy looks up the tag again"
+            "by default, a service keeps its image until `sctl deploy --pull`; `daily` and other intervals mean `always`"
         ),
         ComposeKey(
             "build",

@@ -1,5 +1,12 @@
 package import StellarCore
 
+/// A read-only mount of a path in the project that no container writes to.
+package struct ContentMount: Sendable {
+    package var service: String
+    /// The mount as a volume, which it becomes if the cluster has data for it that the project lacks.
+    package var volume: Volume
+}
+
 /// A compose project as a Stellar app file. `Docs/Guides/Compose.md` describes the rules.
 package struct ComposeTranslation: Sendable {
     /// The app's name, which is the project's name as a DNS label.
@@ -8,6 +15,7 @@ package struct ComposeTranslation: Sendable {
     package let document: JSONNode
     /// The messages from loading, translating and validating. The app is usable only if none is an error.
     package let diagnostics: [Diagnostic]
+    private(set) var contentMounts: [ContentMount] = []
 
     /// Translates a project.
     package init(_ project: ComposeModel, files: any ProjectFiles) {
@@ -19,6 +27,7 @@ package struct ComposeTranslation: Sendable {
             return
         }
         document = translator.translate(appName: name)
+        contentMounts = translator.contentMounts
         var found = project.diagnostics + translator.diagnostics.all
         do {
             _ = try AppSpec(document, bytes: project.sources.text)
@@ -51,6 +60,7 @@ struct ProjectTranslator {
     /// The services of all profiles.
     let declaredServices: [ComposeValue]
     var diagnostics = Diagnostics()
+    var contentMounts: [ContentMount] = []
     /// The compose name or path behind each volume name that has been given out.
     var volumeSources: [String: String] = [:]
     /// The service that each DNS name belongs to, by the name in lower case.

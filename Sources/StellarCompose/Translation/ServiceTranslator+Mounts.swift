@@ -6,11 +6,18 @@ extension ServiceTranslator {
         for mount in value.items {
             diagnostics.check(
                 mount,
-                reads: ["type", "source", "target", "read_only", "bind", "volume", "tmpfs", "content"],
+                reads: ["type", "source", "target", "read_only", "bind", "volume", "tmpfs", "content", "x-stellar"],
                 ignores: ["consistency", "is_directory", "isDirectory"]
             )
             if let bind = mount["bind"] {
                 diagnostics.check(bind, reads: ["create_host_path", "propagation"], ignores: ["selinux", "recursive"])
+            }
+            if let native = mount["x-stellar"] { diagnostics.check(native, reads: ["scope"]) }
+            if let scope = mount["x-stellar"]?["scope"], scope.text != "app" || mount["type"]?.text != "bind" {
+                diagnostics.refuse(
+                    scope,
+                    "must be app, on a bind mount; set a named volume's scope in the top-level \"volumes\""
+                )
             }
             let source = mount["source"]?.text ?? ""
             switch mount["type"]?.text {
@@ -107,6 +114,7 @@ extension ServiceTranslator {
                 "\(quoted(source)) and \(quoted(other)) would be the same volume; rename one"
             )
         }
+        if !mount.isReadOnly, !isDeclaredShareable(mount) { exclusiveMounts.append(mount) }
         var scope = stated
         let replicas = replicaCount
         if scope == nil, runsOnEveryNode {
@@ -127,6 +135,26 @@ extension ServiceTranslator {
         ])
         if let extra { volume.merge(extra) }
         output.append(volume, to: "volumes")
+    }
+
+    private func isDeclaredShareable(_ mount: ComposeValue) -> Bool {
+        (mount["x-stellar"] ?? project.root["volumes"]?[mount["source"]?.text ?? ""]?["x-stellar"])?["scope"]?.text
+            == "app"
+    }
+
+    /// Lets two versions of the service run at once only if the file says that they can share each writable volume. The
+    /// scope `app` in the app file does not show that, because any volume of several services gets it.
+    mutating func checkUpdateOrder() {
+        let order = output[key: "update"]?[key: "order"]?.scalarText?.replacing("-", with: "_")
+        guard order == UpdatePolicy.Order.startFirst.rawValue, let mount = exclusiveMounts.first else { return }
+        output[key: "update"]?[key: "order"] = nil
+        let place =
+            mount["type"]?.text == "bind" ? "this mount, in the long syntax" : "its entry in the top-level \"volumes\""
+        diagnostics.warn(
+            mount,
+            "start-first has no effect, because two versions of \(service.key) would write to this volume at once. "
+                + "If it holds no database, not even SQLite, add x-stellar: {scope: app} to \(place)"
+        )
     }
 
     private var replicaCount: Int { (service["deploy"]?["replicas"] ?? service["scale"]).flatMap { Int($0.text) } ?? 1 }
@@ -164,7 +192,7 @@ extension ServiceTranslator {
         output.append(bind, to: "mounts")
     }
 
-    /// A path in the project becomes a volume if any container can write to it, or if it is too large to ship with the app.
+    /// A path in the project becomes a volume if any container can write to it. Otherwise it is content, which every node can get.
     private mutating func projectPath(_ source: String, as mount: ComposeValue) {
         let path = LexicalPath.absolute(source, in: project.directory)
         let (kind, target) = (project.files.kind(of: path), mount["target"]?.text ?? "")
@@ -194,7 +222,7 @@ extension ServiceTranslator {
                 )
             }
             addVolume(Self.volumeName(for: source, isFile: false), for: source, as: mount, scope: nil)
-        } else if !runsOnEveryNode, project.isWritable(path) || project.files.exceedsUploadLimit(path) {
+        } else if !runsOnEveryNode, project.isWritable(path) {
             addSeededVolume(path, at: target, as: mount)
             // A path inside this one has its own volume, so mount that too, unless another mount covers its place.
             let targets = (service["volumes"]?.items ?? []).compactMap { $0["target"]?.text }.filter {
@@ -211,9 +239,31 @@ extension ServiceTranslator {
                     "\(place) is a separate mount here, so files cannot be renamed or hard-linked into it. If \(service.key) does that, mount only \(source) in all services"
                 )
             }
-        } else if kind == nil {
+        } else {
+            content(source, of: kind, as: mount)
+        }
+    }
+
+    private mutating func content(_ source: String, of kind: ProjectFileKind?, as mount: ComposeValue) {
+        let target = mount["target"]?.text ?? ""
+        var volume = Volume(
+            name: Self.volumeName(for: source, isFile: kind == .file),
+            destination: target,
+            readOnly: true,
+            scope: .app
+        )
+        volume.source = source
+        if kind == .file { volume.subpath = source.pathParts.last ?? "" }
+        project.contentMounts.append(ContentMount(service: project.names.service(service.key), volume: volume))
+        if kind == nil {
             diagnostics.warn(mount, "\(source) does not exist, so the container sees an empty directory")
             tmpfs(at: target, options: ["ro"], from: mount)
+        } else if project.files.exceedsUploadLimit(LexicalPath.absolute(source, in: project.directory)) {
+            let image = mount.with([
+                "type": mount.with(Mount.contentType), "source": mount.with(source),
+                "destination": mount["target"]?.node,
+            ])
+            output.append(image, to: "mounts")
         } else {
             ship(mount.with(["source": mount.with(source)]), as: mount)
         }
@@ -237,7 +287,7 @@ extension ServiceTranslator {
             "source": mount.with(source), "destination": mount.with(target),
             "subpath": kind == .file ? path.pathParts.last.map(mount.with) : nil,
         ])
-        let isShared = kind == .file || services.count > 1 || replicaCount > 1
+        let isShared = kind == .file || services.count > 1 || replicaCount > 1 || isDeclaredShareable(mount)
         addVolume(name, for: source, as: mount, scope: isShared ? mount.with("app") : nil, extra: extra)
     }
 

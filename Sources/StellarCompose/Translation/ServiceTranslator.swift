@@ -14,6 +14,8 @@ struct ServiceTranslator {
     var output: JSONNode
     /// Whether the service runs to completion.
     let isJob: Bool
+    /// The writable mounts of volumes that the file does not declare shareable.
+    var exclusiveMounts: [ComposeValue] = []
 
     var diagnostics: Diagnostics {
         get { project.diagnostics }
@@ -58,6 +60,7 @@ struct ServiceTranslator {
         }
         simplify()
         if let native = service["x-stellar"] { output.merge(native.node) }
+        checkUpdateOrder()
         if !isJob { lifeCycleDefaults() }
         return output
     }
@@ -79,7 +82,7 @@ struct ServiceTranslator {
 
     mutating func pullPolicy(_ value: ComposeValue) {
         if ["daily", "weekly", "refresh"].contains(value.text) || value.text.hasPrefix("every_") {
-            return diagnostics.ignore(value)
+            return output.set("pull_policy", to: value.with(PullPolicy.always.rawValue))
         }
         guard value.text != "build" else { return }
         output.set("pull_policy", to: value.text == "if_not_present" ? value.with("missing") : value.node)

@@ -97,7 +97,7 @@ extension ServiceFile {
 
 extension String {
     /// Whether this is `sha256:` and 64 hexadecimal digits.
-    var isSHA256Digest: Bool {
+    package var isSHA256Digest: Bool {
         hasPrefix("sha256:") && utf8.count == 71 && utf8.dropFirst(7).allSatisfy("0123456789abcdef".utf8.contains)
     }
 }

@@ -81,7 +81,7 @@ extension AppDecoder {
             let message = "must be longer than \"min_healthy_time\", or no replica can become ready in time"
             reader.report(inner.path("progress_deadline"), at: inner.offset("progress_deadline"), message)
         }
-        policy.onFailure = choice(inner, "on_failure", "a failure action") ?? policy.onFailure
+        policy.onFailure = choice(inner, "on_failure", "a failure action")
         return policy
     }
 

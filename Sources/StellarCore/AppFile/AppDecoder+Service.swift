@@ -91,11 +91,6 @@ extension AppDecoder {
         checkSecretReferences(of: service, fields)
         checkHostNetwork(service, fields)
         checkNamespaces(service, fields)
-        if service.volumes.contains(where: { !$0.isOfImage }), service.update.order == .startFirst {
-            let message =
-                "\"start_first\" does not work with volumes: the old replica stops before the new one starts; remove \"order\""
-            reader.report(fields.path("update"), at: fields.offset("update"), message)
-        }
         if service.privileged, !service.capabilities.isEmpty {
             let message = "a privileged service has every capability; remove \"privileged\" or \"capabilities\""
             reader.report(fields.path("capabilities"), at: fields.offset("capabilities"), message)

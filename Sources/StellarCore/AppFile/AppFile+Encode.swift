@@ -185,7 +185,7 @@ extension AppFile {
         if policy.progressDeadline != plain.progressDeadline {
             members.add("progress_deadline", duration: policy.progressDeadline)
         }
-        if policy.onFailure != plain.onFailure { members.add("on_failure", .string(policy.onFailure.rawValue)) }
+        if let action = policy.onFailure { members.add("on_failure", .string(action.rawValue)) }
         return members.node
     }
 

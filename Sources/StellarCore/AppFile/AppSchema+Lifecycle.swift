@@ -97,7 +97,8 @@ extension AppSchema {
                 """
                 With `start_first`, a new replica is ready before the old one stops. With `stop_first`, the old one \
                 stops first. A service with volumes always uses `stop_first`. Default: `stop_first` if the service \
-                writes to host directories, otherwise `start_first`.
+                writes to host directories, otherwise `start_first`. A service that writes to a volume starts \
+                first only if that volume has the scope `app`.
                 """
             )
         ),
@@ -124,8 +125,8 @@ extension AppSchema {
             "on_failure",
             .words(of: UpdatePolicy.FailureAction.self).described(
                 """
-                Whether to roll back, pause or continue if a new replica fails. Default: \
-                `\(UpdatePolicy().onFailure.rawValue)`.
+                Whether to roll back, pause or continue if a new replica fails. By default, the app rolls back, but \
+                pauses if a new image may have migrated its data.
                 """
             )
         ),

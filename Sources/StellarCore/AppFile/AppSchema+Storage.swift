@@ -9,7 +9,8 @@ extension AppSchema {
                 .string.described(
                     """
                     The absolute path on the node. Required for a bind mount. If it does not exist, the replica does \
-                    not start, unless `create` is true.
+                    not start, unless `create` is true. With the type `overlay`, a path in the project such as `./site` \
+                    is pushed as an image and mounted read-only.
                     """
                 )
             ),

@@ -21,7 +21,8 @@ extension Mount {
         case "bind":
             let parts = source.pathParts
             return allowedMounts.contains { $0.pathParts.elementsEqual(parts) { $0.utf8.elementsEqual($1.utf8) } }
-        default: return false
+        // A node of version 0.4.0 would pass the options to the kernel.
+        default: return contentImage != nil && options.isEmpty
         }
     }
 }

@@ -26,7 +26,8 @@ extension ServiceField {
         ServiceField(
             "pull_policy",
             \.pullPolicy,
-            summary: "By default, each deploy looks up the tag, and uses a node's image if the registry does not "
+            summary:
+                "By default, each deploy of an app file looks up the tag, and uses a node's image if the registry does not "
                 + "respond. `always` fails instead. `missing` looks it up only if the app is new and the node "
                 + "lacks the image. With `never`, the nodes must have the image.",
             format: .optional(.choice("a pull policy")),

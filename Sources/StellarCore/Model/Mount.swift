@@ -32,7 +32,28 @@ public struct Mount: Sendable, Hashable {
 }
 
 extension Mount {
+    /// The type of a mount of a project's read-only files. Nodes of version 0.4.0 could not read an app with a new type.
+    package static let contentType = "overlay"
+    /// The path of the mounted file or directory in a ``contentImage``.
+    package static let contentName = "content"
+
+    /// The path in the project whose files a deploy has yet to push as a ``contentImage``.
+    package var contentPath: String? { type == Self.contentType && source.hasPrefix(".") ? source : nil }
+
+    /// The pushed image with the files to mount. Such a mount is always read-only, and its options are not used.
+    package var contentImage: ImageReference? {
+        guard type == Self.contentType, let image = ImageReference(source), image.isPushed, image.digest != nil else {
+            return nil
+        }
+        return image
+    }
+
     /// Options that make mount(2) ignore the file system type. With one of them, a `tmpfs` mount could expose a host
     /// directory.
     package static let operations: Set<String> = ["bind", "rbind", "remount", "move"]
+}
+
+extension Service {
+    /// All images that a node needs to run the service: its own, and those of its mounts.
+    package var requiredImages: [String] { [image] + mounts.compactMap { $0.contentImage?.description } }
 }

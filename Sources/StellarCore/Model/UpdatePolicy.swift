@@ -23,8 +23,9 @@ public struct UpdatePolicy: Sendable, Hashable {
     /// The update order, or `nil` to choose one automatically.
     ///
     /// The default is ``Order/startFirst``. It is ``Order/stopFirst`` if ``Service/hasDataOnNodes`` is `true`, because
-    /// most software cannot share its files with a second process. Global services, services with volumes or on the
-    /// host network, and services with ``Service/runsOnce`` always stop first.
+    /// most software cannot share its files with a second process. Global services, services on the host network,
+    /// and services with ``Service/runsOnce`` always stop first. So do those that write to a volume whose scope is not
+    /// ``Volume/Scope/app``.
     public var order: Order?
     /// How long a new replica must run before the update continues, up to 24 hours.
     ///
@@ -35,8 +36,10 @@ public struct UpdatePolicy: Sendable, Hashable {
     ///
     /// The default is 10 minutes, as in Nomad and Kubernetes.
     public var progressDeadline = Duration.seconds(600)
-    /// The action to take when a new replica fails. The default is to roll back.
-    public var onFailure = FailureAction.rollback
+    /// The action to take when a new replica fails.
+    ///
+    /// If `nil`, the app is rolled back, unless a new image may have migrated its data. The update then pauses.
+    public var onFailure: FailureAction?
 
     /// The default for ``minHealthyTime`` if a replica has neither a health check nor a TCP port: 5 seconds.
     public static let defaultMinHealthyTime = Duration.seconds(5)
@@ -48,7 +51,7 @@ public struct UpdatePolicy: Sendable, Hashable {
 extension Service {
     /// Whether a new replica starts before an old one stops.
     package var startsFirst: Bool {
-        !isGlobal && !runsOnce && volumes.isEmpty && networkMode != .host && networkOwner == nil
+        !isGlobal && !runsOnce && volumes.allSatisfy(\.isShareable) && networkMode != .host && networkOwner == nil
             && (update.order ?? (hasDataOnNodes ? .stopFirst : .startFirst)) == .startFirst
     }
 }

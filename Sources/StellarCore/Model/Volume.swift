@@ -45,12 +45,25 @@ public struct Volume: Sendable, Hashable {
     /// Whether the volume comes from the image's `VOLUME` instruction instead of the app file.
     public var isOfImage: Bool { name.hasPrefix("_") }
 
+    /// Whether two replicas of one service may have this mount at the same time.
+    package var isShareable: Bool { scope == .app || scope == nil && readOnly }
+
     package var isFile: Bool { !source.isEmpty && !subpath.isEmpty }
 
     /// Returns the ID of the volume that the given replica mounts.
     public func id(for replica: ContainerID) -> VolumeID {
         scope == .replica ? VolumeID(replica: replica, name: name) : VolumeID(app: replica.app, name: name)
     }
+}
+
+/// Whether deploys send the files of a writable project directory that Git does not track. The cluster remembers the choice.
+public enum UntrackedFiles: String, Sendable, CaseIterable {
+    /// They are local data, such as a development database.
+    case never
+    /// They are initial data. This deploy sends them, and later ones do not.
+    case once
+    /// They are build output or configuration.
+    case always
 }
 
 /// Says what happens to a file that a container has changed, when a seed that also changes it is merged into the volume.

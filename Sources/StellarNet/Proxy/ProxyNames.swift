@@ -36,6 +36,7 @@ package struct ProxyTarget: Sendable, Hashable, Comparable, LosslessStringConver
 /// - `xTOKENx.HOST.challenge.route` points to the server that answers the ACME challenge with that token.
 /// - `KEY.path` lists the replicas of a route that has its own settings. `KEY.SECONDS.path` also says for how long
 ///   the proxy retries its requests.
+/// - `NAME.wait` points to ``ProxyNames/hold`` for as long as one of the names above does, and then to a built-in page.
 ///
 /// This type does no I/O. ``ProxyNamesServer`` is the driver.
 package enum ProxyNames {
@@ -46,6 +47,12 @@ package enum ProxyNames {
 
     /// An address that nothing listens on, which makes the proxy retry.
     package static let retryAddress = IPv4Address(127, 0, 0, 4)
+
+    /// Stands in for the replicas of a route while they are replaced. It refuses connections, and the proxy then holds the request.
+    package static let hold = ProxyTarget(address: IPv4Address(127, 0, 0, 6), port: 0)
+
+    /// Returns the name that says whether the requests for another name are still held.
+    package static func name(waitingFor name: String) -> String { "\(name).wait" }
 
     /// The target of an SRV record for this address, such as `172-16-0-2.address`.
     package static func target(for address: IPv4Address) -> String {
@@ -111,7 +118,9 @@ package enum ProxyNames {
         case .query(let read): query = read
         }
         var builder = DNSResponseBuilder(query, overStream: false, isAuthoritative: true)
-        let labels = query.question.name.lowercased.labels.map { String(decoding: $0, as: UTF8.self) }
+        var labels = query.question.name.lowercased.labels.map { String(decoding: $0, as: UTF8.self) }
+        let isWaiting = labels.last == "wait"
+        if isWaiting { labels.removeLast() }
         guard let kind = labels.last, labels.count > 1 else { return builder.finished(.noSuchName) }
         switch (kind, query.question.type) {
         case ("address", .a):
@@ -119,7 +128,7 @@ package enum ProxyNames {
                 return builder.finished(.noSuchName)
             }
             builder.answer(DNSRecordData(.a, address.octets))
-        case ("address", .srv) where labels.count == 3:
+        case ("address", .srv) where labels.count == 3 && !isWaiting:
             guard let target = ProxyTarget(dialed: "\(labels[1]).:\(labels[0])") else { break }
             answer([target], in: &builder)
         // Route keys come only from the proxy's configuration, never from a client.
@@ -143,13 +152,13 @@ package enum ProxyNames {
                 file = wildcard
                 backends = table(wildcard) ?? [pages.unknown]
             }
+            if isWaiting, backends != [hold] { backends = [pages.unavailable] }
+            if backends == [hold] { backends[0].port = pages.unavailable.port }
             if backends.isEmpty { backends = [waiting(file, .seconds(seconds)) ?? pages.unavailable] }
             // Without an answer, the proxy itself responds with 503.
             let isPage = backends == [pages.unavailable]
-            if kind == "path", labels[labels.count - 2] == "tls", isPage { break }
-            // If they do not all fit, each query gets a different part of the list.
-            let first = backends.count > maximumRecords ? Int(query.header.id) % backends.count : 0
-            answer((backends[first...] + backends[..<first]).prefix(maximumRecords), in: &builder)
+            if kind == "path", labels[labels.count - 2] == "tls", isPage, !isWaiting { break }
+            answer(backends, rotatedBy: Int(query.header.id), in: &builder)
         // An address has no AAAA record.
         case ("address", _), ("route", _), ("path", _): break
         default: return builder.finished(.noSuchName)
@@ -159,7 +168,12 @@ package enum ProxyNames {
 
     /// Adds an SRV record for each target. The priorities differ, because Go's resolver shuffles records of equal priority
     /// (RFC 2782), and round robin needs a stable order.
-    private static func answer(_ targets: some Sequence<ProxyTarget>, in builder: inout DNSResponseBuilder) {
+    ///
+    /// - Parameter rotation: If the targets do not all fit, this gives each query a different part of the list.
+    private static func answer(_ all: [ProxyTarget], rotatedBy rotation: Int = 0, in builder: inout DNSResponseBuilder)
+    {
+        let first = all.count > maximumRecords ? rotation % all.count : 0
+        let targets = (all[first...] + all[..<first]).prefix(maximumRecords)
         for (priority, target) in targets.enumerated() {
             guard let name = DNSName(Self.target(for: target.address)) else { continue }
             var writer = DNSWriter(capacity: 32)

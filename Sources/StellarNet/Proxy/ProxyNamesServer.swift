@@ -11,6 +11,8 @@ package struct ProxyNamesServer: Sendable, Hashable, Codable {
     private static let maximumBytes = 1500
     /// Caddy's challenge files have a few hundred bytes.
     private static let maximumChallengeBytes = 16 << 10
+    /// If a replacement takes longer than this, or the daemon has stopped, visitors get the maintenance page without a wait.
+    private static let holdPeriod = Duration.seconds(60)
 
     private let directory: String
     private let storage: String
@@ -57,6 +59,11 @@ package struct ProxyNamesServer: Sendable, Hashable, Codable {
             var buffer = [UInt8](repeating: 0, count: Self.maximumBytes)
             withExtendedLifetime(thread) { while true { answer(descriptor, &buffer) } }
         }
+    }
+
+    private func backends(in file: String) -> [ProxyTarget]? {
+        let backends = table.backends(file)
+        return backends == [ProxyNames.hold] && table.age(of: file) ?? .zero > Self.holdPeriod ? [] : backends
     }
 
     /// Makes requests wait for a new replica after a host name or route loses its last one, as in a restart. The wait ends
@@ -107,7 +114,7 @@ package struct ProxyNamesServer: Sendable, Hashable, Codable {
             pages: pages,
             isSecure: table.isSecure,
             challenge: challenge,
-            table: { table.backends($0) },
+            table: backends,
             waiting: waiting
         )
         guard let response else { return }

@@ -75,6 +75,7 @@ extension ContainerRuntime {
             record.image = specification.image
             record.labels = specification.labels
             record.labels[Self.stopSignalLabel] = service.stopSignal ?? image.stopSignal
+            if service.requiredImages.count > 1 { record.labels[Self.contentLabel] = "true" }
             record.runtime.name = try await runtime
             record.spec = try await encodedSpecification(specification, image: image, user: owner, mounts).any
             record.snapshotter = service.snapshotter
@@ -229,10 +230,10 @@ extension ContainerRuntime {
         _ specification: ContainerSpecification,
         user: ImageUser,
         mapping: UserMapping?,
-        volumes: [StellarCore.Mount]
+        beside others: [StellarCore.Mount]
     ) async throws -> [StellarCore.Mount] {
         let mounts = specification.files.map(\.mount)
-        let all = specification.service.mounts + volumes + mounts
+        let all = others + mounts
         // Inner files come first, so that a directory can tell whether their mount points are files or directories.
         let files = specification.files.sorted {
             $0.settings.destination.pathParts.count > $1.settings.destination.pathParts.count
@@ -300,8 +301,8 @@ extension ContainerRuntime {
             devices: devices.devices,
             deviceRules: devices.rules
         )
-        input.service.mounts +=
-            volumes + (try await files(specification, user: user, mapping: mapping, volumes: volumes))
+        let others = try await resolvingContent(of: service, container: specification.id) + volumes
+        input.service.mounts = others + (try await files(specification, user: user, mapping: mapping, beside: others))
         var made = try specified(specification) { [input] () throws(SpecError) in try OCISpecification.make(input) }
         if let mapping { made.map(mapping, path: specification.userNamespace) }
         made.hostname = specification.hostname

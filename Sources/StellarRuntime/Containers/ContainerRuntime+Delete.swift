@@ -12,7 +12,7 @@ extension ContainerRuntime {
         async let ended: ExitStatus? = stopTask(id, signal: Self.sigkill, grace: .zero)
         let present = try await ifPresent { try await record(id) }
         _ = try await ended
-        if let present, !present.snapshotter.isEmpty {
+        if let present, !present.snapshotter.isEmpty, present.labels[Self.contentLabel] == nil {
             let key = present.snapshotKey.isEmpty ? id : present.snapshotKey
             try await removeSnapshot(key, snapshotter: present.snapshotter)
         } else {

@@ -24,9 +24,11 @@ extension ContainerRuntime {
     /// has a different parent.
     ///
     /// - Parameter parent: The image's chain ID, or empty for no layers.
+    /// - Parameter container: The ID of the container, if that is not the snapshot's key.
     /// - Returns: The snapshot's mounts.
     func prepareSnapshot(
         _ id: String,
+        of container: String? = nil,
         on parent: String,
         snapshotter: String,
         image: String
@@ -37,7 +39,7 @@ extension ContainerRuntime {
         request.snapshotter = snapshotter
         request.key = id
         request.parent = parent
-        request.labels = [Self.containerLabel: id, Self.rootLabel: "stellar"]
+        request.labels = [Self.containerLabel: container ?? id, Self.rootLabel: "stellar"]
         do {
             return try await prepare(request)
         } catch  where says(error, .alreadyExists) {

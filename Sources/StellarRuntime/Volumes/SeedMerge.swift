@@ -10,7 +10,7 @@ struct SeedChange {
         case new
         /// A container's version.
         case other
-        /// A directory, or a parent that is not one. Nothing can be put there without destroying other files.
+        /// A directory, a parent that is not one, or an open database. Nothing can be put there without destroying data.
         case obstacle
     }
 
@@ -21,6 +21,12 @@ struct SeedChange {
     var index = 0
 
     var keepsContent: Bool { old?.hasContent(of: new) == true }
+
+    /// SQLite replays a file with one of these suffixes into the database beside it, even if it was written for another one
+    /// (https://sqlite.org/howtocorrupt.html, section 1.4).
+    static let journalSuffixes = ["-wal", "-journal"].map { Array($0.utf8) }
+
+    var isJournal: Bool { Self.journalSuffixes.contains { path.suffix($0.count) == $0[...] } }
 
     /// The changes in the order in which to apply them: deletions from the inside out, then the rest from the outside in.
     static func all(from old: SeedManifest?, to new: SeedManifest) -> [SeedChange] {
@@ -43,9 +49,16 @@ struct SeedChange {
 /// The three-way merge of a new seed into a volume, with the volume's current seed as the base.
 package struct SeedPlan: Sendable {
     package struct Conflict: Sendable {
+        package enum Cause: Sendable {
+            case changedOnBothSides
+            /// The new seed lacks a file that may be data.
+            case deleted
+            /// Only the new seed changes the file, but it may be part of a database.
+            case binary
+        }
+
         package var path: SeedManifest.Path
-        /// Whether the new seed lacks the file. Otherwise both sides have changed it.
-        package var isDeletion: Bool
+        package var cause: Cause
         package var isObstacle: Bool
     }
 
@@ -53,32 +66,34 @@ package struct SeedPlan: Sendable {
     /// The positions in the new manifest of the files and links to write.
     package private(set) var written: [Int] = []
     package private(set) var deletedCount = 0
-    /// The paths of the seed whose files came from elsewhere. No later change of seed deletes them unasked.
+    /// The paths of the seed whose files came from elsewhere. A rollback does not delete them.
     private(set) var protected: Set<SeedManifest.Path>
     /// The paths at which the user has chosen the new seed over the volume.
     private(set) var forced: Set<SeedManifest.Path> = []
 
-    /// - Parameter isUnchanged: Whether no container has written to the volume. Otherwise it holds data, and every deletion
-    ///   is a conflict: the project's copy of an `uploads` directory is often incomplete.
+    /// - Parameter mayBeData: Whether a change needs the user's consent even if no container has changed its path.
     init(
         _ changes: [(SeedChange, SeedChange.Found)],
         protected: Set<SeedManifest.Path>,
-        isUnchanged: Bool,
-        overwrites: Bool
+        overwrites: Bool,
+        mayBeData: (SeedChange) -> Bool
     ) {
         self.protected = protected
         for (change, found) in changes where change.new != nil || change.old?.kind != .directory {
             let (path, isDeletion) = (change.path, change.new == nil)
             if change.old == nil, found != .old, change.new?.kind != .directory { self.protected.insert(path) }
             guard found != .new else { continue }
-            if found != .old || isDeletion && (!isUnchanged || protected.contains(path)) {
-                conflicts.append(Conflict(path: path, isDeletion: isDeletion, isObstacle: found == .obstacle))
+            if found != .old || mayBeData(change) {
+                let cause: Conflict.Cause =
+                    isDeletion ? .deleted : found == .old || change.isJournal ? .binary : .changedOnBothSides
+                conflicts.append(Conflict(path: path, cause: cause, isObstacle: found == .obstacle))
                 guard overwrites else {
                     self.protected.insert(path)
                     continue
                 }
                 forced.insert(path)
             }
+            if isDeletion { self.protected.remove(path) }
             if isDeletion { deletedCount += 1 } else if change.new?.kind != .directory { written.append(change.index) }
         }
     }

@@ -18,12 +18,16 @@ import SystemPackage
 ///     DIGEST.decided   all conflicts in which the user has chosen a version; deleted likewise
 ///     replaced         the files that the last merge replaced
 ///     protected        see ``SeedPlan/protected``
+///     untracked        `never` or `always`, or the digest of the seed that got the untracked files once
 ///     KEY              a version of a file that is not in the volume now
 package struct SeedStore: Sendable {
     /// The largest manifest that this node has the memory for, in bytes.
     package static let maximumManifestSize = min(SeedManifest.maximumSize, Sandbox.memoryLimit / 12)
     /// How long an uploaded seed waits for its deploy, in seconds.
     private static let gracePeriod = 3600
+
+    /// How long the files that lost a conflict are kept at least, in seconds.
+    private static let replacedLifetime = 7 * 86_400
 
     private let folders: VolumeFolders
     private let id: VolumeID
@@ -44,16 +48,31 @@ package struct SeedStore: Sendable {
 
     // MARK: Uploads
 
-    package func plan(_ new: SeedManifest, overwrites: Bool) throws(SpecError) -> SeedPlan {
+    /// - Parameter deployed: The seed of the app's revision. A volume that no container has mounted yet is waiting for it.
+    package func base(deployed: String) throws(SpecError) -> SeedBase {
+        var base = SeedBase()
+        base.isWritten = try !isUnchanged()
+        let current = applied ?? (base.isWritten || !deployed.isSHA256Digest ? nil : deployed)
+        base.manifest = manifest(current)
+        // If the deploy that sent the files once has failed, the question is open again.
+        if let text = read("untracked").map({ String(decoding: $0, as: UTF8.self) }) {
+            base.untracked = text == current ? .never : UntrackedFiles(rawValue: text)
+        }
+        return base
+    }
+
+    package func plan(_ new: SeedManifest, overwrites: Bool, untracked: UntrackedFiles?) throws(SpecError) -> SeedPlan {
         let (tree, old) = (try tree(), manifest(applied))
         let isUnchanged = old.map(tree.equals) ?? false
         let changes = SeedChange.all(from: old, to: new).filter { !$0.keepsContent }
         return SeedPlan(
-            changes.map { ($0, isUnchanged ? .old : tree.find($0)) },
+            changes.map { ($0, tree.isJournal($0.path) ? .obstacle : isUnchanged ? .old : tree.find($0)) },
             protected: paths("protected"),
-            isUnchanged: isUnchanged,
             overwrites: overwrites
-        )
+        ) { change in
+            if change.new == nil, change.old?.isTracked != true, untracked != .always { return true }
+            return !isUnchanged && tree.isBinary(change.path)
+        }
     }
 
     /// The positions in `new` of the files that the client must send.
@@ -70,14 +89,21 @@ package struct SeedStore: Sendable {
     /// Adds a seed whose files have arrived.
     ///
     /// - Parameter plan: nil takes the seed as the base for later merges, and leaves the volume as it is.
-    package func add(_ new: SeedManifest, _ plan: SeedPlan?) throws(SpecError) {
+    package func add(_ new: SeedManifest, _ plan: SeedPlan?, untracked: UntrackedFiles?) throws(SpecError) {
         try folders.create("\(id)", "seeds")
         try VolumeFolders.flush(directory)
         let digest = new.digest
-        let protected = plan?.protected ?? Set(new.entries.map(\.path))
+        var protected = plan?.protected ?? Set(new.entries.map(\.path))
+        // Initial data is not part of the version that brought it.
+        if untracked == .once {
+            protected.formUnion(new.entries.filter { !$0.isTracked && $0.kind != .directory }.map(\.path))
+        }
         try write(protected.flatMap { $0 + [0] }, to: "protected")
-        try write((plan?.forced ?? []).flatMap { $0 + [0] }, to: "\(digest).forced")
-        try write((plan?.conflicts ?? []).flatMap { $0.path + [0] }, to: "\(digest).decided")
+        if let plan, digest != applied {
+            try write(plan.forced.flatMap { $0 + [0] }, to: "\(digest).forced")
+            try write(plan.conflicts.flatMap { $0.path + [0] }, to: "\(digest).decided")
+        }
+        if let untracked { try write(Array((untracked == .once ? digest : untracked.rawValue).utf8), to: "untracked") }
         try write(new.encoded, to: "\(digest).manifest")
         if plan == nil { try write(Array(digest.utf8), to: "applied") }
     }
@@ -86,7 +112,8 @@ package struct SeedStore: Sendable {
     package func prune(keeping digests: Set<String>) throws(SpecError) {
         let store = try tree().store
         let names = try VolumeFolders.names(in: directory)
-        var unused = Set(names).subtracting(["applied", "protected", "replaced"])
+        var unused = Set(names).subtracting(["applied", "protected", "replaced", "untracked"])
+        unused.subtract(paths("protected").map { String(decoding: SeedTree.key(displacedAt: $0), as: UTF8.self) })
         for name in names where name.hasSuffix(".manifest") {
             let digest = String(name.prefix { $0 != "." })
             let age = time(nil) - (store.status(of: Array(name.utf8))?.st_mtim.tv_sec ?? 0)
@@ -97,6 +124,19 @@ package struct SeedStore: Sendable {
             }
         }
         for name in unused { unlinkat(store.descriptor, name, 0) }
+    }
+
+    /// The directories in ``VolumeFolders/replaced(_:)`` that have been kept for long enough.
+    package func expiredReplacements() throws(SpecError) -> [String] {
+        let oldest = Self.replacementName(at: time(nil) - Self.replacedLifetime)
+        return try VolumeFolders.names(in: folders.replaced(id)).filter { $0 < oldest }.map {
+            "\(folders.replaced(id))/\($0)"
+        }
+    }
+
+    /// A time in UTC, such as `2027-01-31T235959Z`.
+    private static func replacementName(at seconds: Int) -> String {
+        Date(timeIntervalSince1970: Double(seconds)).formatted(.iso8601).replacing(":", with: "")
     }
 
     /// Gives the seeds to the staged data of a restore, which then counts as a change by the containers.
@@ -135,10 +175,12 @@ package struct SeedStore: Sendable {
         let (tree, protected) = (try tree(), paths("protected"))
         let forced = paths("\(digest).forced").union(policy == .undo ? paths("replaced") : [])
         let changes = SeedChange.all(from: manifest(applied), to: new)
-        if policy == .deploy, read("\(digest).decided") != nil {
-            let decided = paths("\(digest).decided")
+        let decided = paths("\(digest).decided")
+        let isRollback = read("\(digest).decided") == nil
+        if policy == .deploy, !isRollback {
             let late = changes.first {
-                $0.new != nil && !$0.keepsContent && !decided.contains($0.path) && tree.find($0) == .other
+                $0.new != nil && !$0.keepsContent && !decided.contains($0.path)
+                    && (tree.find($0) == .other || tree.hasJournal($0.path))
             }
             if let path = late?.new?.displayPath {
                 throw SpecError(
@@ -147,6 +189,10 @@ package struct SeedStore: Sendable {
                 )
             }
         }
+        guard let home = OpenDirectory(Array(folders.home(id).utf8)) else {
+            throw VolumeFolders.failure("open", folders.home(id))
+        }
+        let savedFiles = "replaced/\(Self.replacementName(at: time(nil)))-\(digest.suffix(6))"
         var replaced: [UInt8] = []
         let isNew = applied == nil && tree.root.names(limit: 1) == []
         var skipped: [String] = []
@@ -159,10 +205,15 @@ package struct SeedStore: Sendable {
                 continue
             }
             let found = tree.find(change)
-            let isAllowed = forced.contains(path) || found == .old && (change.new != nil || !protected.contains(path))
             if found == .new { continue }
-            if isAllowed, found != .obstacle, try tree.apply(change) {
-                if change.old != nil, change.new != nil { replaced += path + [0] }
+            let restores =
+                isRollback && change.new == nil && tree.store.status(of: SeedTree.key(displacedAt: path)) != nil
+            let isKept = decided.contains(path) || change.new == nil && protected.contains(path) && !restores
+            let isAllowed = found != .obstacle && (forced.contains(path) || found == .old && !isKept)
+            if isAllowed, found == .other || decided.contains(path) { try tree.save(path, in: home, below: savedFiles) }
+            if isAllowed, try tree.apply(change) {
+                if restores { try tree.restoreDisplaced(at: path) }
+                if change.old != nil || found == .other, change.new != nil { replaced += path + [0] }
             } else if let new = change.new {
                 skipped.append(new.displayPath)
             }

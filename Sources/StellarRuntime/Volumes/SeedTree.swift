@@ -19,6 +19,11 @@ struct SeedTree {
         Array(FileHasher.hash(of: entry.content + entry.path).hexadecimal.utf8)
     }
 
+    /// The name in ``store`` of a container's file that a seed has replaced, although the seed before it lacked the path.
+    static func key(displacedAt path: SeedManifest.Path) -> SeedManifest.Path {
+        key(Entry(path: path, kind: .file, mode: 0))
+    }
+
     static func matches(_ entry: Entry?, _ name: SeedManifest.Path, in parent: OpenDirectory) -> Bool {
         guard let status = parent.status(of: name) else { return entry == nil }
         guard let entry, entry.kind == SeedManifest.Kind(status) else { return false }
@@ -49,7 +54,44 @@ struct SeedTree {
         let name = change.path.name
         if Self.matches(change.new, name, in: parent) { return .new }
         if OpenDirectory(name, in: parent)?.names(limit: 1)?.isEmpty == false { return .obstacle }
+        if hasJournal(change.path) { return .obstacle }
         return Self.matches(change.old, name, in: parent) ? .old : .other
+    }
+
+    func isBinary(_ path: SeedManifest.Path) -> Bool {
+        root.directory(at: path.parent).map {
+            StellarVolumeSync.isBinary(file: Self.open(path.name, in: $0, as: .file))
+        }
+            ?? false
+    }
+
+    /// Whether a path is a database with changes in its journal.
+    func hasJournal(_ path: SeedManifest.Path) -> Bool {
+        SeedChange.journalSuffixes.contains { isBinary(path + $0) } && isBinary(path)
+    }
+
+    /// Whether a path would be the journal of a database that the volume has.
+    func isJournal(_ path: SeedManifest.Path) -> Bool {
+        SeedChange.journalSuffixes.contains { path.suffix($0.count) == $0[...] && isBinary(path.dropLast($0.count)) }
+    }
+
+    /// Links the file at `path` to the same path below `prefix` in another directory, unless that has been done.
+    func save(_ path: SeedManifest.Path, in home: OpenDirectory, below prefix: String) throws(SpecError) {
+        guard let parent = root.directory(at: path.parent),
+            [.file, .link].contains(parent.status(of: path.name).flatMap(SeedManifest.Kind.init))
+        else { return }
+        let target = try createDirectories(Array(prefix.utf8).appending(name: path.parent), in: home)
+        let name = path.name.cString
+        if linkat(parent.descriptor, name, target.descriptor, name, 0) != 0, errno != EEXIST { throw failure(path) }
+    }
+
+    /// Puts back the file with the name ``key(displacedAt:)``.
+    func restoreDisplaced(at path: SeedManifest.Path) throws(SpecError) {
+        let parent = try createDirectories(path.parent, in: root)
+        try check(
+            renameat(store.descriptor, Self.key(displacedAt: path).cString, parent.descriptor, path.name.cString),
+            path
+        )
     }
 
     /// Whether the volume has the files of `manifest` and no others.
@@ -77,16 +119,15 @@ struct SeedTree {
         {
             return false
         }
-        let parent = try createDirectories(change.path.parent)
+        let parent = try createDirectories(change.path.parent, in: root)
         let (name, path) = (change.path.name.cString, change.path)
         let current = parent.status(of: path.name)
         if current.flatMap(SeedManifest.Kind.init) == .directory {
             try check(unlinkat(parent.descriptor, name, AT_REMOVEDIR), path)
         } else if current != nil {
-            if let saved = change.old.map(Self.key)?.cString {
-                unlinkat(store.descriptor, saved, 0)
-                try check(linkat(parent.descriptor, name, store.descriptor, saved, 0), path)
-            }
+            let saved = (change.old.map(Self.key) ?? Self.key(displacedAt: path)).cString
+            unlinkat(store.descriptor, saved, 0)
+            try check(linkat(parent.descriptor, name, store.descriptor, saved, 0), path)
             if change.new?.kind != .file { try check(unlinkat(parent.descriptor, name, 0), path) }
         }
         guard let new = change.new else { return true }
@@ -129,8 +170,9 @@ struct SeedTree {
     }
 
     /// Opens a directory, and creates it again if a container has deleted it.
-    private func createDirectories(_ path: SeedManifest.Path) throws(SpecError) -> OpenDirectory {
-        var parent = root
+    private func createDirectories(_ path: SeedManifest.Path, in top: OpenDirectory) throws(SpecError) -> OpenDirectory
+    {
+        var parent = top
         for name in path.split(separator: UInt8(ascii: "/")).map(Array.init) {
             let isNew = mkdirat(parent.descriptor, name.cString, 0o755) == 0
             guard let next = OpenDirectory(name, in: parent) else { throw failure(path) }

@@ -10,6 +10,7 @@ import SystemPackage
 ///     VOLUME/data/              the files that containers see
 ///     VOLUME/volume.json        the status of that data
 ///     VOLUME/seeds/             the versions of a project's files; see ``SeedStore``
+///     VOLUME/replaced/TIME/     the files that a deploy overwrote or deleted in a conflict
 ///     VOLUME/incoming-TOKEN/    staged data, while rsync links its files to those of data/
 ///     .staging/TOKEN/VOLUME/    a volume that is being received, restored or filled
 ///     .trash/ITEM/              a volume that was replaced, moved away or deleted
@@ -25,6 +26,7 @@ package struct VolumeFolders: Sendable {
     /// The directory that containers mount.
     package func data(_ id: VolumeID) -> String { "\(home(id))/data" }
     func seeds(_ id: VolumeID) -> String { "\(home(id))/seeds" }
+    package func replaced(_ id: VolumeID) -> String { "\(home(id))/replaced" }
     package var staging: String { "\(directory)/.staging" }
     /// The counterpart of ``home(_:)`` in the staging area.
     package func staged(_ id: VolumeID, token: String) -> String { "\(staging)/\(token)/\(id)" }
@@ -132,6 +134,15 @@ package struct VolumeFolders: Sendable {
             }
         }
         if let firstError { throw firstError }
+    }
+
+    /// Whether anything in a volume was created, written or deleted after a time, in milliseconds since 1970.
+    package func isModified(_ id: VolumeID, since time: Int64) async throws -> Bool {
+        let moment = "@\(time / 1000).\(String(1000 + time % 1000).dropFirst())"
+        // Many images run chown at each start, which sets only the change time. A modification time alone can be in the future.
+        let tests = ["-newermt", moment, "-newerct", moment, "-printf", "modified", "-quit"]
+        let end = try await Sandbox(readable: [data(id)]).run("find", [data(id), "-xdev"] + tests)
+        return end.status != 0 || !end.output.isEmpty
     }
 
     /// The disk space that a volume uses, in bytes.

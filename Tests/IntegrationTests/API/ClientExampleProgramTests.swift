@@ -67,7 +67,8 @@ struct ClientExampleProgramTests {
                 try await client.deploy(ComposeProject(directory: directory))
                 _ = try host.file("shop/conf/local", "")
                 let project = try ComposeProject(directory: directory)
-                try await client.deploy(project)
+                await #expect(throws: StellarError.self) { try await client.deploy(project) }
+                try await client.deploy(project, untracked: ["./conf": .always])
                 try await expectEqual(ChildProcess.check(BuiltProduct.path("sctl"), list), "kept\nlocal\n")
                 _ = try host.file("shop/conf/kept", "changed on both sides")
                 await #expect(throws: StellarError.self) { try await client.deploy(project) }

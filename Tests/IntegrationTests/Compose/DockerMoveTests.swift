@@ -22,7 +22,9 @@ struct DockerMoveTests {
             let image = try await cluster.push("site", builder)
             let node = cluster.nodes[0]
             try await node.start()
-            try await node.inProject("mkdir dir; printf one >dir/conf; : >state; echo '\(Self.script)' >run")
+            try await node.inProject(
+                "mkdir dir; printf one >dir/conf; : >state; echo '\(Self.script)' >run; git init -q; git add dir"
+            )
             _ = try node.file(
                 "site/compose.yaml",
                 """

@@ -31,10 +31,12 @@ struct ProjectMountTests {
 
     @Test func writesAreKeptAndEditsArrive() async throws {
         try await withProject(", ./uploads:/www") { node in
-            try await node.inProject("head -c 3M /dev/urandom >uploads/big; sctl deploy; get big | cmp - uploads/big")
+            try await node.inProject("seq 500000 >uploads/big; sctl deploy; get big | cmp - uploads/big")
             try await node.inProject("put new visitor; put old edited; sctl stop site; sctl start site")
             try await node.inProject("sctl volumes move site.dir-uploads --to node-0")
             try await node.inProject("echo small >uploads/big; echo mine >uploads/old; sed -i s/one/two/ site.conf")
+            try await expectValue(node.inProject("! sctl deploy 2>&1")) { $0.contains("--untracked ./uploads=never") }
+            try await node.inProject("git init -q; git add .")
             let refusal = try await node.inProject("! sctl deploy 2>&1")
             #expect(refusal.contains("./uploads/old has changed both") && !refusal.contains("big"), "\(refusal)")
             try await expectEqual(node.inProject("get version old"), "oneedited")
@@ -42,15 +44,41 @@ struct ProjectMountTests {
             try await expectEqual(node.inProject("get version old new big"), "twoeditedvisitorsmall\n")
 
             let mixed =
-                "put db rows; head -c 9 /dev/zero | tee uploads/db >uploads/log; ! sctl deploy --on-conflict keep 2>&1"
+                "put db rows; head -c 9 /dev/zero | tee uploads/db >uploads/log; git add .; ! sctl deploy --on-conflict keep 2>&1"
             try await expectValue(node.inProject(mixed)) { $0.contains("may be a database") }
             let inner =
                 "sed s,uploads:/www,uploads/in:/www/in, compose.yaml >compose.in.yaml; ! sctl deploy -y -f compose.in.yaml 2>&1"
             try await expectValue(node.inProject(inner)) { $0.contains("sctl volumes backup site.dir-uploads") }
 
-            // A fresh clone has no uploads.
-            try await node.inProject("rm -r uploads; sctl deploy; echo broken >site.conf; ! sctl deploy")
+            // Another copy of the project has no uploads.
+            try await node.inProject("rm -rf .git uploads; sctl deploy; echo broken >site.conf; ! sctl deploy")
             try await expectEqual(node.inProject("get version old new big"), "twoeditedvisitorsmall\n")
+        }
+    }
+
+    @Test func largeReadOnlyContentReachesEveryNode() async throws {
+        try await withProject(", ./dist:/www:ro, ./uploads/old:/www/in/old:ro") { node in
+            let long = String(repeating: "long", count: 40)
+            try await node.inProject(
+                """
+                sed -i 's/default.conf/&:ro/; s/x-machines.*/deploy: {replicas: 2}/' compose.yaml
+                mkdir dist; printf one >dist/page; head -c 3M /dev/urandom >dist/\(long); ln -s \(long) dist/photo
+                git init -q; git add dist; echo built >.gitignore; mkdir dist/built; printf js >dist/built/app
+                sctl deploy; get photo | cmp - dist/photo
+                """
+            )
+            try await expectEqual(node.inProject("sctl ps | grep -o 'node-.' | sort"), "node-0\nnode-1\n")
+            try await expectValue(node.inProject("touch dist/page; sctl deploy --dry-run")) { !$0.contains("replace") }
+            try await expectEqual(
+                node.inProject("printf two >dist/page; sctl deploy; get page built/app in/old"),
+                "twojsold\n"
+            )
+            try await expectValue(node.inProject("rm -r dist/built; ! sctl deploy 2>&1")) {
+                $0.contains("from ./dist/built that this checkout lacks")
+            }
+            try await expectEqual(node.inProject("sctl images prune >&2; sctl rollback site; get page"), "one")
+            try await node.inProject("! sctl exec site.web -- touch /www/page && sctl rm site")
+            try await expectValue(node.ctr("snapshots", "ls")) { !$0.contains("site.web") }
         }
     }
 

@@ -33,7 +33,7 @@ struct DeployOutcomeTests {
                 [try await second.request("http://shop.test"), try await second.request("http://shop.test:8080")]
             }
             try await first.sctl("deploy", "-f", file("web"))
-            let dies = try await first.run("-o", "json", "deploy", "-f", file("www", "timeout 1"))
+            let dies = try await first.run("-o", "json", "deploy", "--yes", "-f", file("www", "timeout 1"))
             #expect(
                 dies.status == 9 && dies.output.contains("rolled_back") && dies.output.contains("shop.www.0"),
                 "\(dies)"

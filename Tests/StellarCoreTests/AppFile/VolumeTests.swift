@@ -29,7 +29,6 @@ struct VolumeTests {
         (#""a:/d", "b:/d/""#, "", "its own destination"),
         (#""a:/d""#, #", "mounts": [{"source": "/srv", "destination": "/d"}]"#, "its own destination"),
         (#""a:/d", {"name": "a", "destination": "/e", "subpath": "x"}"#, "", "overlap"),
-        (#""a:/d""#, #", "update": {"order": "start_first"}"#, "order"),
         (#""a:/d""#, #", "replicas": 2"#, #""scope": "replica""#),
         (#""a:/d""#, #", "mode": "global""#, "its own volume"),
         (#"{"name": "_d", "destination": "/d"}"#, "", "name"), (#""a:/d""#, #", "standby": {"every": "1s"}"#, "every"),

@@ -75,7 +75,7 @@ struct SimulatedClients {
         service.update.minHealthyTime = .seconds(1)
         service.lostAfter = .seconds([2, 5, 10].randomElement(using: &random) ?? 5)
         service.onReturn = Bool.random(using: &random) ? .keepOriginal : .keepReplacement
-        service.update.onFailure = UpdatePolicy.FailureAction.allCases.randomElement(using: &random) ?? .rollback
+        service.update.onFailure = UpdatePolicy.FailureAction.allCases.randomElement(using: &random)
         if !service.runsOnce, Int.random(in: 0..<8, using: &random) == 0 {
             (service.isGlobal, service.replicas) = (true, 1)
         }

@@ -1,6 +1,7 @@
 import StellarCore
 import StellarState
 import StellarStore
+import StellarSystem
 
 /// The contents of a volume's directory.
 ///
@@ -37,6 +38,8 @@ struct SimulatedDisk: Sendable {
     var captures: [String: [VolumeID: VolumeContents]] = [:]
     /// The ids of all claims that this disk had data for.
     var history: Set<String> = []
+    /// When each volume was last written, in milliseconds since 1970.
+    var lastWrites: [VolumeID: Int64] = [:]
     var isFull = false
     var lastInode = 0
 
@@ -63,6 +66,7 @@ extension SimulatedHost.State {
         for (id, container) in containers where container.isRunning && !frozen.contains(id) {
             for (volume, inode) in container.mounts {
                 cluster.recordWrite(to: &disk.contents[inode], of: volume, by: id, on: life.index)
+                disk.lastWrites[volume] = cluster.clock(of: life).unixMilliseconds
             }
         }
     }

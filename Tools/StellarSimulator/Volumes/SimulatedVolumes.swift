@@ -54,6 +54,10 @@ struct SimulatedVolumes: VolumePort {
     func apply(seed: String, to volume: VolumeID, _ policy: SeedMergePolicy) -> [String] { [] }
     func isUnchanged(_ volume: VolumeID) -> Bool { false }
 
+    func isModified(_ volume: VolumeID, since time: Int64) async throws -> Bool {
+        try await host.step(.readVolumes) { $0.disk.lastWrites[volume] ?? 0 > time }
+    }
+
     func discardStaging(token: String) async {
         try? await host.step(.discardStaging) { $0.disk.staging[token] = nil }
     }

@@ -416,9 +416,11 @@ extension APIClient.Volumes {
     public func backup<Result: Sendable>(
         _ name: String,
         on node: String = "",
+        replaced: Bool = false,
         _ body: (RPCResponses<VolumeBackupResponse>) async throws -> Result
     ) async throws -> Result {
         var request = VolumeBackupRequest()
+        request.replaced = replaced
         request.name = name
         request.node = node
         return try await client.rpc.serverStreaming(

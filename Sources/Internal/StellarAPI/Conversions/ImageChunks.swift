@@ -1,5 +1,8 @@
 import CZlib
 package import StellarPlatform
+import StellarRPC
+import StellarRPCProtobuf
+import SwiftProtobuf
 
 extension ImagesPushRequest {
     /// The maximum uncompressed size of one chunk, in bytes.
@@ -26,5 +29,36 @@ extension ImagesPushRequest {
         var output = [UInt8](repeating: 0, count: Self.maximumChunk)
         var length = uLongf(output.count)
         return uncompress(&output, &length, Array(data), uLong(data.count)) == Z_OK ? Data(output[..<Int(length)]) : nil
+    }
+}
+
+extension APIClient {
+    /// Pushes an image, by answering the daemon's requests for its blobs.
+    ///
+    /// - Parameter progress: Gets the position in a blob after each chunk, and the chunk's size after compression.
+    package func push(
+        _ start: ImagesPushStart,
+        blob: (ImagesBlobRequest) throws -> Data,
+        progress: (ImagesBlobRequest, _ offset: Int64, _ sent: Int) async -> Void
+    ) async throws -> ImagesPushResult {
+        try await images.push { call in
+            // If a send fails, the call has ended, and its responses have the reason.
+            try? await call.send(.with { $0.start = start })
+            for try await response in call.responses {
+                if response.hasResult { return response.result }
+                let bytes = try blob(response.request)
+                for offset in stride(
+                    from: Int(max(0, response.request.offset)),
+                    to: bytes.count,
+                    by: ImagesPushRequest.maximumChunk
+                ) {
+                    let chunk = bytes.dropFirst(offset).prefix(ImagesPushRequest.maximumChunk)
+                    let message = ImagesPushRequest(id: response.request.id, chunk: chunk)
+                    guard (try? await call.send(message)) != nil else { break }
+                    await progress(response.request, Int64(offset + chunk.count), message.data.count)
+                }
+            }
+            throw RPCError(.unknown, "the daemon ended the push without a result")
+        }
     }
 }

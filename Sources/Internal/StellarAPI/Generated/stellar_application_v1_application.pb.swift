@@ -81,6 +81,12 @@ public nonisolated struct ApplicationCreateRequest: Sendable {
   /// With CreateStream: the replicas of a new app must keep working for five seconds, as in a rolling update.
   public var watchStartup: Bool = false
 
+  /// A tag that the app already uses keeps its digest, as in Docker Compose, unless its pull policy is `always`.
+  public var keepDigests: Bool = false
+
+  /// The services whose tags are looked up in any case.
+  public var pull: [String] = []
+
   /// Values of the app's secrets, by name, of at most 64 KiB each. Plan reads only the names.
   public var secrets: Dictionary<String,Data> = [:]
 
@@ -387,6 +393,12 @@ public nonisolated struct ApplicationApp: @unchecked Sendable {
   public var rollbackReason: String {
     get {_storage._rollbackReason}
     set {_uniqueStorage()._rollbackReason = newValue}
+  }
+
+  /// The services whose tags now name another image than the one that they run. Tags are checked once a day.
+  public var imageUpdates: [String] {
+    get {_storage._imageUpdates}
+    set {_uniqueStorage()._imageUpdates = newValue}
   }
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -775,6 +787,9 @@ public nonisolated struct ApplicationPlanResponse: Sendable {
   /// The services that would be unavailable for a time; empty if there is no downtime.
   public var downtime: [ApplicationDowntime] = []
 
+  /// Warnings about the images, such as a tag that has moved.
+  public var warnings: [String] = []
+
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
   public init() {}
@@ -906,7 +921,7 @@ nonisolated extension ApplicationInfoResponse: SwiftProtobuf.Message, SwiftProto
 
 nonisolated extension ApplicationCreateRequest: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".CreateRequest"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0\u{1}labels\0\u{1}services\0\u{4}a\u{1}keep_images\0\u{1}spec\0\u{3}allow_empty_volumes\0\u{3}watch_startup\0\u{2}\u{7}files\0\u{2}\u{a}secrets\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0\u{1}labels\0\u{1}services\0\u{4}a\u{1}keep_images\0\u{1}spec\0\u{3}allow_empty_volumes\0\u{3}watch_startup\0\u{3}keep_digests\0\u{1}pull\0\u{2}\u{5}files\0\u{2}\u{a}secrets\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -921,6 +936,8 @@ nonisolated extension ApplicationCreateRequest: SwiftProtobuf.Message, SwiftProt
       case 101: try { try decoder.decodeSingularStringField(value: &self.spec) }()
       case 102: try { try decoder.decodeSingularBoolField(value: &self.allowEmptyVolumes) }()
       case 103: try { try decoder.decodeSingularBoolField(value: &self.watchStartup) }()
+      case 104: try { try decoder.decodeSingularBoolField(value: &self.keepDigests) }()
+      case 105: try { try decoder.decodeRepeatedStringField(value: &self.pull) }()
       case 110: try { try decoder.decodeRepeatedBytesField(value: &self.files) }()
       case 120: try { try decoder.decodeMapField(fieldType: SwiftProtobuf._ProtobufMap<SwiftProtobuf.ProtobufString,SwiftProtobuf.ProtobufBytes>.self, value: &self.secrets) }()
       default: break
@@ -950,6 +967,12 @@ nonisolated extension ApplicationCreateRequest: SwiftProtobuf.Message, SwiftProt
     if self.watchStartup != false {
       try visitor.visitSingularBoolField(value: self.watchStartup, fieldNumber: 103)
     }
+    if self.keepDigests != false {
+      try visitor.visitSingularBoolField(value: self.keepDigests, fieldNumber: 104)
+    }
+    if !self.pull.isEmpty {
+      try visitor.visitRepeatedStringField(value: self.pull, fieldNumber: 105)
+    }
     if !self.files.isEmpty {
       try visitor.visitRepeatedBytesField(value: self.files, fieldNumber: 110)
     }
@@ -967,6 +990,8 @@ nonisolated extension ApplicationCreateRequest: SwiftProtobuf.Message, SwiftProt
     if lhs.keepImages != rhs.keepImages {return false}
     if lhs.allowEmptyVolumes != rhs.allowEmptyVolumes {return false}
     if lhs.watchStartup != rhs.watchStartup {return false}
+    if lhs.keepDigests != rhs.keepDigests {return false}
+    if lhs.pull != rhs.pull {return false}
     if lhs.secrets != rhs.secrets {return false}
     if lhs.files != rhs.files {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
@@ -1308,7 +1333,7 @@ nonisolated extension ApplicationListRequest: SwiftProtobuf.Message, SwiftProtob
 
 nonisolated extension ApplicationApp: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".App"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0\u{1}services\0\u{2}b\u{1}labels\0\u{3}created_at\0\u{1}definition\0\u{1}rollout\0\u{3}rollback_reason\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0\u{1}services\0\u{2}b\u{1}labels\0\u{3}created_at\0\u{1}definition\0\u{1}rollout\0\u{3}rollback_reason\0\u{3}image_updates\0")
 
   fileprivate class _StorageClass {
     var _name: String = String()
@@ -1318,6 +1343,7 @@ nonisolated extension ApplicationApp: SwiftProtobuf.Message, SwiftProtobuf._Mess
     var _definition: ApplicationCreateRequest? = nil
     var _rollout: ApplicationRollout? = nil
     var _rollbackReason: String = String()
+    var _imageUpdates: [String] = []
 
       // This property is used as the initial default value for new instances of the type.
       // The type itself is protecting the reference to its storage via CoW semantics.
@@ -1335,6 +1361,7 @@ nonisolated extension ApplicationApp: SwiftProtobuf.Message, SwiftProtobuf._Mess
       _definition = source._definition
       _rollout = source._rollout
       _rollbackReason = source._rollbackReason
+      _imageUpdates = source._imageUpdates
     }
   }
 
@@ -1360,6 +1387,7 @@ nonisolated extension ApplicationApp: SwiftProtobuf.Message, SwiftProtobuf._Mess
         case 102: try { try decoder.decodeSingularMessageField(value: &_storage._definition) }()
         case 103: try { try decoder.decodeSingularMessageField(value: &_storage._rollout) }()
         case 104: try { try decoder.decodeSingularStringField(value: &_storage._rollbackReason) }()
+        case 105: try { try decoder.decodeRepeatedStringField(value: &_storage._imageUpdates) }()
         default: break
         }
       }
@@ -1393,6 +1421,9 @@ nonisolated extension ApplicationApp: SwiftProtobuf.Message, SwiftProtobuf._Mess
       if !_storage._rollbackReason.isEmpty {
         try visitor.visitSingularStringField(value: _storage._rollbackReason, fieldNumber: 104)
       }
+      if !_storage._imageUpdates.isEmpty {
+        try visitor.visitRepeatedStringField(value: _storage._imageUpdates, fieldNumber: 105)
+      }
     }
     try unknownFields.traverse(visitor: &visitor)
   }
@@ -1409,6 +1440,7 @@ nonisolated extension ApplicationApp: SwiftProtobuf.Message, SwiftProtobuf._Mess
         if _storage._definition != rhs_storage._definition {return false}
         if _storage._rollout != rhs_storage._rollout {return false}
         if _storage._rollbackReason != rhs_storage._rollbackReason {return false}
+        if _storage._imageUpdates != rhs_storage._imageUpdates {return false}
         return true
       }
       if !storagesAreEqual {return false}
@@ -1986,7 +2018,7 @@ nonisolated extension ApplicationPlanStep: SwiftProtobuf.Message, SwiftProtobuf.
 
 nonisolated extension ApplicationPlanResponse: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".PlanResponse"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}steps\0\u{1}changes\0\u{1}downtime\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}steps\0\u{1}changes\0\u{1}downtime\0\u{1}warnings\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -1997,6 +2029,7 @@ nonisolated extension ApplicationPlanResponse: SwiftProtobuf.Message, SwiftProto
       case 1: try { try decoder.decodeRepeatedMessageField(value: &self.steps) }()
       case 2: try { try decoder.decodeRepeatedMessageField(value: &self.changes) }()
       case 3: try { try decoder.decodeRepeatedMessageField(value: &self.downtime) }()
+      case 4: try { try decoder.decodeRepeatedStringField(value: &self.warnings) }()
       default: break
       }
     }
@@ -2012,6 +2045,9 @@ nonisolated extension ApplicationPlanResponse: SwiftProtobuf.Message, SwiftProto
     if !self.downtime.isEmpty {
       try visitor.visitRepeatedMessageField(value: self.downtime, fieldNumber: 3)
     }
+    if !self.warnings.isEmpty {
+      try visitor.visitRepeatedStringField(value: self.warnings, fieldNumber: 4)
+    }
     try unknownFields.traverse(visitor: &visitor)
   }
 
@@ -2019,6 +2055,7 @@ nonisolated extension ApplicationPlanResponse: SwiftProtobuf.Message, SwiftProto
     if lhs.steps != rhs.steps {return false}
     if lhs.changes != rhs.changes {return false}
     if lhs.downtime != rhs.downtime {return false}
+    if lhs.warnings != rhs.warnings {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }

@@ -49,6 +49,9 @@ public nonisolated enum VolumeSeedAction: SwiftProtobuf.Enum, Swift.CaseIterable
 
   /// Take it as the base for later merges, and change no files.
   case adopt // = 4
+
+  /// Send no seed, but get the volume's state and the manifest of its current seed.
+  case describe // = 5
   case UNRECOGNIZED(Int)
 
   public init() {
@@ -62,6 +65,7 @@ public nonisolated enum VolumeSeedAction: SwiftProtobuf.Enum, Swift.CaseIterable
     case 2: self = .keep
     case 3: self = .overwrite
     case 4: self = .adopt
+    case 5: self = .describe
     default: self = .UNRECOGNIZED(rawValue)
     }
   }
@@ -73,6 +77,7 @@ public nonisolated enum VolumeSeedAction: SwiftProtobuf.Enum, Swift.CaseIterable
     case .keep: return 2
     case .overwrite: return 3
     case .adopt: return 4
+    case .describe: return 5
     case .UNRECOGNIZED(let i): return i
     }
   }
@@ -84,6 +89,7 @@ public nonisolated enum VolumeSeedAction: SwiftProtobuf.Enum, Swift.CaseIterable
     .keep,
     .overwrite,
     .adopt,
+    .describe,
   ]
 
 }
@@ -546,6 +552,9 @@ public nonisolated struct VolumeBackupRequest: Sendable {
   /// Reads this node's data. Empty reads the primary.
   public var node: String = String()
 
+  /// Reads the files that deploys have overwritten or deleted in conflicts, instead of the volume's data.
+  public var replaced: Bool = false
+
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
   public init() {}
@@ -690,7 +699,7 @@ public nonisolated struct VolumeSeedStart: Sendable {
   /// The volume's full name. The volume must exist.
   public var name: String = String()
 
-  /// The digest of the manifest. If the volume has this seed already, the call ends without a response.
+  /// The digest of the manifest. To describe a volume, the digest of the deployed app's seed, if it has one.
   public var digest: String = String()
 
   /// The size of the manifest in bytes, up to 64 MiB.
@@ -698,6 +707,9 @@ public nonisolated struct VolumeSeedStart: Sendable {
 
   /// What to do with the seed.
   public var action: VolumeSeedAction = .compare
+
+  /// What to remember about the files that Git does not track: never, once or always. Empty changes nothing.
+  public var untracked: String = String()
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
@@ -750,11 +762,42 @@ public nonisolated struct VolumeSeedResponse: Sendable {
   /// Asks for the content of these files, one after the other. The numbers are positions in the manifest.
   public var files: [UInt32] = []
 
+  /// The first response to SEED_ACTION_DESCRIBE.
+  public var state: VolumeSeedState {
+    get {_state ?? VolumeSeedState()}
+    set {_state = newValue}
+  }
+  /// Returns true if `state` has been explicitly set.
+  public var hasState: Bool {self._state != nil}
+  /// Clears the value of `state`. Subsequent reads from it will return its default value.
+  public mutating func clearState() {self._state = nil}
+
+  /// The next bytes of the current seed's manifest, after the state.
+  public var manifest: Data = Data()
+
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
   public init() {}
 
   fileprivate var _changes: VolumeSeedChanges? = nil
+  fileprivate var _state: VolumeSeedState? = nil
+}
+
+/// What a client needs to know about a volume to choose the files of its next seed.
+public nonisolated struct VolumeSeedState: Sendable {
+  // SwiftProtobuf.Message conformance is added in an extension below. See the
+  // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
+  // methods supported on all messages.
+
+  /// Whether the volume has anything but the files of its seed.
+  public var written: Bool = false
+
+  /// Whether deploys send the files that Git does not track: never or always. Empty if nobody has chosen yet.
+  public var untracked: String = String()
+
+  public var unknownFields = SwiftProtobuf.UnknownStorage()
+
+  public init() {}
 }
 
 /// What a seed would change in a volume.
@@ -780,6 +823,9 @@ public nonisolated struct VolumeSeedChanges: Sendable {
 
   /// Up to 10 paths that the project no longer has, but that may be data.
   public var missingLocally: [String] = []
+
+  /// Up to 10 paths that only the project has changed, but that may be part of a database.
+  public var binary: [String] = []
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
@@ -855,7 +901,7 @@ public nonisolated struct VolumeIngestResponse: Sendable {
 fileprivate nonisolated let _protobuf_package = "stellar.services.volume.v1"
 
 nonisolated extension VolumeSeedAction: SwiftProtobuf._ProtoNameProviding {
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{2}\0SEED_ACTION_COMPARE\0\u{1}SEED_ACTION_UPLOAD\0\u{1}SEED_ACTION_KEEP\0\u{1}SEED_ACTION_OVERWRITE\0\u{1}SEED_ACTION_ADOPT\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{2}\0SEED_ACTION_COMPARE\0\u{1}SEED_ACTION_UPLOAD\0\u{1}SEED_ACTION_KEEP\0\u{1}SEED_ACTION_OVERWRITE\0\u{1}SEED_ACTION_ADOPT\0\u{1}SEED_ACTION_DESCRIBE\0")
 }
 
 nonisolated extension VolumeOutcome: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
@@ -1410,7 +1456,7 @@ nonisolated extension VolumeCopyResponse: SwiftProtobuf.Message, SwiftProtobuf._
 
 nonisolated extension VolumeBackupRequest: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".BackupRequest"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0\u{1}node\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0\u{1}node\0\u{1}replaced\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -1420,6 +1466,7 @@ nonisolated extension VolumeBackupRequest: SwiftProtobuf.Message, SwiftProtobuf.
       switch fieldNumber {
       case 1: try { try decoder.decodeSingularStringField(value: &self.name) }()
       case 2: try { try decoder.decodeSingularStringField(value: &self.node) }()
+      case 3: try { try decoder.decodeSingularBoolField(value: &self.replaced) }()
       default: break
       }
     }
@@ -1432,12 +1479,16 @@ nonisolated extension VolumeBackupRequest: SwiftProtobuf.Message, SwiftProtobuf.
     if !self.node.isEmpty {
       try visitor.visitSingularStringField(value: self.node, fieldNumber: 2)
     }
+    if self.replaced != false {
+      try visitor.visitSingularBoolField(value: self.replaced, fieldNumber: 3)
+    }
     try unknownFields.traverse(visitor: &visitor)
   }
 
   public static func ==(lhs: VolumeBackupRequest, rhs: VolumeBackupRequest) -> Bool {
     if lhs.name != rhs.name {return false}
     if lhs.node != rhs.node {return false}
+    if lhs.replaced != rhs.replaced {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }
@@ -1650,7 +1701,7 @@ nonisolated extension VolumeRestoreResponse: SwiftProtobuf.Message, SwiftProtobu
 
 nonisolated extension VolumeSeedStart: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".SeedStart"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0\u{1}digest\0\u{3}manifest_size\0\u{1}action\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0\u{1}digest\0\u{3}manifest_size\0\u{1}action\0\u{1}untracked\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -1662,6 +1713,7 @@ nonisolated extension VolumeSeedStart: SwiftProtobuf.Message, SwiftProtobuf._Mes
       case 2: try { try decoder.decodeSingularStringField(value: &self.digest) }()
       case 3: try { try decoder.decodeSingularUInt64Field(value: &self.manifestSize) }()
       case 4: try { try decoder.decodeSingularEnumField(value: &self.action) }()
+      case 5: try { try decoder.decodeSingularStringField(value: &self.untracked) }()
       default: break
       }
     }
@@ -1680,6 +1732,9 @@ nonisolated extension VolumeSeedStart: SwiftProtobuf.Message, SwiftProtobuf._Mes
     if self.action != .compare {
       try visitor.visitSingularEnumField(value: self.action, fieldNumber: 4)
     }
+    if !self.untracked.isEmpty {
+      try visitor.visitSingularStringField(value: self.untracked, fieldNumber: 5)
+    }
     try unknownFields.traverse(visitor: &visitor)
   }
 
@@ -1688,6 +1743,7 @@ nonisolated extension VolumeSeedStart: SwiftProtobuf.Message, SwiftProtobuf._Mes
     if lhs.digest != rhs.digest {return false}
     if lhs.manifestSize != rhs.manifestSize {return false}
     if lhs.action != rhs.action {return false}
+    if lhs.untracked != rhs.untracked {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }
@@ -1734,7 +1790,7 @@ nonisolated extension VolumeSeedRequest: SwiftProtobuf.Message, SwiftProtobuf._M
 
 nonisolated extension VolumeSeedResponse: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".SeedResponse"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{3}needs_manifest\0\u{1}changes\0\u{1}files\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{3}needs_manifest\0\u{1}changes\0\u{1}files\0\u{1}state\0\u{1}manifest\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -1745,6 +1801,8 @@ nonisolated extension VolumeSeedResponse: SwiftProtobuf.Message, SwiftProtobuf._
       case 1: try { try decoder.decodeSingularBoolField(value: &self.needsManifest) }()
       case 2: try { try decoder.decodeSingularMessageField(value: &self._changes) }()
       case 3: try { try decoder.decodeRepeatedUInt32Field(value: &self.files) }()
+      case 4: try { try decoder.decodeSingularMessageField(value: &self._state) }()
+      case 5: try { try decoder.decodeSingularBytesField(value: &self.manifest) }()
       default: break
       }
     }
@@ -1764,6 +1822,12 @@ nonisolated extension VolumeSeedResponse: SwiftProtobuf.Message, SwiftProtobuf._
     if !self.files.isEmpty {
       try visitor.visitPackedUInt32Field(value: self.files, fieldNumber: 3)
     }
+    try { if let v = self._state {
+      try visitor.visitSingularMessageField(value: v, fieldNumber: 4)
+    } }()
+    if !self.manifest.isEmpty {
+      try visitor.visitSingularBytesField(value: self.manifest, fieldNumber: 5)
+    }
     try unknownFields.traverse(visitor: &visitor)
   }
 
@@ -1771,6 +1835,43 @@ nonisolated extension VolumeSeedResponse: SwiftProtobuf.Message, SwiftProtobuf._
     if lhs.needsManifest != rhs.needsManifest {return false}
     if lhs._changes != rhs._changes {return false}
     if lhs.files != rhs.files {return false}
+    if lhs._state != rhs._state {return false}
+    if lhs.manifest != rhs.manifest {return false}
+    if lhs.unknownFields != rhs.unknownFields {return false}
+    return true
+  }
+}
+
+nonisolated extension VolumeSeedState: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
+  public static let protoMessageName: String = _protobuf_package + ".SeedState"
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}written\0\u{1}untracked\0")
+
+  public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
+    while let fieldNumber = try decoder.nextFieldNumber() {
+      // The use of inline closures is to circumvent an issue where the compiler
+      // allocates stack space for every case branch when no optimizations are
+      // enabled. https://github.com/apple/swift-protobuf/issues/1034
+      switch fieldNumber {
+      case 1: try { try decoder.decodeSingularBoolField(value: &self.written) }()
+      case 2: try { try decoder.decodeSingularStringField(value: &self.untracked) }()
+      default: break
+      }
+    }
+  }
+
+  public func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
+    if self.written != false {
+      try visitor.visitSingularBoolField(value: self.written, fieldNumber: 1)
+    }
+    if !self.untracked.isEmpty {
+      try visitor.visitSingularStringField(value: self.untracked, fieldNumber: 2)
+    }
+    try unknownFields.traverse(visitor: &visitor)
+  }
+
+  public static func ==(lhs: VolumeSeedState, rhs: VolumeSeedState) -> Bool {
+    if lhs.written != rhs.written {return false}
+    if lhs.untracked != rhs.untracked {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }
@@ -1778,7 +1879,7 @@ nonisolated extension VolumeSeedResponse: SwiftProtobuf.Message, SwiftProtobuf._
 
 nonisolated extension VolumeSeedChanges: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".SeedChanges"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}written\0\u{1}deleted\0\u{1}size\0\u{1}conflicts\0\u{3}changed_on_both_sides\0\u{3}missing_locally\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}written\0\u{1}deleted\0\u{1}size\0\u{1}conflicts\0\u{3}changed_on_both_sides\0\u{3}missing_locally\0\u{1}binary\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -1792,6 +1893,7 @@ nonisolated extension VolumeSeedChanges: SwiftProtobuf.Message, SwiftProtobuf._M
       case 4: try { try decoder.decodeSingularUInt64Field(value: &self.conflicts) }()
       case 5: try { try decoder.decodeRepeatedStringField(value: &self.changedOnBothSides) }()
       case 6: try { try decoder.decodeRepeatedStringField(value: &self.missingLocally) }()
+      case 7: try { try decoder.decodeRepeatedStringField(value: &self.binary) }()
       default: break
       }
     }
@@ -1816,6 +1918,9 @@ nonisolated extension VolumeSeedChanges: SwiftProtobuf.Message, SwiftProtobuf._M
     if !self.missingLocally.isEmpty {
       try visitor.visitRepeatedStringField(value: self.missingLocally, fieldNumber: 6)
     }
+    if !self.binary.isEmpty {
+      try visitor.visitRepeatedStringField(value: self.binary, fieldNumber: 7)
+    }
     try unknownFields.traverse(visitor: &visitor)
   }
 
@@ -1826,6 +1931,7 @@ nonisolated extension VolumeSeedChanges: SwiftProtobuf.Message, SwiftProtobuf._M
     if lhs.conflicts != rhs.conflicts {return false}
     if lhs.changedOnBothSides != rhs.changedOnBothSides {return false}
     if lhs.missingLocally != rhs.missingLocally {return false}
+    if lhs.binary != rhs.binary {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }

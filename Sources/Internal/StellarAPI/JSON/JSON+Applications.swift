@@ -8,7 +8,7 @@ extension ApplicationApp: JSONMessage {
             "name": name, "status": statusSummary, "services": services,
             "labels": LabelObject(labels), "created_at": hasCreatedAt ? createdAt : nil,
             "definition": definitionInFileForm, "rollout": hasRollout ? rollout : nil,
-            "rollback_reason": rollbackReason,
+            "rollback_reason": rollbackReason, "image_updates": imageUpdates,
         ]
     }
 
@@ -87,7 +87,7 @@ extension ApplicationPlanStep: JSONMessage {
 
 extension ApplicationPlanResponse: JSONMessage {
     package var members: KeyValuePairs<String, any JSONValue> {
-        ["steps": steps, "changes": changes, "downtime": downtime]
+        ["steps": steps, "changes": changes, "downtime": downtime, "warnings": warnings]
     }
 }
 

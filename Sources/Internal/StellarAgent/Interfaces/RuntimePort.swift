@@ -26,6 +26,8 @@ package protocol RuntimePort: Sendable {
         snapshotter: String,
         progress: @escaping @Sendable (PullStep) -> Void
     ) async throws
+    /// An error message if the disk with the images and snapshots is full; otherwise nil.
+    func imageDiskShortage() async -> String?
 
     /// Creates the snapshot and the container.
     func create(_ slot: Slot, files: SlotFiles, namespace: String) async throws

@@ -26,6 +26,8 @@ package protocol VolumePort: Sendable {
     func apply(seed: String, to volume: VolumeID, _ policy: SeedMergePolicy) async throws -> [String]
     /// Whether a volume has nothing but the files of its seed.
     func isUnchanged(_ volume: VolumeID) async throws -> Bool
+    /// Whether anything in a volume was created, written or deleted after a time, in milliseconds since 1970.
+    func isModified(_ volume: VolumeID, since time: Int64) async throws -> Bool
 
     /// Moves a volume to the trash. This must work when the disk is full.
     func trash(_ item: TrashedVolume) async throws

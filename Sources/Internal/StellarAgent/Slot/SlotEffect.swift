@@ -81,6 +81,7 @@ struct SlotObservation: Sendable, Hashable {
     /// The health that this node last reported for the process.
     var health: Health?
     var wasNeverHealthy = false
+    var isTryingNewCheck = false
     /// Whether the replica has no container here, because it completed on the node that it was moved from.
     var hasCompleted = false
 }

@@ -22,7 +22,10 @@ extension SlotMachine {
 
     /// Starts health checks for a running process, unless the same checks are already running. The process keeps its last known
     /// health until a check result changes it.
-    package mutating func check(_ running: SlotRunner.Running, _ now: SlotTime) -> [SlotEffect] {
+    ///
+    /// - Parameter wasServing: Whether this process has been getting requests. A new check does not end that, because it may
+    ///   be the check that is wrong.
+    package mutating func check(_ running: SlotRunner.Running, wasServing: Bool, _ now: SlotTime) -> [SlotEffect] {
         guard let check = running.check else {
             endChecks()
             return []
@@ -46,6 +49,9 @@ extension SlotMachine {
         let number = newTimer()
         checks = Checks(pid: running.pid, tracker: tracker, number: number, output: previous?.output ?? "")
         status.health = tracker.health
+        status.isTryingNewCheck =
+            (wasServing || running.isTryingNewCheck) && tracker.health != .healthy && !check.isReadinessOnly
+        if status.isTryingNewCheck { status.hasBeenHealthy = false }
         guard !tracker.isFinished else { return [] }
         let first = [SlotEffect.check(number, check, running.address, at: now.instant)]
         return tracker.health == .unhealthy ? first + planRestart(now) : first
@@ -55,6 +61,7 @@ extension SlotMachine {
     mutating func endChecks() {
         guard checks != nil else { return }
         checks = nil
+        status.isTryingNewCheck = false
         (status.health, status.healthReason) = (nil, "")
     }
 
@@ -63,18 +70,22 @@ extension SlotMachine {
         guard var checks, checks.number == number else { return [] }
         let before = checks.tracker.health
         var reason = ""
+        if finding != .unknown { status.hasUnusableCheck = false }
         switch finding {
         case .healthy:
             checks.tracker.checked(isHealthy: true, now: now.instant)
             status.hasBeenHealthy = true
+            status.isTryingNewCheck = false
         case .unhealthy(let words):
             checks.tracker.checked(isHealthy: false, now: now.instant)
             reason = words
         case .wrongAddress(let words):
             checks.tracker.foundWrongAddress(now: now.instant)
+            status.hasUnusableCheck = true
             reason = words
         case .missingProgram(let words, let isListening):
             checks.tracker.foundMissingProgram(isListening: isListening, now: now.instant)
+            status.hasUnusableCheck = true
             reason =
                 "the image lacks a program that the check calls (\(words)). Install it, or change or disable the check"
         case .unknown: break
@@ -96,7 +107,7 @@ extension SlotMachine {
         let again = checks.tracker.isFinished ? [] : [probe]
         guard health != before else { return again }
         status.health = health
-        let changed: [SlotEffect] = [.log(.healthChanged(health, reason)), .serve(health == .healthy)] + again
+        let changed: [SlotEffect] = [.log(.healthChanged(health, reason)), .serve(status.isServing)] + again
         return health == .unhealthy ? changed + planRestart(now) : changed
     }
 

@@ -211,7 +211,8 @@ extension SlotMachine {
                 restartsInARow: observation.restartsInARow,
                 check: observation.check,
                 health: observation.health,
-                wasNeverHealthy: observation.wasNeverHealthy
+                wasNeverHealthy: observation.wasNeverHealthy,
+                isTryingNewCheck: observation.isTryingNewCheck
             )
             return finish(run, running, isAdopted: true, nil, activity, now)
         case .bringUp, .replace: return perform(.checkImage(service), .up(run, .checkingImage(plan)), activity)
@@ -263,6 +264,7 @@ extension SlotMachine {
         _ now: SlotTime
     ) -> [SlotEffect] {
         let since = running.startedAt ?? now.seconds
+        let wasServing = isAdopted && status.pid == running.pid && status.isServing
         var tracker =
             tracker
             ?? RestartTracker(
@@ -278,7 +280,7 @@ extension SlotMachine {
         (status.address, status.pid, status.startedAt) = (running.address, running.pid, since)
         let reported = isAdopted ? report(activity.tokens, .running) : []
         guard !running.isDone else { return reported + end(.ended, run, activity, nil) }
-        let checks = check(running, now)
+        let checks = check(running, wasServing: wasServing, now)
         let published = running.address.map { SlotEffect.publish(run.desired.slot, $0, since: since) }
         let ended = exit.map { SlotEffect.probe(pid: running.pid, $0) }
         return reported + [published].compactMap { $0 } + checks + end(.running(pid: running.pid), run, activity, nil)

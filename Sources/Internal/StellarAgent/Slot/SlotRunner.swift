@@ -66,6 +66,8 @@ package struct SlotRunner: Sendable {
         package var health: Health?
         /// Whether the replica was reported as unhealthy without ever having passed its check.
         var wasNeverHealthy = false
+        /// See ``SlotStatus/isTryingNewCheck``, as it was last reported.
+        var isTryingNewCheck = false
     }
 
     package typealias Report = @Sendable (SlotState, PullStep?) -> Void
@@ -126,7 +128,23 @@ package struct SlotRunner: Sendable {
     }
 
     package func hasImage(_ service: Service) async throws -> Bool {
-        try await runtime.hasImage(service.image, snapshotter: service.snapshotter)
+        for image in service.requiredImages where try await !runtime.hasImage(image, snapshotter: service.snapshotter) {
+            return false
+        }
+        return true
+    }
+
+    /// Throws if a disk is too full for a new container. Call this before a working one is removed.
+    func checkRoom(toReplace id: ContainerID, on node: String) async throws {
+        guard let shortage = await [files.shortage(), runtime.imageDiskShortage()].compactMap(\.self).first else {
+            return
+        }
+        let advice = "Free some space (see: sctl cluster health --disk), and deploy again"
+        throw SlotFailure(
+            id: id,
+            code: .resourceExhausted,
+            reason: "it was not replaced, because on \(node) \(shortage). \(advice)"
+        )
     }
 
     /// The service's health check, or else the one that its image declares, or else the readiness check.
@@ -144,10 +162,12 @@ package struct SlotRunner: Sendable {
     }
 
     func ensureImage(_ service: Service, progress: @escaping @Sendable (PullStep) -> Void) async throws {
-        guard service.pullPolicy != .never else {
+        if service.pullPolicy == .never, try await !runtime.hasImage(service.image, snapshotter: service.snapshotter) {
             throw StellarError(.notFound, "image \(service.image) is not on this node, and its pull_policy is never")
         }
-        try await puller.ensure(service.image, snapshotter: service.snapshotter, progress: progress)
+        for image in service.requiredImages {
+            try await puller.ensure(image, snapshotter: service.snapshotter, progress: progress)
+        }
     }
 
     package func stop(_ id: ContainerID, grace: Duration) async throws {

@@ -15,6 +15,7 @@ extension VolumeKeeper {
             case .discard(let token): return await discard(token)
             case .accept, .confirm: return try await confirm(volumes, local)
             case .inspect: return try await inspect(volumes, &local)
+            case .findWrites: return try await findWrites(to: volumes, &local)
             case .promote: return try await promote(volumes, &local)
             default: try await checkUnused(volumes, local)
             }
@@ -48,7 +49,7 @@ extension VolumeKeeper {
             try await disk.install(.volume(volume), as: status, displaced: .none)
             local.remove(volume)
             local.update(status)
-        case .promote, .confirm, .copy, .move, .prepare, .commit, .discard, .accept, .inspect: break
+        case .promote, .confirm, .copy, .move, .prepare, .commit, .discard, .accept, .inspect, .findWrites: break
         }
     }
 

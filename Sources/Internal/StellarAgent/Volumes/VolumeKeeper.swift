@@ -96,6 +96,7 @@ package actor VolumeKeeper {
                 }
                 try status.checkAccess(by: Requester.current)
                 try await applySeed(to: volume, local, starting: service)
+                if let service { try await recordUpgrade(by: service, in: status, &local) }
             }
             return try await body()
         }
@@ -197,7 +198,7 @@ package actor VolumeKeeper {
         return services.isEmpty ? nil : services.contains(where: policy.needsAdmin(containerOf:))
     }
 
-    private func publish(_ app: String, _ local: LocalVolumes) async throws {
+    func publish(_ app: String, _ local: LocalVolumes) async throws {
         let published = Dictionary(store.volumes(of: app).filter { $0.node == node }.map { ($0.id, $0.status) }) {
             first,
             _ in first

@@ -89,7 +89,7 @@ extension ClusterState {
         var usage = ImageUsage()
         for desired in desiredApps {
             let specs = [desired.pinned] + (desired.rollout?.former ?? []).map { $0.app.pinned(to: $0.images) }
-            for service in specs.flatMap(\.services) { usage.add(service.image, app: desired.app.name) }
+            for spec in specs { usage.add(spec) }
         }
         return usage
     }
@@ -97,7 +97,9 @@ extension ClusterState {
     /// The pushed images that a tag or an earlier revision of an app refers to.
     fileprivate var retainedImages: [ImageReference] {
         let history = rows(in: Tables.history).flatMap { $0.value.app.pinned(to: $0.value.images).services }
-        return history.compactMap { ImageReference($0.image) }.filter { $0.isPushed && $0.digest != nil }
+        return history.flatMap(\.requiredImages).compactMap { ImageReference($0) }.filter {
+            $0.isPushed && $0.digest != nil
+        }
             + rows(in: Tables.pushedImages).compactMap { ImageReference($0.key)?.pinned(to: $0.value.digest) }
     }
 }

@@ -135,8 +135,8 @@ struct RestorePlan: Sendable {
     /// The settings of an app, without its rollout and its volume claims.
     private func copy(of old: DesiredApp, replacing current: DesiredApp?) -> DesiredApp {
         var revision = Rollout.OldRevision(app: old.app, images: old.images)
-        // A version that was failing, or whose migrations had not run, does not fit the data.
-        if let rollout = old.rollout, !rollout.isFirstDeploy, old.rollbackReason.isEmpty,
+        // A version that was failing, or whose migrations had not run, does not fit the data, unless it has migrated that.
+        if let rollout = old.rollout, old.canRollBack, rollout.migrated == nil,
             rollout.state == .paused || old.hasPendingSteps
         {
             revision = rollout.former[0]

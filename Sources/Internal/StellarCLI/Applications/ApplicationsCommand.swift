@@ -91,6 +91,7 @@ extension Verb {
             console.note("A dry run does not upload secrets, so it assumes that their values are unchanged.")
         }
         let plan = try await plan(request)
+        for warning in plan.warnings { console.warn(warning) }
         render(plan) { PlanTable.text(plan) }
     }
 }

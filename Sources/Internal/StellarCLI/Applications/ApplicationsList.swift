@@ -27,6 +27,10 @@ struct ApplicationsList: Verb {
             return (apps, proxy)
         }
         render(apps) { Self.table(apps, proxy: proxy, now: Int64(time(nil))) }
+        for app in apps where !app.imageUpdates.isEmpty {
+            let services = app.imageUpdates.joined(separator: ",")
+            console.note("\(app.name) has image updates. To deploy them: sctl deploy --pull \(services)".singleLine)
+        }
         console.noteVolumeProblems(of: apps.flatMap(\.services))
     }
 

@@ -5,7 +5,8 @@ enum DeployWarnings {
     /// The app label that records the files and profiles of a version, as options of `sctl deploy`.
     static let optionsLabel = "stellar.deploy-options"
 
-    static func all(replacing old: App, with spec: AppSpec) -> [String] {
+    /// - Parameter volumes: The volumes that the app has, including those that its images declare.
+    static func all(replacing old: App, with spec: AppSpec, volumes: [VolumeID] = []) -> [String] {
         var new = spec.app
         new.services += old.services.filter { spec.inactiveServices.contains($0.name) }
         var warnings: [String] = []
@@ -20,6 +21,27 @@ enum DeployWarnings {
         }
         let lost = Set(old.domains).subtracting(new.domains).sorted()
         if !lost.isEmpty { warnings.append("\(new.name) would no longer be served at \(lost.joined(separator: ", "))") }
-        return warnings
+        return warnings + removals(from: old, in: new, volumes: volumes)
+    }
+
+    private static func removals(from old: App, in new: App, volumes: [VolumeID]) -> [String] {
+        let removed = old.services.filter { new.service(named: $0.name) == nil }
+        guard removed.count < old.services.count else {
+            let names = removed.map(\.name).joined(separator: ", ")
+            let advice = "If this is another project, give it its own name with -p or \"name\""
+            return ["this deploy would remove every service of \(old.name): \(names). \(advice)"]
+        }
+        return removed.compactMap { service in
+            let own = volumes.filter {
+                $0.replica?.service == service.name || old.services(using: $0).contains(service)
+            }
+            let place =
+                own.first { id in !service.volumes.contains { $0.name == id.name && $0.readOnly } }.map {
+                    "volume \($0)"
+                } ?? service.writableFolders.min()
+            return place.map {
+                "this deploy would remove \(old.name).\(service.name), which has data in \($0). The data would be kept"
+            }
+        }
     }
 }

@@ -164,10 +164,16 @@ extension Verb {
         guard !builds.isEmpty else { return }
         let tool = try ImageTool.forBuilding()
         let platform = try await withClient { try await $0.images.platforms().platforms.first } ?? ""
+        // Services with the same settings share a build. Two builds could differ, and would count as different code.
+        var groups: [[ServiceBuilds.Build]] = []
+        for build in builds where !groups.contains(where: { $0[0].settings == build.settings }) {
+            groups.append(builds.filter { $0.settings == build.settings })
+        }
         // A tag of its own identifies each result, even if another build moves the image's name meanwhile.
-        let tags = builds.map { _ in "stellar-build:\(UInt64.random(in: 0 ... .max))" }
+        let tags = groups.map { _ in "stellar-build:\(UInt64.random(in: 0 ... .max))" }
         defer { tool.untag(tags) }
-        for (var build, tag) in zip(builds, tags) {
+        for (group, tag) in zip(groups, tags) {
+            var build = group[0]
             console.note("Building \(build.image) for \(platform)".singleLine)
             // Pulling would replace the project's own base image with a registry's image of the same name.
             if build.settings.pullsBaseImages, builds.contains(where: { !build.names(for: $0).isEmpty }) {
@@ -175,15 +181,18 @@ extension Verb {
                 build.settings.pullsBaseImages = false
             }
             // For Buildah and Podman, a short name and its full form are different names.
-            let names = Set(builds.flatMap { $0.names(for: build) }).flatMap {
+            let names = Set(builds.flatMap { group.flatMap($0.names) }).flatMap {
                 [$0, ImageReference($0)?.description ?? $0]
             }
             // Only Docker's default builder sees local images.
             if !names.isEmpty { unsetenv("BUILDX_BUILDER") }
-            try tool.build(build, tags: [build.image, tag] + names, platform: platform)
+            try tool.build(build, tags: group.map(\.image) + [tag] + names, platform: platform)
         }
-        for (build, tag) in zip(builds, tags) {
-            console.note(try await push(try tool.export(tag), as: build.image, app: app, progress: progress).summary)
+        for (group, tag) in zip(groups, tags) {
+            let archive = try tool.export(tag)
+            for build in group {
+                console.note(try await push(archive, as: build.image, app: app, progress: progress).summary)
+            }
         }
     }
 }

@@ -48,9 +48,12 @@ struct Console: Sendable {
     var isInputTerminal = false
 
     /// Asks a yes-or-no question on stderr and reads the answer from stdin. Anything but yes is no.
-    func confirm(_ question: String) -> Bool {
-        (writeImportant ?? writeError)("\(question) [y/N] ")
-        return ["y", "yes"].contains(readLine()?.lowercased().filter { !$0.isWhitespace } ?? "")
+    func confirm(_ question: String) -> Bool { ["y", "yes"].contains(ask("\(question) [y/N]")) }
+
+    /// Asks a question on stderr, and returns the answer in lower case and without white space.
+    func ask(_ question: String) -> String {
+        (writeImportant ?? writeError)("\(question) ")
+        return readLine()?.lowercased().filter { !$0.isWhitespace } ?? ""
     }
 
     /// Writes the questions and warnings that `--quiet` must not hide. If nil, they go to ``writeError``.

@@ -3,7 +3,6 @@ import StellarAPI
 import StellarCore
 import StellarPlatform
 import StellarRPC
-import StellarRPCProtobuf
 import SwiftProtobuf
 
 struct ImagesPush: Verb {
@@ -72,62 +71,33 @@ extension Verb {
         app: String,
         progress: ProgressReporter.Mode
     ) async throws -> (image: ImagesImage, summary: String) {
-        var start = ImagesPushRequest()
-        start.start.name = name
-        start.start.app = app
-        start.start.mediaType = archive.mediaType
-        start.start.digest = archive.digest
-        start.start.size = archive.size
+        var start = ImagesPushStart()
+        start.name = name
+        start.app = app
+        start.mediaType = archive.mediaType
+        start.digest = archive.digest
+        start.size = archive.size
         let reporter = ProgressReporter(console: console, mode: progress)
         let (result, sent) = try await withClient(limit: nil) { [start] client in
             try await reporter.run(outlivesUs: false) {
-                try await client.images.push { call in
-                    var upload = Upload(archive: archive, call: call, reporter: reporter)
-                    return (try await upload.run(start), upload.sent)
+                var sent: UInt64 = 0
+                let result = try await client.push(start) {
+                    try archive.blob($0.digest, size: $0.size)
+                } progress: { blob, offset, count in
+                    sent += UInt64(count)
+                    var event = ProgressEvent(layer: "layer " + blob.digest.drop { $0 != ":" }.dropFirst().prefix(12))
+                    event.total = blob.size
+                    event.offset = offset
+                    event.layerStatus = offset < blob.size ? "uploading" : "done"
+                    // Manifests and other small blobs are not worth a line.
+                    if blob.size >= 64 << 10 { reporter.report(event) }
                 }
+                return (result, sent)
             }
         }
         if !result.warning.isEmpty { console.note("warning: \(result.warning)".singleLine) }
         let image = result.image
         let sizes = "size \(HumanSize.format(UInt64(max(0, image.size)))), transferred \(HumanSize.format(sent))"
         return (image, "Pushed \(image.name) to \(image.nodes.joined(separator: " and ")) (\(sizes))".singleLine)
-    }
-}
-
-/// Answers the daemon's requests for blobs.
-private struct Upload {
-    /// Progress is not shown for smaller blobs, such as manifests.
-    private static let minimumShownSize: Int64 = 64 << 10
-
-    let archive: ImageArchive
-    let call: RPCTypedCall<ImagesPushRequest, ImagesPushResponse>
-    let reporter: ProgressReporter
-    /// The bytes sent so far, after compression.
-    var sent: UInt64 = 0
-
-    mutating func run(_ start: ImagesPushRequest) async throws -> ImagesPushResult {
-        // If a send fails, the call has ended, and its responses have the reason.
-        try? await call.send(start)
-        for try await response in call.responses {
-            if response.hasResult { return response.result }
-            try await send(response.request)
-        }
-        throw Failure("the daemon ended the push without a result")
-    }
-
-    private mutating func send(_ request: ImagesBlobRequest) async throws {
-        let blob = try archive.blob(request.digest, size: request.size)
-        var event = ProgressEvent(layer: "layer " + request.digest.drop { $0 != ":" }.dropFirst().prefix(12))
-        event.total = request.size
-        event.offset = min(max(0, request.offset), request.size)
-        while event.offset < event.total {
-            let chunk = blob.dropFirst(Int(event.offset)).prefix(ImagesPushRequest.maximumChunk)
-            let message = ImagesPushRequest(id: request.id, chunk: chunk)
-            guard (try? await call.send(message)) != nil else { return }
-            sent += UInt64(message.data.count)
-            event.offset += Int64(chunk.count)
-            event.layerStatus = event.offset < event.total ? "uploading" : "done"
-            if event.total >= Self.minimumShownSize { reporter.report(event) }
-        }
     }
 }

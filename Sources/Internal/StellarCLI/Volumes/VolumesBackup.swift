@@ -9,7 +9,7 @@ struct VolumesBackup: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "backup",
         abstract: "Write a volume to stdout as a tar archive.",
-        usage: "sctl [global options] volumes backup <name> [--node <node>] > <file>",
+        usage: "sctl [global options] volumes backup <name> [--node <node>] [--replaced] > <file>",
         discussion: """
             Files that change during the backup can be inconsistent. For a database, run 'sctl stop' first, or back \
             up a standby copy with --node.
@@ -29,12 +29,18 @@ struct VolumesBackup: Verb {
     )
     var node: String?
 
+    @Flag(
+        help:
+            "Write only the files that deploys have overwritten or deleted in conflicts. They stay on their node for a week."
+    )
+    var replaced = false
+
     func run() async throws {
         guard isatty(STDOUT_FILENO) == 0 else {
             throw Failure("stdout is a terminal; redirect the backup to a file: sctl volumes backup … > data.tar")
         }
         let isWhole = try await withClient(limit: nil) { client in
-            try await client.volumes.backup(argument.name, on: node ?? "") { responses in
+            try await client.volumes.backup(argument.name, on: node ?? "", replaced: replaced) { responses in
                 var isWhole = false
                 for try await response in responses {
                     switch response.content {

@@ -189,6 +189,7 @@ struct ApplicationService: Sendable {
             command,
             files: request.uploadedFiles(),
             secrets: SecretInput(values: request.secrets.mapValues(Array.init), clusterKey: identity?.secretSeed),
+            pulls: request.imagePulls,
             allowsEmptyVolumes: request.allowEmptyVolumes,
             waitsUntilReady: waitsUntilReady,
             watchesStartup: request.watchStartup,
@@ -224,6 +225,7 @@ struct ApplicationService: Sendable {
                 try await ProgressRelay.run(command) { event in
                     outcome.add(event)
                     if event.finding == nil { try await writer.send(event.message(own: node)) }
+                    if case .note(let text) = event.finding { try await writer.send(.with { $0.message = text }) }
                 }
             }
         } catch {

@@ -164,7 +164,7 @@ extension VolumeListRequest: VolumeMessage { var texts: [String] { names + [node
 extension VolumeRenameRequest: VolumeMessage { var texts: [String] { [name, newName] } }
 extension VolumeReplaceRequest: VolumeMessage { var texts: [String] { [name, node] } }
 extension VolumeRestoreStart: VolumeMessage { var texts: [String] { [name, node] } }
-extension VolumeSeedStart: VolumeMessage { var texts: [String] { [name, digest] } }
+extension VolumeSeedStart: VolumeMessage { var texts: [String] { [name, digest, untracked] } }
 extension VolumeIngestStart: VolumeMessage { var texts: [String] { [name, node, step, token] } }
 extension VolumeUndeleteRequest: VolumeMessage { var texts: [String] { [name, item] } }
 

@@ -205,10 +205,7 @@ struct AppExplainer {
                 "The rollout continues when a node is back\(reason). To cancel it: sctl rollback \(name)."
             ]
         }
-        let undo = rollout.isFirstDeploy ? "To remove the app: sctl rm" : "To roll back: sctl rollback"
-        return back + [
-            "The rollout is paused\(progress)\(reason). To continue: sctl apps rollout resume \(name). \(undo) \(name)."
-        ]
+        return back + ["The rollout is paused\(progress)\(reason). \(desired.choicesWhilePaused)."]
     }
 
     private func summary(_ slots: [(slot: ContainerID, node: String)]) -> String {

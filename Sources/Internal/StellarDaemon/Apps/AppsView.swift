@@ -156,6 +156,7 @@ struct AppsSnapshot: Sendable {
         message.labels = desired.app.labels.list
         message.createdAt.seconds = desired.createdAt
         message.rollbackReason = desired.rollbackReason
+        message.imageUpdates = store.imageUpdates(of: desired).map(\.service.name)
         if let rollout = desired.rollout {
             (message.rollout.state, message.rollout.reason) = (rollout.state.rawValue, rollout.reason)
         }

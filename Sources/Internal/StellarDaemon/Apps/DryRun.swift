@@ -12,12 +12,14 @@ extension Orchestrator {
             AppCommand(request, apps: self),
             files: request.create.uploadedFiles(),
             secrets: request.create.secrets.keys.sorted(),
+            pulls: request.create.imagePulls,
             allowsEmptyVolumes: request.create.allowEmptyVolumes
         )
         let app = (preview.after ?? preview.before)?.app.name ?? ""
         var response = ApplicationPlanResponse()
         response.steps =
             preview.preStartSteps + preview.replicaSteps(on: nodes, volumes: context.cache.volumeCatalog(of: app))
+        response.warnings = preview.warnings
         response.changes = preview.changes
         response.downtime = preview.downtime.sorted { $0.key < $1.key }.map { service, reason in
             .with { downtime in
@@ -115,6 +117,12 @@ extension ApplicationFieldChange {
         field = change.field
         oldValue = change.old ?? ""
         newValue = change.new ?? ""
+    }
+}
+
+extension ApplicationCreateRequest {
+    var imagePulls: ImagePulls {
+        ImagePulls(keepsDigests: keepDigests, services: Set(pull.filter { Name.problem(with: $0) == nil }))
     }
 }
 

@@ -105,6 +105,10 @@ package struct ContainerdPort: RuntimePort {
         _ = try await namingNode { try await runtime.pull(reference, options: options) { progress(PullStep($0)) } }
     }
 
+    package func imageDiskShortage() async -> String? {
+        (try? await runtime.imageDisk())?.isFull == true ? "the disk with the images is full" : nil
+    }
+
     /// Adds this node's name to a registry's refusal, because nodes can have different credentials.
     private func namingNode<Result>(_ body: () async throws -> Result) async throws -> Result {
         do {

@@ -95,9 +95,7 @@ package final class ImageKeeper: PullSettings {
         for desired in cache.apps.values {
             specs += [desired.pinned] + (desired.rollout?.former ?? []).map { $0.app.pinned(to: $0.images) }
         }
-        for app in specs {
-            for service in app.services { usage.add(service.image, app: app.name) }
-        }
+        for app in specs { usage.add(app) }
         return usage
     }
 
@@ -106,7 +104,7 @@ package final class ImageKeeper: PullSettings {
         var usage = activeUsage()
         for (name, desired) in exchange.cache.current.apps {
             guard let previous = AppHistory(of: name, in: store).rollbackTarget(for: desired) else { continue }
-            for service in previous.app.pinned(to: previous.images).services { usage.add(service.image, app: name) }
+            usage.add(previous.app.pinned(to: previous.images))
         }
         return usage
     }
@@ -123,7 +121,7 @@ package final class ImageKeeper: PullSettings {
         let entries = store.entries(in: Tables.history)
         for entry in entries where revisions[entry.key]?.stamp != entry.stamp {
             guard let revision = Tables.history.row(entry)?.value else { continue }
-            let images = revision.app.pinned(to: revision.images).services.map(\.image)
+            let images = revision.app.pinned(to: revision.images).services.flatMap(\.requiredImages)
             revisions[entry.key] = (entry.stamp, revision.app.name, images, revision.time)
         }
         let keys = Set(entries.map(\.key))
@@ -144,8 +142,8 @@ package final class ImageKeeper: PullSettings {
         let ids = RevisionIDs(store)
         var missing: [String: Set<String>] = [:]
         for revision in AppHistory(of: app, in: store).revisions {
-            for service in revision.app.pinned(to: revision.images).services {
-                guard let image = ImageReference(service.image), image.isPushed, image.digest != nil else { continue }
+            for name in revision.app.pinned(to: revision.images).services.flatMap(\.requiredImages) {
+                guard let image = ImageReference(name), image.isPushed, image.digest != nil else { continue }
                 missing[image.description, default: []].insert(ids.id(for: revision.hash))
             }
         }

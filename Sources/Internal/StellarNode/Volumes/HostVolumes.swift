@@ -115,6 +115,10 @@ package struct HostVolumes: VolumePort {
         try await VolumeFolders.blocking { try SeedStore(of: volume, in: folders).isUnchanged() }
     }
 
+    package func isModified(_ volume: VolumeID, since time: Int64) async throws -> Bool {
+        try await folders.isModified(volume, since: time)
+    }
+
     package func trash(_ item: TrashedVolume) async throws {
         removeInBackground(try await onDisk { try $0.moveToTrash(item) })
         uploader.forget(item.status.volume)
@@ -182,9 +186,18 @@ package struct HostVolumes: VolumePort {
     package func size(_ id: VolumeID) async throws -> UInt64 { try await folders.size(id) }
 
     /// Reads a volume as a tar archive, and returns its checksum.
-    func pack(_ id: VolumeID, _ body: (ByteBuffer) async throws -> Void) async throws -> ContentDigest {
+    ///
+    /// - Parameter replaced: Reads the files that deploys have replaced, instead of the data.
+    func pack(
+        _ id: VolumeID,
+        replaced: Bool = false,
+        _ body: (ByteBuffer) async throws -> Void
+    ) async throws -> ContentDigest {
+        guard !replaced || VolumeFolders.isDirectory(folders.replaced(id)) else {
+            throw StellarError(.notFound, "no deploy has overwritten a file of volume \(id) on this node")
+        }
         var hasher = ContentHasher(.sha256)
-        try await VolumeArchive.pack(folders.data(id)) { bytes in
+        try await VolumeArchive.pack(replaced ? folders.replaced(id) : folders.data(id)) { bytes in
             bytes.withUnsafeReadableBytes { hasher.update(raw: $0) }
             try await body(bytes)
         }

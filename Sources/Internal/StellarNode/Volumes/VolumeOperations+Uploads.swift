@@ -16,6 +16,7 @@ import SwiftProtobuf
 extension VolumeOperations {
     /// The number of files that one response asks for.
     private static let batchSize = 10_000
+    private static let manifestChunkSize = 256 << 10
     /// An upload of up to this many bytes may use the disk's reserve, so that a fix can be deployed to a nearly full node.
     private static let smallSeedSize: UInt64 = 4 << 20
 
@@ -39,7 +40,9 @@ extension VolumeOperations {
             )
         }
         let seeds = SeedStore(of: id, in: host.folders)
-        guard try await VolumeFolders.blocking({ seeds.applied }) != start.digest else { return }
+        guard start.action != .describe else {
+            return try await describe(VolumeFolders.blocking { try seeds.base(deployed: start.digest) }, to: responses)
+        }
         guard start.action != .compare else {
             _ = try await receiveFiles(
                 of: receiveManifest(start, requests, responses),
@@ -57,10 +60,22 @@ extension VolumeOperations {
                 ? nil : try await receiveFiles(of: manifest, into: seeds, start, requests, responses)
             try await keeper.changingSeeds(of: id) { needed in
                 try await VolumeFolders.blocking {
-                    try seeds.add(manifest, plan)
+                    try seeds.add(manifest, plan, untracked: start.choice)
                     try seeds.prune(keeping: needed)
                 }
             }
+            try await VolumeFolders.remove(VolumeFolders.blocking { try seeds.expiredReplacements() })
+        }
+    }
+
+    private func describe(_ base: SeedBase, to responses: RPCResponseWriter<VolumeSeedResponse>) async throws {
+        var first = VolumeSeedResponse()
+        first.state.written = base.isWritten
+        first.state.untracked = base.untracked?.rawValue ?? ""
+        try await responses.send(first)
+        let bytes = base.manifest?.encoded ?? []
+        for start in stride(from: 0, to: bytes.count, by: Self.manifestChunkSize) {
+            try await responses.send(.with { $0.manifest = Data(bytes[start...].prefix(Self.manifestChunkSize)) })
         }
     }
 
@@ -94,7 +109,9 @@ extension VolumeOperations {
         _ requests: RPCRequests<VolumeSeedRequest>,
         _ responses: RPCResponseWriter<VolumeSeedResponse>
     ) async throws -> SeedPlan {
-        let plan = try await VolumeFolders.blocking { try seeds.plan(manifest, overwrites: start.action == .overwrite) }
+        let plan = try await VolumeFolders.blocking {
+            try seeds.plan(manifest, overwrites: start.action == .overwrite, untracked: start.choice)
+        }
         var missing = try await VolumeFolders.blocking { try seeds.missingFiles(of: manifest, plan) }[...]
         let size = missing.reduce(0) { $0 &+ manifest.entries[$1].size }
         try await responses.send(.with { $0.changes = VolumeSeedChanges(plan, size: size) })
@@ -103,8 +120,8 @@ extension VolumeOperations {
             let conflict = plan.conflicts.first(where: { $0.isObstacle || start.action != .overwrite })
         {
             let problem =
-                conflict.isObstacle ? "has a directory or link in the way of" : "has just changed"
-            let advice = conflict.isObstacle ? "remove it with sctl exec" : "deploy again"
+                conflict.isObstacle ? "has a directory, a link or an open database in the way of" : "has just changed"
+            let advice = conflict.isObstacle ? "stop the service, and move it away with sctl run" : "deploy again"
             throw StellarError(
                 .aborted,
                 "volume \(start.name) \(problem) \(quoted(String(decoding: conflict.path, as: UTF8.self))); \(advice)"
@@ -174,17 +191,22 @@ extension RPCRequests<VolumeSeedRequest> {
     }
 }
 
+extension VolumeSeedStart {
+    fileprivate var choice: UntrackedFiles? { UntrackedFiles(rawValue: untracked) }
+}
+
 extension VolumeSeedChanges {
     fileprivate init(_ plan: SeedPlan, size: UInt64) {
-        func examples(ofDeletions: Bool) -> [String] {
-            plan.conflicts.filter { $0.isDeletion == ofDeletions }.prefix(10).map {
+        func examples(of cause: SeedPlan.Conflict.Cause) -> [String] {
+            plan.conflicts.filter { $0.cause == cause }.prefix(10).map {
                 String(decoding: $0.path, as: UTF8.self)
             }
         }
         self.init()
         (written, deleted, self.size) = (UInt64(plan.written.count), UInt64(plan.deletedCount), size)
         conflicts = UInt64(plan.conflicts.count)
-        changedOnBothSides = examples(ofDeletions: false)
-        missingLocally = examples(ofDeletions: true)
+        changedOnBothSides = examples(of: .changedOnBothSides)
+        missingLocally = examples(of: .deleted)
+        binary = examples(of: .binary)
     }
 }

@@ -78,7 +78,8 @@ package struct VolumeOperations: Sendable {
     ) async throws {
         let (id, node) = try await apps.volumes.backupSource(request.name, on: request.node.nonEmpty)
         guard node == own else {
-            return try await cluster.client(of: node).volumes.backup("\(id)", on: node) { archive in
+            return try await cluster.client(of: node).volumes.backup("\(id)", on: node, replaced: request.replaced) {
+                archive in
                 for try await response in archive { try await responses.send(response) }
             }
         }
@@ -87,7 +88,7 @@ package struct VolumeOperations: Sendable {
         }
         // The volume may be marked as privileged on disk before the store shows it.
         try status.checkAccess(by: Requester.current)
-        let digest = try await host.pack(id) { bytes in
+        let digest = try await host.pack(id, replaced: request.replaced) { bytes in
             try await responses.send(.with { $0.data = Data(bytes.readableBytesView) })
         }
         try await responses.send(.with { $0.digest = "\(digest)" })

@@ -85,9 +85,16 @@ struct CommandChecks {
 
     /// Throws if the service's image belongs to another app or is not built yet, or if its time zone is unknown.
     private func check(_ service: Service, of app: String) throws {
-        if let owner = ImageReference(service.image)?.owner, owner != app {
+        if let path = service.mounts.compactMap(\.contentPath).first {
+            throw AppError(
+                .invalidArgument,
+                "\(app).\(service.name): the daemon cannot read \(path); deploy the project with sctl"
+            )
+        }
+        for image in service.requiredImages {
+            guard let owner = ImageReference(image)?.owner, owner != app else { continue }
             let advice = "push it for this app with: sctl images push IMAGE --app \(app)"
-            throw AppError(.permissionDenied, "image \(service.image) belongs to app \(owner); \(advice)")
+            throw AppError(.permissionDenied, "image \(image) belongs to app \(owner); \(advice)")
         }
         guard service.build == nil else {
             let advice = "deploy the file with sctl, or push the image and remove \"build\""

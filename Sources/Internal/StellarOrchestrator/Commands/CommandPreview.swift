@@ -11,6 +11,7 @@ package struct CommandPreview: Sendable {
     package private(set) var runs: [String: [Int]] = [:]
     /// The services that would have no running replica for a time, each with the reason.
     package private(set) var downtime: [String: String] = [:]
+    package var warnings: [String] = []
 
     /// - Parameter running: `before` without the replicas that a deploy removes because they have finished.
     /// - Parameter isDeploy: whether the command replaces the app's spec, and therefore updates replicas in batches.
@@ -23,13 +24,21 @@ package struct CommandPreview: Sendable {
     ) throws {
         self.before = before
         self.after = after
+        let rollout = isDeploy ? try after?.firstBatch(from: running, placement).rollout : nil
+        runs = rollout?.stages.mapValues(\.steps) ?? [:]
+        downtime = try Self.downtime(from: running, to: after, inBatches: rollout != nil, placement: placement)
+    }
+
+    static func downtime(
+        from running: DesiredApp?,
+        to after: DesiredApp?,
+        inBatches: Bool,
+        placement: PlacementInput
+    ) throws -> [String: String] {
+        var downtime: [String: String] = [:]
         var firstBatch = after
-        if isDeploy, let after {
-            let staged = try after.firstBatch(from: running, placement)
-            runs = staged.rollout?.stages.mapValues(\.steps) ?? [:]
-            // Stages only delay a service's first batch, so compute that batch without them.
-            if let running, staged.rollout != nil { firstBatch = try after.rollout(from: running).nextBatch(placement) }
-        }
+        // Stages only delay a service's first batch, so compute that batch without them.
+        if let running, inBatches { firstBatch = try after?.rollout(from: running).nextBatch(placement) }
         // Each later batch leaves the replicas of the first one running, so only the first can cause downtime.
         let steps = AppPlan(from: running, to: firstBatch?.withoutRemovedServices).steps.filter {
             $0.slot.service.job == nil
@@ -38,12 +47,15 @@ package struct CommandPreview: Sendable {
         where steps.contains(where: { $0.action != .create }) && !steps.contains(where: { $0.action == .keep }) {
             downtime[name] = Self.reasonForDowntime(of: after?.app.service(named: name))
         }
+        return downtime
     }
 
     private static func reasonForDowntime(of service: Service?) -> String {
         guard let service, service.replicas > 0 else { return "all of its replicas are removed" }
         let cause =
-            if !service.volumes.isEmpty {
+            if let volume = service.volumes.first(where: { !$0.isShareable }), service.update.order == .startFirst {
+                "its volume at \(volume.destination) does not have the scope app"
+            } else if !service.volumes.isEmpty, service.update.order == nil {
                 "it has a volume"
             } else if service.isGlobal {
                 "it is a global service"
@@ -60,6 +72,16 @@ package struct CommandPreview: Sendable {
             } else {
                 "its update order is stop_first"
             }
-        return "the old version stops before the new one starts, because \(cause)"
+        var sentences = ["the old version stops before the new one starts, because \(cause)"]
+        if service.endpoints.contains(where: { $0.protocol == .http }) {
+            sentences.append("The proxy holds requests for up to 30s meanwhile")
+            if !service.volumes.isEmpty, !service.startsFirst, service.update.order != .stopFirst {
+                sentences.append(
+                    "To overlap the versions, use \"order: start-first\" in update_config, and \"x-stellar: {scope: app}\" on each volume. "
+                        + "Never do that with a database in the volume, such as SQLite"
+                )
+            }
+        }
+        return sentences.joined(separator: ". ")
     }
 }

@@ -36,6 +36,7 @@ package struct CommandRunner: Sendable {
     /// - Parameters:
     ///   - files: the content of the spec's files, by digest. Content that the app already has may be left out.
     ///   - secrets: the values of secrets that the deploy uploads.
+    ///   - pulls: which image tags a deploy looks up again.
     ///   - allowsEmptyVolumes: lets a replica start on a new volume although an existing one is no longer used.
     ///   - waitsUntilReady: if false, a command that starts no rollout returns as soon as its processes run.
     ///   - watchesStartup: whether new replicas must keep running for a while, as in a rollout.
@@ -46,6 +47,7 @@ package struct CommandRunner: Sendable {
         _ command: AppCommand,
         files: [String: [UInt8]] = [:],
         secrets: SecretInput = SecretInput(),
+        pulls: ImagePulls = ImagePulls(),
         allowsEmptyVolumes: Bool = false,
         waitsUntilReady: Bool = true,
         watchesStartup: Bool = false,
@@ -54,39 +56,43 @@ package struct CommandRunner: Sendable {
         // Check the user's permissions first, so that an unauthorized user cannot cancel another user's pending deploy. The
         // check is repeated below, once the per-app lock is held and the app's latest records are fetched.
         try checks.checkAccess(for: command)
-        let isCancelled = try await cancelEarlierCommand(for: command, progress)
+        let isCancelled = try await cancelEarlierCommand(for: command, pulls: pulls, progress)
         let requester = Requester.current
         let record = PendingCommand.Record(
             command: command,
             requester: requester.name,
             isRestricted: !requester.isAdmin,
-            allowsEmptyVolumes: allowsEmptyVolumes
+            allowsEmptyVolumes: allowsEmptyVolumes,
+            pulls: pulls
         )
         return try await context.witnesses.publishing(command.app) {
             var started: Started?
-            let write = try await rollouts.watching(command, progress) {
-                let result: (write: AppVersion.Write?, started: Started?) = try await context.withApp(command.app) {
-                    try checks.checkAccess(for: command)
-                    if let spec = command.spec(given: cache.apps[command.app]) {
-                        try await checks.checkCanRun(spec)
-                        try checks.checkVolumesExist(of: spec)
-                        try await VolumeCommands(context: context).inspectSeededVolumes(of: spec)
+            let write = try await ImageUpdateCheck(context: context).warning(about: command, pulls: pulls, to: progress)
+            {
+                try await rollouts.watching(command, progress) {
+                    let result: (write: AppVersion.Write?, started: Started?) = try await context.withApp(command.app) {
+                        try checks.checkAccess(for: command)
+                        if let spec = command.spec(given: cache.apps[command.app]) {
+                            try await checks.checkCanRun(spec)
+                            try checks.checkVolumesExist(of: spec)
+                            try await VolumeCommands(context: context).inspectSeededVolumes(of: spec)
+                        }
+                        if let spec = command.newSpec {
+                            try await AppFiles(app: spec.name, store: context.store)
+                                .save(for: spec, uploads: files, clock: context.clock)
+                        }
+                        var record = record
+                        record.command = try await SecretCommands(context: context).prepare(command, input: secrets)
+                        switch command {
+                        case .delete where isCancelled && cache.apps[command.app] == nil: return (nil, nil)
+                        case .delete: return (try await delete(command, progress), nil)
+                        case .rollout: return (try await commitWithoutScheduling(command).records.version.command, nil)
+                        default: return try await execute(record, progress)
+                        }
                     }
-                    if let spec = command.newSpec {
-                        try await AppFiles(app: spec.name, store: context.store)
-                            .save(for: spec, uploads: files, clock: context.clock)
-                    }
-                    var record = record
-                    record.command = try await SecretCommands(context: context).prepare(command, input: secrets)
-                    switch command {
-                    case .delete where isCancelled && cache.apps[command.app] == nil: return (nil, nil)
-                    case .delete: return (try await delete(command, progress), nil)
-                    case .rollout: return (try await commitWithoutScheduling(command).records.version.command, nil)
-                    default: return try await execute(record, progress)
-                    }
+                    started = result.started
+                    return result.write
                 }
-                started = result.started
-                return result.write
             }
             // Wait without the per-app lock, so that another command can correct or delete an app that never becomes ready.
             guard waitsUntilReady, let started else { return write }
@@ -108,6 +114,7 @@ package struct CommandRunner: Sendable {
         _ command: AppCommand,
         files: [String: [UInt8]] = [:],
         secrets: [String] = [],
+        pulls: ImagePulls = ImagePulls(),
         allowsEmptyVolumes: Bool = false
     ) async throws -> CommandPreview {
         let current = await latest(command.app)
@@ -121,7 +128,7 @@ package struct CommandRunner: Sendable {
         }
         let known = current?.images ?? [:]
         // A dry run should work without the registry. If the lookup fails, fall back to the app's current image digests.
-        let digests = try? await images.digests(for: command, given: current) { _ in }
+        let digests = try? await images.digests(for: command, given: current, pulls: pulls) { _ in }
         let inputs = AppCommand.Inputs(
             digests: digests ?? known,
             placement: await context.scheduler.input(for: command.app, spec: command.spec(given: current)),
@@ -130,13 +137,19 @@ package struct CommandRunner: Sendable {
         )
         let next = try command.apply(to: current, with: inputs)
         if let next { try checks.checkVolumes(of: next, replacing: current, allowsEmpty: allowsEmptyVolumes) }
-        return try CommandPreview(
+        var preview = try CommandPreview(
             from: current,
             running: next.flatMap { running(current, before: $0, command) } ?? current,
             to: next,
             isDeploy: command.spec(given: current) != nil,
             placement: inputs.placement
         )
+        preview.warnings = await ImageUpdateCheck(context: context).warnings(
+            about: command,
+            pulls: pulls,
+            isDryRun: true
+        )
+        return preview
     }
 
     /// The current state without the finished replicas that a deploy of `target` replaces.
@@ -233,6 +246,7 @@ package struct CommandRunner: Sendable {
     /// - Returns: whether an earlier command was cancelled.
     private func cancelEarlierCommand(
         for command: AppCommand,
+        pulls: ImagePulls,
         _ progress: @escaping ProgressHandler
     ) async throws -> Bool {
         let name = command.app
@@ -244,7 +258,7 @@ package struct CommandRunner: Sendable {
         // Validate the new deploy before cancelling the pending one, so that an invalid deploy does not abort a valid one.
         do {
             try await checks.checkCanRun(spec)
-            _ = try await images.digests(for: command, given: cache.apps[name], progress)
+            _ = try await images.digests(for: command, given: cache.apps[name], pulls: pulls, progress)
         } catch {
             throw AppError(of: error)
         }
@@ -298,29 +312,18 @@ package struct CommandRunner: Sendable {
         let (command, name) = (record.command, record.command.app)
         let start = cache.versions[name]?.command
         let digests = try await pending.unlessSuperseded(name, since: start) {
-            try await images.digests(for: command, given: cache.apps[name], progress)
+            try await images.digests(
+                for: command,
+                given: cache.apps[name],
+                pulls: record.pulls ?? ImagePulls(),
+                progress
+            )
         }
         for _ in 0..<AppWriter.maximumAttempts {
             let (previous, basis) = try cache.basis(name)
             try pending.checkNotSuperseded(name, since: start)
-            let spec = command.spec(given: previous)
             var desired = try await pending.unlessSuperseded(name, since: start) {
-                try await context.scheduler.schedule(name, from: previous, to: spec, progress) { placement in
-                    let now = context.clock.unixSeconds
-                    let inputs = AppCommand.Inputs(
-                        digests: digests,
-                        placement: placement,
-                        now: now,
-                        isRestricted: record.isRestricted
-                    )
-                    guard let target = try command.apply(to: previous, with: inputs) else {
-                        throw AppError.notFound(name)
-                    }
-                    try checks.checkVolumes(of: target, replacing: previous, allowsEmpty: record.allowsEmptyVolumes)
-                    guard spec != nil else { return target }
-                    let running = running(previous, before: target, command)
-                    return try target.firstBatch(from: running, placement, runsSteps: !command.isRollback)
-                }
+                try await schedule(record, from: previous, digests: digests, progress)
             }
             if let previous, desired.rollout != nil {
                 let services = previous.longRunningServices(
@@ -348,6 +351,48 @@ package struct CommandRunner: Sendable {
             }
         }
         throw AppError.tooManyConflicts(name)
+    }
+
+    /// Places the app, pulls its images, and tells the user about any downtime. Returns the state with the first batch.
+    private func schedule(
+        _ record: PendingCommand.Record,
+        from previous: DesiredApp?,
+        digests: [String: String],
+        _ progress: @escaping ProgressHandler
+    ) async throws -> DesiredApp {
+        let command = record.command
+        let name = command.app
+        let spec = command.spec(given: previous)
+        var downtime: [String: String]?
+        let scheduled = try await context.scheduler.schedule(name, from: previous, to: spec, progress) {
+            placement in
+            let now = context.clock.unixSeconds
+            let inputs = AppCommand.Inputs(
+                digests: digests,
+                placement: placement,
+                now: now,
+                isRestricted: record.isRestricted
+            )
+            guard let target = try command.apply(to: previous, with: inputs) else {
+                throw AppError.notFound(name)
+            }
+            try checks.checkVolumes(of: target, replacing: previous, allowsEmpty: record.allowsEmptyVolumes)
+            guard spec != nil else { return target }
+            let running = running(previous, before: target, command)
+            let first = try target.firstBatch(from: running, placement, runsSteps: !command.isRollback)
+            downtime = try? CommandPreview.downtime(
+                from: running,
+                to: target,
+                inBatches: first.rollout != nil,
+                placement: placement
+            )
+            return first
+        }
+        for (service, reason) in (downtime ?? [:]).sorted(by: { $0.key < $1.key })
+        where spec?.service(named: service) != nil {
+            progress(SlotProgress(.note("Downtime for \(name).\(service): \(reason)."), app: name))
+        }
+        return scheduled
     }
 
     /// - Returns: the replicas whose nodes could not be reached.

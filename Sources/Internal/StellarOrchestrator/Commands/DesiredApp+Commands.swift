@@ -104,6 +104,9 @@ extension DesiredApp {
         switch change {
         case .pause: next.rollout?.set(.paused, because: "")
         case .resume: next.rollout?.set(.running, because: "")
+        // Another rollback would remove the new version's replicas, which may be the only ones that work.
+        case .undo where hasFailedRollback:
+            throw AppError(.failedPrecondition, "\(app.name) is already rolling back. \(choicesWhilePaused)")
         case .undo: next = try next.rollback(input, broken: [], because: "the rollout was undone by a user")
         }
         return next

@@ -16,6 +16,7 @@ package struct PendingCommand: Sendable, Hashable {
         /// Whether the user who issued the command lacks the admin role.
         var isRestricted = false
         var allowsEmptyVolumes = false
+        var pulls: ImagePulls?
     }
 
     var record: Record

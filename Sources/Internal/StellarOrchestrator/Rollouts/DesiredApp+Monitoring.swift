@@ -3,8 +3,6 @@ import StellarState
 
 // Selects the replicas that a `RolloutMonitor` checks.
 extension DesiredApp {
-    var canRollBack: Bool { rollbackReason.isEmpty && rollout?.isFirstDeploy == false }
-
     /// Whether a service's containers differ from those that a rollback would return to.
     func changesContainers(of service: String) -> Bool {
         let old = rollout?.former.first.flatMap { $0.app.pinned(to: $0.images).service(named: service) }
@@ -54,6 +52,11 @@ extension DesiredApp {
             let isHurried =
                 isWatched && isAwaited && slots.count >= service.replicas && service.startsFirst
                 && service.update.minHealthyTime == nil
+            let isReplacedAtOnce =
+                former.first?.service(named: service.name) != nil && rollout?.isChanging(service.name) != true
+                && slots.count <= service.update.maxParallel
+            let getsWholeDeadline =
+                canRollBack && started.contains(service.name) && (!isReplacedAtOnce || upgradesOwnData(service))
             let dependencies = started.intersection(app.dependencies(of: service.name))
             return slots.map {
                 RolloutGate.Replica(
@@ -65,7 +68,9 @@ extension DesiredApp {
                     isHurried: isHurried,
                     mustKeepRunning: canRollBack && service.restart.condition == .onFailure
                         && rollout?.longRunning?.contains(service.name) == true,
-                    startedDependencies: dependencies
+                    startedDependencies: dependencies,
+                    getsWholeDeadline: getsWholeDeadline,
+                    isRollingBack: !rollbackReason.isEmpty
                 )
             }
         }
@@ -108,7 +113,7 @@ extension RolloutGate.Replica {
         {
             return false
         }
-        if let health = status.health { return health == .known(.healthy) }
+        if let health = status.newCheck ?? status.health { return health == .known(.healthy) }
         // Only a running replica reports its health.
         return status.state == .known(.running) || service.effectiveCheck(imageCheck: nil) == nil
     }

@@ -9,7 +9,8 @@ extension DesiredApp {
     /// - Parameter runsSteps: whether `pre_start` steps and jobs run.
     func firstBatch(from previous: DesiredApp?, _ input: PlacementInput, runsSteps: Bool = true) throws -> DesiredApp {
         if runsSteps { try checkStepsCanRun(after: previous) }
-        let first = try (previous.map(rollout) ?? self).staged(after: previous, runsSteps: runsSteps).nextBatch(input)
+        var first = try (previous.map(rollout) ?? self).staged(after: previous, runsSteps: runsSteps).nextBatch(input)
+        first.rollout?.migrated = previous?.rollout?.migrated
         guard first.rollout != nil else { return first }
         // A rollout stores the old and new revisions in one record. If that record exceeds the store's size limit, skip the
         // rolling update and replace all replicas at once.
@@ -46,7 +47,8 @@ extension DesiredApp {
             // If the new spec drops a replica that has volumes, remove that replica right away. Left in the rollout, a batch
             // might remove a different replica instead, and each replica has its own data.
             if assignment[slot] == nil,
-                app.service(named: slot.service)?.volumes.contains(where: \.source.isEmpty) == true
+                app.service(named: slot.service)?.volumes.contains(where: { $0.source.isEmpty && !$0.isShareable })
+                    == true
             {
                 continue
             }
@@ -289,6 +291,23 @@ extension DesiredApp {
         target.assignment = try target.place(good.app, input, keeping: assignment)
         let started = target.rollout(from: self)
         return started.outdatedReplicas.isEmpty ? started : try started.nextBatch(input, broken: broken)
+    }
+
+    var hasFailedRollback: Bool { !rollbackReason.isEmpty && rollout?.state == .paused && failedReplica != nil }
+
+    /// Tells the user how to go on from a paused rollout.
+    package var choicesWhilePaused: String {
+        let resume = "sctl apps rollout resume \(app.name)"
+        guard !hasFailedRollback else {
+            return
+                "The previous version fails too, perhaps because the data was migrated. Deploy a version that works, or try again: \(resume)"
+        }
+        guard rollout?.migrated != nil else {
+            let undo = rollout?.isFirstDeploy == true ? "To remove the app: sctl rm" : "To roll back: sctl rollback"
+            return "To continue: \(resume). \(undo) \(app.name)"
+        }
+        return "The new containers stay in place. Fix the cause and deploy again, or keep waiting: \(resume). "
+            + "If the old version can read the data: sctl rollback \(app.name). If it cannot, going back needs a backup"
     }
 
     func paused(because reason: String, failed: String? = nil) -> DesiredApp {

@@ -85,8 +85,20 @@ extension DesiredApp {
         return "waiting for \(app.service(named: first)?.job == nil ? "the pre_start steps of" : "job") \(first)"
     }
 
+    /// How long a deploy waits for the node of a running step. Another node never repeats the step, because it may still run.
+    private static let lostStepTimeout = Duration.seconds(30)
+
+    /// The staged service that fails the deploy if nothing happens, and how long that may take.
+    func stageDeadline(available: Set<String>) -> (service: String, limit: Duration)? {
+        let lost = rollout?.stages.filter { $0.value.run.map { !available.contains($0.node) } ?? false }.keys.min()
+        guard let name = lost ?? blockingStage, let limit = app.service(named: name)?.update.progressDeadline else {
+            return nil
+        }
+        return (name, lost == nil ? limit : min(limit, Self.lostStepTimeout))
+    }
+
     /// The staged service that holds up the others, and is not itself waiting for a staged service.
-    var blockingStage: String? {
+    private var blockingStage: String? {
         let stages = rollout?.stages ?? [:]
         let migrating = stages.filter { !$0.value.steps.isEmpty }.keys.min()
         let candidates = migrating.map { app.dependencies(of: $0).union([$0]) } ?? Set(stages.keys)

@@ -158,7 +158,11 @@ struct RolloutDriver {
         }
         guard !rollout.reason.isEmpty else { return AppError(outcome: .paused, "the rollout of \(name) is paused") }
         guard rollout.isFirstDeploy else {
-            return AppError(outcome: .paused, "the rollout of \(name) is paused: \(rollout.reason)")
+            let start = desired.rollbackReason.isEmpty ? "the rollout" : "\(desired.rollbackReason). The rollback"
+            return AppError(
+                outcome: .paused,
+                "\(start) of \(name) is paused: \(rollout.reason). \(desired.choicesWhilePaused)"
+            )
         }
         return AppError(.aborted, "\(rollout.reason). Fix that and deploy again, or remove the app: sctl rm \(name)")
     }
@@ -166,7 +170,11 @@ struct RolloutDriver {
     private func dispatch(_ desired: DesiredApp, _ version: AppVersion) async -> [SlotFailure] {
         guard let records = context.store.records(of: name), records.version == version else { return [] }
         let plan = AppPlan(from: dispatched?.desired, to: desired)
-        let nodes = Set(plan.steps.filter { dispatched == nil || $0.action != .keep }.map(\.node))
+        // A replica that keeps its container may get another health check, and its old status says nothing about that.
+        let before = dispatched?.desired.placed
+        let nodes = Set(
+            plan.steps.filter { $0.action != .keep || before?.service(of: $0.slot.id) != $0.slot.service }.map(\.node)
+        )
         let occasion = (dispatched == nil ? watcher?.command.occasion : nil) ?? .noticed
         let new = Set(updated.map(\.id))
         let outcome = await context.dispatcher.apply(records, plan, on: nodes, occasion) { [progress] event in
@@ -270,10 +278,13 @@ struct RolloutDriver {
             let absent = needed.filter { desired.isAbsent($0, available: available) }
             if desired.canRollBack, !absent.isEmpty, rollout.stages.values.allSatisfy({ $0.run == nil }) {
                 try await pause(desired, version, forNodesOf: absent)
-            } else if let stuck = desired.blockingStage,
-                let limit = desired.app.service(named: stuck)?.update.progressDeadline,
-                now - lastStageProgress >= limit
+            } else if let (stuck, limit) = desired.stageDeadline(available: available), now - lastStageProgress >= limit
             {
+                // A node that is only cut off finishes the deploy by itself, and a rollback would then downgrade its data.
+                if absent.contains(stuck), desired.pinned.service(named: stuck).map(desired.upgradesOwnData) == true {
+                    try await pause(desired, version, forNodesOf: [stuck])
+                    return true
+                }
                 let outcome = rollout.stages[stuck]?.run == nil ? "" : "; the step may still have run"
                 let reason = "gave up after \(GoDuration.format(limit)) of \(messages[stuck] ?? "")\(outcome)"
                 report(.failed, of: stuck, in: desired, reason)
@@ -332,7 +343,7 @@ struct RolloutDriver {
     }
 
     /// Rolls back or pauses the rollout after a replica or a step has failed. A first deploy and a rollback have nothing to go
-    /// back to, so they pause.
+    /// back to, so they pause. So does a deploy that fails the ``RollbackCheck``.
     private mutating func abort(
         _ desired: DesiredApp,
         _ version: AppVersion,
@@ -342,10 +353,17 @@ struct RolloutDriver {
     ) async throws {
         failures = []
         hasAborted = true
-        let pauses =
-            desired.app.service(named: service)?.update.onFailure == .pause
-            || !desired.canRollBack
+        let objections =
+            desired.canRollBack ? await RollbackCheck(of: desired, failed: service, context: context).objections : []
+        try Task.checkCancellation()
+        let isRequested = desired.app.service(named: service)?.update.onFailure == .pause
+        let pauses = isRequested || !desired.canRollBack || !objections.isEmpty
         var desired = desired
+        var reason = reason
+        if let objection = objections.first, !isRequested {
+            reason += ". \(name) was not rolled back, because \(objection.reason)"
+        }
+        desired.rollout?.migrated = Set(objections.filter(\.mayHaveMigrated).map(\.service)).nonEmpty
         desired.failedReplica = broken.first ?? ContainerID(app: name, service: service, replica: 0).run(0)
         context.logger.warning(
             pauses ? "rollout paused" : "rolling back",

@@ -25,6 +25,10 @@ struct RolloutGate: Sendable {
         var mustKeepRunning = false
         /// The services that it depends on, directly or not, and that the same deploy has started.
         var startedDependencies: Set<String> = []
+        /// Whether it may take until `progress_deadline` to pass its health check. That costs nothing while other replicas
+        /// serve, and lets a migration finish.
+        var getsWholeDeadline = false
+        var isRollingBack = false
     }
 
     /// The exits of a replica that started before a dependency was known to be ready.
@@ -132,8 +136,13 @@ struct RolloutGate: Sendable {
 
     /// The progress message of a replica that is not ready. The time is rounded up, so that the message rarely changes.
     func waitMessage(for replica: Replica, now: Instant) -> String {
-        let update = replica.service.update
-        let left = max((update.progressDeadline - (now - lastProgress)).components.seconds, 0)
+        var deadline = lastProgress + replica.service.update.progressDeadline
+        if let check = replica.service.healthCheck, let run = runs[replica.id], run.firstHealthy == nil,
+            !replica.getsWholeDeadline || replica.status?.newCheck != nil
+        {
+            deadline = min(deadline, run.firstSeen + check.startPeriod + check.interval * check.retries)
+        }
+        let left = max((deadline - now).components.seconds, 0)
         let step: Int64 = left > 60 ? 30 : 10
         let time = GoDuration.format(.seconds((left + step - 1) / step * step))
         return "waiting to become ready: \(condition(of: replica)) (timeout in \(time))"
@@ -144,7 +153,7 @@ struct RolloutGate: Sendable {
             guard let early = earlyStarts[replica.id], early.firstExit != nil else { return "it is not running yet" }
             return "it exited and will be restarted, because \(early.dependency) may still be starting"
         }
-        guard status.isServing else {
+        guard status.isServing, status.newCheck == nil else {
             // Without a check in the spec, the node runs the image's check or tries the port.
             let hasCheck = replica.service.healthCheck != nil
             return status.healthReason ?? (hasCheck ? "its health check has not passed yet" : "it is still starting")
@@ -195,7 +204,9 @@ struct RolloutGate: Sendable {
             }
             runs[replica.id] = Run(pid: status.pid, restarts: status.restarts, firstSeen: now)
         }
-        switch status.health {
+        // A container that has stayed in service need not prove itself to the check that a rollback gives back to it.
+        switch (replica.isRollingBack ? nil : status.newCheck) ?? status.health {
+        case .known(.unhealthy) where replica.getsWholeDeadline && status.mayStillStart: return .pending
         case .known(.unhealthy): return .failed("its health check failed: \(status.healthReason ?? "")")
         case .known(.starting), .unknown: return .pending
         case .known(.healthy), nil:

@@ -2,6 +2,29 @@ import StellarCore
 import StellarState
 import StellarSystem
 
+/// Says which image tags a deploy looks up again.
+package struct ImagePulls: Sendable, Hashable, Codable {
+    /// Whether a service without a pull policy keeps the digest that its tag has in the app.
+    private var keepsDigests: Bool
+    /// The services that get the newest image, unless their policy is `never`.
+    private var services: Set<String>
+
+    package init(keepsDigests: Bool = false, services: Set<String> = []) {
+        self.keepsDigests = keepsDigests
+        self.services = services
+    }
+
+    /// The policy for an image that these services share, which is the one that contacts the registry most often.
+    fileprivate func policy(of users: [Service]) -> PullPolicy? {
+        let policies = users.map { services.contains($0.name) && $0.pullPolicy != .never ? .always : $0.pullPolicy }
+        if policies.contains(.always) { return .always }
+        if policies.contains(nil) { return nil }
+        return policies.contains(.missing) ? .missing : .never
+    }
+
+    func keepsDigest(of users: [Service]) -> Bool { policy(of: users).map { $0 == .missing } ?? keepsDigests }
+}
+
 /// Resolves image tags to digests once for each command, so that all nodes run the same image even if a tag is pushed again.
 struct ImageResolver {
     /// How many other nodes to ask if this node cannot resolve an image tag. Other nodes may have different registry
@@ -12,30 +35,45 @@ struct ImageResolver {
 
     let context: OrchestratorContext
 
-    /// The digests of the images that a command needs, by image name. Services without replicas are skipped.
+    /// The digests of the images that a command needs, by image name. Services without replicas only keep theirs.
     ///
     /// - Throws: `SlotFailure` for the first replica of a service whose image no node can resolve.
     func digests(
         for command: AppCommand,
         given current: DesiredApp?,
+        pulls: ImagePulls,
         _ progress: @escaping ProgressHandler
     ) async throws -> [String: String] {
         let app = command.app
-        let known = current?.images ?? [:]
+        var known = current?.images ?? [:]
+        // The services of an inactive profile have their digests in their image names.
+        for image in current?.app.services.compactMap({ ImageReference($0.image) }) ?? []
+        where known["\(image.unpinned)"] == nil {
+            known["\(image.unpinned)"] = image.digest
+        }
+        // The volumes of a removed app must not meet a newer image than the one that their node has.
+        let homes = current == nil ? Set(context.cache.volumeCatalog(of: app).homes.values) : []
         let services = command.imagesToResolve(in: current)
         // Services share volumes and secrets, so one privileged service makes the whole app privileged.
         let allServices = services + ((command.spec(given: current) ?? current?.app)?.services ?? [])
         let isPrivileged = allServices.contains { Requester.current.policy.needsAdmin(containerOf: $0) }
-        let wanted = services.filter { $0.replicas > 0 && ImageReference($0.image)?.digest == nil }
+        let wanted = services.filter {
+            ImageReference($0.image)?.digest == nil
+                && ($0.replicas > 0 || $0.isPulled && known[$0.image] != nil && pulls.keepsDigest(of: [$0]))
+        }
         return try await withThrowingTaskGroup(of: (String, String).self) { group in
             for (image, services) in Dictionary(grouping: wanted, by: \.image).sorted(by: { $0.key < $1.key }) {
-                let policy = Self.strictest(services.map(\.pullPolicy))
+                let policy = pulls.policy(of: services)
                 let id = ContainerID(app: app, service: services[0].name, replica: 0)
-                group.addTask {
+                group.addTask { [known] in
                     if ImageReference(image)?.isPushed == true {
                         return (image, try digest(ofPushed: image, isPrivileged: isPrivileged))
                     }
-                    if policy == .missing, let digest = known[image] { return (image, digest) }
+                    if pulls.keepsDigest(of: services) {
+                        if let digest = known[image] { return (image, digest) }
+                        let nodes = await context.nodes().filter { $0.isAvailable && homes.contains($0.id) }
+                        if let found = await firstDigest(of: image, .never, on: nodes) { return (image, found.digest) }
+                    }
                     do {
                         let digest = try await digest(of: services[0], policy) { message, isWarning in
                             let waiting = SlotProgress(id: id, node: context.node.id, state: .waiting, message: message)
@@ -116,13 +154,5 @@ struct ImageResolver {
             for await case let found? in group { return found }
             return nil
         }
-    }
-
-    /// Picks the pull policy that contacts the registry most often. Used when services with different policies share an
-    /// image.
-    private static func strictest(_ policies: [PullPolicy?]) -> PullPolicy? {
-        if policies.contains(.always) { return .always }
-        if policies.contains(nil) { return nil }
-        return policies.contains(.missing) ? .missing : .never
     }
 }

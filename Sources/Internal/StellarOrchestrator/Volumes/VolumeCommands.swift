@@ -96,7 +96,7 @@ package struct VolumeCommands: Sendable {
             throw AppError(.alreadyExists, "volume \(volumes[0]) is already on \(target.id)")
         }
         progress(VolumeProgress(.pulling))
-        let pulled = try await context.agent(of: target).prepare(slots) { _ in }
+        let pulled = try await context.agent(of: target).prepare(slots.flatMap(\.imagePulls)) { _ in }
         if let error = SlotFailure.error(pulled.failures, withLog: false) { throw AppError(of: error) }
         try await send(.move(to: target.id), group, to: target.id, progress)
         return try await start(Outcome(volumes: volumes, node: target.id), leaving: group)

@@ -12,7 +12,7 @@ package struct CaddyConfiguration: Sendable, Hashable {
         /// The nameserver's UDP port on 127.0.0.1.
         package var names: UInt16
         /// The port of Caddy's internal servers: 127.0.0.1 for unknown hosts, 127.0.0.2 for hosts without a replica, 127.0.0.3 to
-        /// decide whether a host may get a certificate, and 127.0.0.5 for the redirect to HTTPS.
+        /// decide whether a host may get a certificate, 127.0.0.5 for the redirect to HTTPS, and 127.0.0.7 for held requests.
         var pages: UInt16
     }
 
@@ -174,6 +174,7 @@ package struct CaddyConfiguration: Sendable, Hashable {
             ("unavailable", internalServer(address: 2, routes: [CaddyPages.unavailable])),
             ("ask", internalServer(address: 3, routes: certificatePermission)),
             ("redirect", internalServer(address: 5, routes: [CaddyPages.redirect(httpsPort: httpsPort)])),
+            ("hold", internalServer(address: 7, routes: [CaddyReverseProxy.waitingRoom(in: self)])),
         ])
         return .dictionary([
             ("http_port", .number(httpPort)), ("https_port", .number(httpsPort)), ("grace_period", .text("10s")),
@@ -280,8 +281,7 @@ package struct CaddyConfiguration: Sendable, Hashable {
         let retry = ProxyNames.target(for: ProxyNames.retryAddress)
         let isUnknown = JSONNode.variable("{http.reverse_proxy.upstream.host}", is: "\(retry).")
         let redirect = JSONNode.route([.subroute([CaddyPages.redirect(httpsPort: httpsPort)])], match: isUnknown)
-        let errors = JSONNode.dictionary([("routes", .list([redirect, CaddyPages.unavailable]))])
-        let wait = JSONNode.handler("subroute", [("routes", .list([proxy])), ("errors", errors)])
+        let wait = JSONNode.subroute([proxy], errors: [redirect, CaddyPages.unavailable])
         return .route(
             [.subroute([.route([wait], match: isExact)])],
             match: .paths(["/.well-known/acme-challenge/*"])

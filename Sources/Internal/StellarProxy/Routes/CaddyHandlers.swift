@@ -101,6 +101,9 @@ extension JSONNode {
         .dictionary([("handler", .text(name))] + members)
     }
     static func subroute(_ routes: [JSONNode]) -> JSONNode { .handler("subroute", [("routes", .list(routes))]) }
+    static func subroute(_ routes: [JSONNode], errors: [JSONNode]) -> JSONNode {
+        .handler("subroute", [("routes", .list(routes)), ("errors", .dictionary([("routes", .list(errors))]))])
+    }
     static func bodyLimit(_ bytes: Int) -> JSONNode { .handler("request_body", [("max_size", .number(bytes))]) }
     static func requestHeaders(_ operations: [(String, JSONNode)]) -> JSONNode {
         .handler("headers", [("request", .dictionary(operations))])

@@ -71,8 +71,9 @@ enum CaddyPages {
     static let raiseUnavailable = JSONNode.onResponse(
         status: [503],
         headers: ["Proxy-Status": statusPrefix + unavailableError],
-        [.route([.handler("error", [("status_code", .number(503))])])]
+        [.route([unavailableFailure])]
     )
+    static let unavailableFailure = JSONNode.handler("error", [("status_code", .number(503))])
 
     /// The error route that shows an app's own page in place of ``unavailable``.
     static func maintenance(_ html: String) -> JSONNode {
@@ -88,10 +89,15 @@ enum CaddyPages {
         .handler("headers", [("response", .dictionary([("delete", .texts(["Set-Cookie"]))]))])
     ])
 
+    /// Passes an error on from the error routes of a subroute.
+    static let rethrow = [keepCause, .handler("error", [("status_code", .text("{http.error.status_code}"))])]
+    /// The `error` handler of Caddy 2.6 cannot take its message from a placeholder.
+    private static let keepCause = JSONNode.handler("vars", [("cause", .text("{http.vars.cause}{http.error.message}"))])
+
     /// Explains the errors of the proxy. Other errors, such as a 401 from `basic_auth`, keep their empty body.
     static let errors: [JSONNode] = {
         let status = "{http.error.status_code}"
-        let message = "string({http.error.message})"
+        let message = "string({http.vars.cause})"
         let pages = [
             (
                 "\(status) == 413 || \(status) == 502 && \(message).contains('request body too large')",
@@ -109,7 +115,9 @@ enum CaddyPages {
             ("\(status) == 504", page(504, "The app did not respond in time.", error: "http_response_timeout")),
         ]
         let other = JSONNode.handler("static_response", [("status_code", .text(status))])
-        return pages.map { .route([.subroute([$0.1])], match: .expression($0.0)) } + [.route([other])]
+        return [.route([keepCause])] + pages.map { .route([.subroute([$0.1])], match: .expression($0.0)) } + [
+            .route([other])
+        ]
     }()
 
     static func redirect(httpsPort: Int) -> JSONNode {

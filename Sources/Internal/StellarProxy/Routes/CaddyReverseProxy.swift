@@ -35,9 +35,70 @@ struct CaddyReverseProxy {
     var handler: JSONNode { reverseProxy(to: name, retryingFor: tryDuration) }
 
     var handlers: [JSONNode] {
+        let reset: [JSONNode] = [.subroute([CaddyPages.removeCookies]), .handler("vars", [("cause", .text(""))])]
+        // The wait always ends with an error, because Caddy counts a request as held until that handler has returned.
+        let released = JSONNode.route(reset + attempt, match: .variable("released", is: "yes"))
+        let wait = JSONNode.subroute(
+            [.route([waitForReplacement])],
+            errors: [released, .route([CaddyPages.unavailableFailure])]
+        )
+        return [.subroute([.route(attempt)], errors: [.route([wait], match: Self.isHeld), .route(CaddyPages.rethrow)])]
+    }
+
+    private var attempt: [JSONNode] {
         // Go's HTTP/2 client leaves the body open after a failed dial.
         if configuration.version.retriesRequestBodies || options.upstream == .h2c { return [handler] }
         return [.subroute([.route([connectFirst(retryingFor: tryDuration)], match: Self.hasStreamedBody)]), handler]
+    }
+
+    // MARK: Holding requests during a replacement
+
+    // A request whose attempts have ended at `ProxyNames.hold` waits for an internal server, and is then tried again. That server
+    // answers when the hold ends. The detour lets Caddy count the waiting requests, which it cannot do for retries.
+
+    /// With ``defaultTryDuration``, a request waits for 30 seconds in all.
+    private static let holdDuration = Duration.seconds(25)
+    /// The limit for all apps of a node.
+    private static let maximumHeldRequests = 1000
+    private static let heldNameHeader = "Stellar-Route"
+    private static let isHeld = JSONNode.variable(
+        "{http.reverse_proxy.upstream.host}",
+        is: ProxyNames.target(for: ProxyNames.hold.address) + "."
+    )
+
+    /// The route of the internal server. It answers with 502 if the hold has not ended in time.
+    static func waitingRoom(in configuration: CaddyConfiguration) -> JSONNode {
+        let name = ProxyNames.name(waitingFor: "{http.request.header.\(heldNameHeader)}")
+        return .route([Self(configuration: configuration, name: name).reverseProxy(to: name, retryingFor: holdDuration)]
+        )
+    }
+
+    private var waitForReplacement: JSONNode {
+        let room: JSONNode = .dictionary([
+            ("dial", .text("127.0.0.7:\(configuration.ports.pages)")),
+            ("max_requests", .number(Self.maximumHeldRequests)),
+        ])
+        let request: JSONNode = .dictionary([
+            ("set", .headers([Self.heldNameHeader: name])), ("delete", .texts(["Connection", "Upgrade", "Expect"])),
+        ])
+        let timeout = JSONNode.onResponse(status: [502], [.route([.handler("error")])])
+        let proceed = JSONNode.onResponse(
+            status: [503],
+            [.route([.handler("vars", [("released", .text("yes"))]), .handler("error")])]
+        )
+        // See `CaddyLoginGate` for why the connections are not reused.
+        let transport: JSONNode = .dictionary([
+            ("protocol", .text("http")), ("keep_alive", .dictionary([("enabled", .flag(false))])),
+        ])
+        return .handler(
+            "reverse_proxy",
+            [
+                ("upstreams", .list([room])), ("transport", transport),
+                ("headers", .dictionary([("request", request)])),
+                ("rewrite", .dictionary([("method", .text("HEAD")), ("uri", .text("/?"))])),
+                ("handle_response", .list([timeout, proceed])),
+            ]
+        )
     }
 
     // MARK: Retrying request bodies before Caddy 2.11.2
@@ -80,10 +141,7 @@ struct CaddyReverseProxy {
             port: "{http.reverse_proxy.upstream.port}"
         )
         let send = JSONNode.route([reverseProxy(to: sameReplica, retryingFor: .zero)])
-        return .handler(
-            "subroute",
-            [("routes", .list([.route([probe])])), ("errors", .dictionary([("routes", .list([send]))]))]
-        )
+        return .subroute([.route([probe])], errors: [.route(CaddyPages.rethrow, match: Self.isHeld), send])
     }
 
     // MARK: The handler

@@ -16,7 +16,7 @@ extension ProxyRoutes {
         for place in updateBackends(of: services, replicas: replicas) {
             addFiles(of: place, to: &files)
             if place.path.isEmpty, routes[place]?.options.restrictsAccess == false {
-                files[place.host] = routes[place]?.backends
+                files[place.host] = routes[place]?.targets
             }
         }
         return files
@@ -30,7 +30,7 @@ extension ProxyRoutes {
     package var files: [String: [ProxyTarget]] {
         var files: [String: [ProxyTarget]] = [:]
         for (place, route) in routes where place.path.isEmpty && !route.options.restrictsAccess {
-            files[place.host] = route.backends
+            files[place.host] = route.targets
         }
         for (place, _) in listed { addFiles(of: place, to: &files) }
         return files
@@ -38,7 +38,7 @@ extension ProxyRoutes {
 
     private func addFiles(of place: Place, to files: inout [String: [ProxyTarget]]) {
         guard let route = routes[place] else { return }
-        files[ProxyTable.file(ofRoute: place.key)] = route.backends
+        files[ProxyTable.file(ofRoute: place.key)] = route.targets
         guard let gate = route.options.forwardAuth else { return }
         files[ProxyTable.file(ofRoute: place.key(of: gate))] = route.gateBackends
     }

@@ -35,12 +35,25 @@ package struct AppPlan: Sendable, Hashable {
     package func images(on node: String) -> [Slot] {
         var first: [[String]: Slot] = [:]
         for step in steps.reversed() where step.node == node && (step.action == .create || step.action == .replace) {
-            first[[step.slot.service.image, step.slot.service.snapshotter]] = step.slot
+            for slot in step.slot.imagePulls { first[[slot.service.image, slot.service.snapshotter]] = slot }
         }
-        return first.values.sorted { $0.id < $1.id }
+        return first.values.sorted { ($0.id, $0.service.image) < ($1.id, $1.service.image) }
     }
 
     package func slots(on node: String) -> [ContainerID] {
         Set(steps.filter { $0.node == node }.map(\.slot.id)).sorted()
+    }
+}
+
+extension Slot {
+    /// One copy of the slot for each image that it needs, because a request to another node names only the service's image.
+    package var imagePulls: [Slot] {
+        service.requiredImages.map { image in
+            var slot = self
+            slot.service.image = image
+            slot.service.mounts = []
+            if image != service.image { slot.service.pullPolicy = nil }
+            return slot
+        }
     }
 }

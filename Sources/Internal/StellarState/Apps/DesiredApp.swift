@@ -66,6 +66,19 @@ package struct DesiredApp: StoredValue {
     /// Whether the latest command has fully taken effect: no rollout is in progress, and there was no unrequested rollback.
     package var hasSucceeded: Bool { rollout == nil && (rollbackReason.isEmpty || isRollbackRequested) }
 
+    /// Whether a deploy is unfinished, and has an earlier revision to return to.
+    package var canRollBack: Bool { rollbackReason.isEmpty && rollout?.isFirstDeploy == false }
+
+    /// The image that a rollback would run in place of a service's; nil if that is the same image, or there is none.
+    ///
+    /// - Parameter service: a service whose image name has a digest.
+    package func downgrade(of service: Service) -> String? {
+        guard canRollBack, let target = rollout?.former.first.map({ $0.app.pinned(to: $0.images) }) else { return nil }
+        let renamed = target.services.first { app.service(named: $0.name) == nil && $0.sharesFolders(with: service) }
+        guard let old = target.service(named: service.name) ?? renamed, !old.hasImage(of: service) else { return nil }
+        return old.image
+    }
+
     /// ``app`` with a digest in each image name.
     package var pinned: App { app.pinned(to: images) }
 
@@ -157,6 +170,16 @@ package struct DesiredApp: StoredValue {
             service.replicas == 0 && selection.replica == nil && (selection.service ?? service.name) == service.name
         }
     }
+}
+
+extension Service {
+    /// Whether two services with pinned images run the same one, under whatever names.
+    package func hasImage(of other: Service) -> Bool {
+        ImageReference(image)?.digest ?? image == ImageReference(other.image)?.digest ?? other.image
+    }
+
+    /// Whether the image comes from a registry, as opposed to being built or pushed by the user.
+    package var isPulled: Bool { ImageReference(image)?.isPushed == false }
 }
 
 extension App {

@@ -69,6 +69,9 @@ package struct Rollout: Sendable, Hashable, Codable {
     /// The services with the restart policy `on-failure` that ran steadily before the deploy; nil if there are none. A new
     /// version of one fails if it exits, even with status 0.
     package var longRunning: Set<String>?
+    /// The services whose new images may have migrated the app's data, so that this deploy, or an unfinished one before it,
+    /// was not rolled back; nil if there are none.
+    package var migrated: Set<String>?
 
     package init(former: [OldRevision]) { self.former = former }
 

@@ -12,6 +12,11 @@ package struct ImageUsage: Sendable {
         if let reference = ImageReference(image) { apps[reference, default: []].insert(app) }
     }
 
+    /// Records all images of an app.
+    package mutating func add(_ app: App) {
+        for image in app.services.flatMap(\.requiredImages) { add(image, app: app.name) }
+    }
+
     /// The needed images that were pushed to the cluster, each with its digest.
     package var pushed: [ImageReference] { apps.keys.filter { $0.isPushed && $0.digest != nil } }
 

@@ -46,6 +46,10 @@ package struct SlotStatus: Sendable, Hashable {
     package var healthReason = ""
     /// Whether the container has ever passed its current health check, in this or an earlier run of its process.
     package var hasBeenHealthy = false
+    /// Whether the last check failed for a reason that waiting does not cure: a missing program, or the wrong address.
+    package var hasUnusableCheck = false
+    /// Whether the process was serving when its check changed, and has not passed the new one yet. It stays in service.
+    package var isTryingNewCheck = false
 
     package init(
         state: SlotState = .waiting,
@@ -78,7 +82,7 @@ package struct SlotStatus: Sendable, Hashable {
     }
 
     /// Whether the replica may receive requests.
-    package var isServing: Bool { health ?? .healthy == .healthy }
+    package var isServing: Bool { isTryingNewCheck || health ?? .healthy == .healthy }
 }
 
 /// A progress update about one replica, sent to the client of a command.
@@ -96,6 +100,8 @@ package struct SlotProgress: Sendable, Hashable {
 
     package enum Finding: Sendable, Hashable {
         case warning(String)
+        /// A message for the user to see at once.
+        case note(String)
         /// `service` is `app.service`, and `status` is nil if the URL was not requested.
         case url(String, service: String, status: Int?)
     }

@@ -29,8 +29,13 @@ package struct ProxyRoutes: Sendable, Hashable {
         package var options: Endpoint.HTTP
         /// The addresses and ports of the replicas that receive the route's requests; empty while no replica is serving.
         package var backends: [ProxyTarget] = []
+        /// Whether a rollout is replacing the containers of one of ``services``.
+        var isBeingReplaced = false
         /// The replicas of the route's login gate.
         package var gateBackends: [ProxyTarget] = []
+
+        /// Where the proxy sends requests. It holds them if a rollout has stopped the last replica.
+        package var targets: [ProxyTarget] { backends.isEmpty && isBeingReplaced ? [ProxyNames.hold] : backends }
 
         /// The login gate's service, as `app.service`. It always belongs to the route's own app.
         var gateService: String? { options.forwardAuth.map { "\(app).\($0.service)" } }
@@ -83,6 +88,7 @@ package struct ProxyRoutes: Sendable, Hashable {
                     if options.restrictsAccess, routes[place]?.options.restrictsAccess == false {
                         routes[place]?.options = options
                     }
+                    if desired.isReplacing(service) { routes[place]?.isBeingReplaced = true }
                     let formerPorts = former.compactMapValues { $0.port(for: endpoint) }
                     sources[place, default: []].append(
                         Source(service: id, port: endpoint.port, formerPorts: formerPorts)
@@ -267,6 +273,15 @@ extension Endpoint.HTTP {
 
     /// The request body limit in bytes, parsed from ``limits`` (such as `10MB`).
     package var maximumBodyBytes: UInt64? { limits.isEmpty ? nil : try? HumanSize.parse(limits) }
+}
+
+extension DesiredApp {
+    fileprivate func isReplacing(_ service: Service) -> Bool {
+        guard let rollout, rollout.state == .running, !rollout.isFirstDeploy, service.replicas > 0 else { return false }
+        return rollout.former.contains {
+            $0.app.service(named: service.name) != service || $0.images[service.image] != images[service.image]
+        }
+    }
 }
 
 extension Service {

@@ -37,6 +37,10 @@ package struct ReplicaStatus: StoredValue {
     package var healthReason: String?
     /// True if the replica is unhealthy and has never passed its check; otherwise nil.
     package var wasNeverHealthy: Bool?
+    /// See ``SlotStatus/hasUnusableCheck``; nil means false.
+    package var hasUnusableCheck: Bool?
+    /// The result so far of a check that a deploy has given to a serving container. ``health`` stays healthy meanwhile.
+    package var newCheck: Reported<Health>?
     package var endpoints: [Port] = []
     /// The hash of the spec that the replica is running or about to run.
     package var specification: SpecificationHash?
@@ -52,13 +56,18 @@ package struct ReplicaStatus: StoredValue {
         if status.nextTry > 0 { nextTry = status.nextTry }
         health = status.health.map { .known($0) }
         if !status.healthReason.isEmpty { healthReason = status.healthReason }
-        if status.health == .unhealthy, !status.hasBeenHealthy { wasNeverHealthy = true }
+        if status.isTryingNewCheck { newCheck = exchange(&health, with: .known(.healthy)) }
+        if health == .known(.unhealthy), !status.hasBeenHealthy { wasNeverHealthy = true }
+        if status.health == .unhealthy, status.hasUnusableCheck { hasUnusableCheck = true }
         self.endpoints = endpoints.map(Port.init)
         self.specification = specification
     }
 
     /// Whether the replica receives requests while it runs: it passes its health check, or has none.
     package var isServing: Bool { health.map { $0 == .known(.healthy) } ?? true }
+
+    /// Whether an unhealthy replica may only be slow to start.
+    package var mayStillStart: Bool { wasNeverHealthy == true && hasUnusableCheck != true }
 
     /// Whether the process has exited with status 0, and will not be restarted.
     package var hasCompleted: Bool { state == .known(.stopped) && isOver == true }

@@ -25,7 +25,8 @@ package enum Tables {
         admissionWindow.layout, joinTokens.layout, credentials.layout, revokedCertificates.layout,
         removedNodes.layout, gossipKeyTime.layout, retiredGossipKeys.layout, revisionKey.layout,
         bearerTokens.layout, dashboardHost.layout, clusterRestore.layout, sshAddresses.layout,
-        alertReceivers.layout, sentAlerts.layout, deliveryErrors.layout, lowDiskSpace.layout, crashLoops.layout,
+        imageUpdates.layout, alertReceivers.layout, sentAlerts.layout, deliveryErrors.layout, lowDiskSpace.layout,
+        crashLoops.layout,
         backupKeys.layout, backupSettings.layout, backupOutcomes.layout, generatedBackupPassword.layout,
     ]
 
@@ -250,6 +251,8 @@ package enum Tables {
     )
     /// The alerts that a receiver has been sent and that have not been resolved yet, by receiver and ``Alert/id``.
     package static let sentAlerts: Table<NestedKey<String>, Alert> = alertTable("sent/")
+    /// The image tags that have moved, by app.
+    package static let imageUpdates: Table<String, ImageUpdates> = alertTable("image-updates/")
     /// Why host names have no certificate, by node and then by host name. Nodes without a failed order have no record.
     package static let certificateErrors: Table<String, [String: String]> = nodeTable("certificate-errors/")
     /// When each node's proxy last crashed, in seconds since 1970.

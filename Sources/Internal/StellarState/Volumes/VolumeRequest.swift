@@ -35,11 +35,13 @@ package struct VolumeRequest: StoredValue {
         case accept
         /// Updates ``VolumeStatus/isUnchanged``. The node that runs a deploy sends this to the primary's node.
         case inspect
+        /// Updates ``VolumeStatus/upgrades``, before a failed deploy is rolled back.
+        case findWrites
 
         /// Whether the action is a step between nodes, which users may not request directly.
         package var isInternal: Bool {
             switch self {
-            case .prepare, .commit, .discard, .accept, .inspect: true
+            case .prepare, .commit, .discard, .accept, .inspect, .findWrites: true
             case .create, .delete, .rename, .promote, .confirm, .reset, .undelete, .copy, .move: false
             }
         }
@@ -76,7 +78,7 @@ package struct VolumeRequest: StoredValue {
             isValid =
                 isValid && VolumeTransfer.isToken(transfer.token) && transfer.copies.map(\.volume) == volumes
                 && transfer.copies.allSatisfy { $0.role == .copy && $0.handover.isEmpty }
-        case .create, .delete, .promote, .confirm, .reset, .copy, .move, .accept, .inspect: break
+        case .create, .delete, .promote, .confirm, .reset, .copy, .move, .accept, .inspect, .findWrites: break
         }
         guard isValid, Set(named.map(\.app)).count == 1 else {
             throw StellarError(.invalidArgument, "invalid volume request")

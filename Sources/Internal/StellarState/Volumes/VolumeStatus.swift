@@ -14,6 +14,16 @@ package struct VolumeStatus: StoredValue {
         case diverged
     }
 
+    /// Records whether a new image has written to the volume.
+    package struct Upgrade: Sendable, Hashable, Codable {
+        /// When the image first started, in milliseconds since 1970.
+        package var since: Int64
+        /// nil until the node has looked.
+        package var hasWritten: Bool?
+
+        package init(since: Int64) { self.since = since }
+    }
+
     /// The claim under which the data was last written.
     package var claim: VolumeClaim
     package var role: Role
@@ -35,6 +45,8 @@ package struct VolumeStatus: StoredValue {
     package var needsAdmin = false
     /// Whether no container had written to a seeded volume when it was last inspected; nil if it never was.
     package var isUnchanged: Bool?
+    /// The upgrades of the last deploy, by the images that a rollback would return to; nil if there are none.
+    package var upgrades: [String: Upgrade]?
     /// For a primary: how long its containers were last frozen for a copy or a backup.
     package var lastFreezeMilliseconds: UInt32?
 

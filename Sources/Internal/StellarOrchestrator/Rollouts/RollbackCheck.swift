@@ -1,0 +1,113 @@
+import StellarCore
+import StellarState
+
+/// Decides whether a failed deploy may be rolled back without asking.
+///
+/// Many apps migrate their data when a new version starts, and their old version cannot read the result.
+struct RollbackCheck {
+    /// A reason not to roll back.
+    struct Objection {
+        var service: String
+        /// A clause for the user.
+        var reason: String
+        var mayHaveMigrated = true
+    }
+
+    let desired: DesiredApp
+    /// The service whose replica or step has failed.
+    let failed: String
+    /// The statuses of the replicas on reachable nodes.
+    var statuses: [ContainerID: ReplicaStatus] = [:]
+    var unreachable: Set<ContainerID> = []
+    /// The ``upgrades`` whose volumes are known to be as the old image left them.
+    var unwritten: Set<ContainerID> = []
+
+    private var replicas: [Slot] {
+        let placed = desired.placed
+        return placed.assignment.entries.compactMap { id, _ in placed.service(of: id).map { Slot(id: id, service: $0) }
+        }
+        .filter { $0.service.job == nil }
+    }
+
+    /// The replicas that must not be downgraded if they have written to their volumes.
+    var upgrades: [Slot] { replicas.filter { desired.mayMigrateOwnData($0.service) } }
+
+    var objections: [Objection] {
+        let hasData = desired.app.services.contains(where: \.hasDataOnNodes)
+        let culprit = desired.pinned.service(named: failed)
+        let updated = Set(desired.updatedReplicas.map(\.id))
+        return replicas.filter { $0.service.update.onFailure != .rollback }.compactMap { replica in
+            let service = replica.service
+            let name = "\(desired.app.name).\(service.name)"
+            if desired.mayMigrateOwnData(service), !unwritten.contains(replica.id) {
+                return Objection(
+                    service: service.name,
+                    reason: "the new image of \(name) may have migrated the data in its volume"
+                )
+            }
+            let isBystander = hasData && culprit?.hasImage(of: service) != true && mayBeWorking(replica)
+            if isBystander || desired.rollout?.migrated?.contains(service.name) == true,
+                desired.downgrade(of: service) != nil
+            {
+                return Objection(
+                    service: service.name,
+                    reason: "the new image of \(name) has started, and may have migrated the app's data"
+                )
+            }
+            guard service.update.onFailure == .pause, updated.contains(replica.id),
+                desired.changesContainers(of: service.name)
+            else { return nil }
+            return Objection(
+                service: service.name,
+                reason: "the failure action of \(name) is pause",
+                mayHaveMigrated: false
+            )
+        }
+    }
+
+    /// A replica that has not passed its health check yet counts too, because it may be in the middle of a migration.
+    private func mayBeWorking(_ replica: Slot) -> Bool {
+        guard let status = statuses[replica.id] else { return unreachable.contains(replica.id) }
+        return status.describes(SpecificationHash(of: replica.service)) && status.state == .known(.running)
+    }
+}
+
+extension RollbackCheck {
+    /// Collects the statuses, and asks the nodes whether the upgraded replicas have written. No answer counts as yes.
+    init(of desired: DesiredApp, failed: String, context: OrchestratorContext) async {
+        self.init(desired: desired, failed: failed)
+        let available = await context.nodes().availableIDs
+        for (id, node) in desired.assignment.entries {
+            if available.contains(node) {
+                statuses[id] = context.store.status(of: id, on: node)
+            } else {
+                unreachable.insert(id)
+            }
+        }
+        for replica in upgrades where replica.service.writableFolders.isEmpty {
+            let volumes = Set(replica.service.volumes.filter { !$0.readOnly }.map { $0.id(for: replica.id) }).sorted()
+            guard let node = desired.assignment[replica.id], let old = desired.downgrade(of: replica.service),
+                (try? await VolumeCommands(context: context).perform(.findWrites, volumes, on: node, { _ in })) != nil
+            else { continue }
+            let records = volumes.compactMap {
+                context.store.get(NestedKey(node, $0), from: Tables.volumes)?.upgrades?[old]
+            }
+            if records.allSatisfy({ $0.hasWritten == false }) { unwritten.insert(replica.id) }
+        }
+    }
+}
+
+extension DesiredApp {
+    /// Whether a service gets a new image, and has data of its own that is not declared safe to downgrade.
+    func upgradesOwnData(_ service: Service) -> Bool {
+        (service.volumes.contains { !$0.readOnly } || !service.writableFolders.isEmpty)
+            && service.update.onFailure != .rollback && downgrade(of: service) != nil
+    }
+
+    /// Whether writes to a service's volumes count as a migration. The user's own builds are always rolled back.
+    fileprivate func mayMigrateOwnData(_ service: Service) -> Bool {
+        // The old version is still using the same volumes, and its writes cannot be told from those of the new one.
+        let isBesideOldVersion = service.startsFirst && rollout?.isChanging(service.name) == true
+        return service.isPulled && !isBesideOldVersion && upgradesOwnData(service)
+    }
+}

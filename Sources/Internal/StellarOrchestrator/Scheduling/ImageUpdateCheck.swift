@@ -1,0 +1,103 @@
+import StellarCore
+import StellarState
+import StellarSystem
+
+/// Finds the image tags that have moved since they were deployed: once a day, and during a deploy that keeps their digests.
+struct ImageUpdateCheck {
+    private static let day: Int64 = 86_400
+    /// How often to look for apps whose daily check is due.
+    private static let period = Duration.seconds(3600)
+    private static let deployTimeout = Duration.seconds(5)
+    private static let dailyTimeout = Duration.seconds(60)
+
+    let context: OrchestratorContext
+
+    private var store: any StorePort { context.store }
+
+    /// Checks the apps that this node leads, until cancelled.
+    func run() async {
+        let controller = Controller(
+            failure: "cannot check for image updates",
+            interval: Self.period,
+            clock: context.clock,
+            logger: context.logger
+        )
+        await controller.run(waitsFirst: true) {
+            let nodes = await context.nodes()
+            for name in Set(context.cache.current.apps.keys + store.keys(in: Tables.imageUpdates)).sorted()
+            where AppLeaders.ranking(for: name, among: nodes, preferring: nil).first == context.node.id {
+                guard let desired = context.cache.current.apps[name] else {
+                    try await store.update(name, in: Tables.imageUpdates, to: nil)
+                    continue
+                }
+                var updates = store.get(name, from: Tables.imageUpdates) ?? ImageUpdates()
+                let now = context.clock.unixSeconds
+                guard !(now - Self.day + 1...now).contains(updates.checkedAt) else { continue }
+                updates.record(
+                    await lookUp(tags(of: desired.services, in: desired), within: Self.dailyTimeout),
+                    for: desired
+                )
+                updates.checkedAt = now
+                try await store.update(name, in: Tables.imageUpdates, to: updates)
+            }
+        }
+    }
+
+    /// Looks up the tags while `deploy` runs, and then reports the warnings. After a failure, a newer image may be the fix.
+    func warning<Value>(
+        about command: AppCommand,
+        pulls: ImagePulls,
+        to progress: ProgressHandler,
+        during deploy: () async throws -> Value
+    ) async throws -> Value {
+        async let texts = warnings(about: command, pulls: pulls, isDryRun: false)
+        let result: Result<Value, any Error>
+        do { result = .success(try await deploy()) } catch { result = .failure(error) }
+        for text in await texts { progress(SlotProgress(.warning(text), app: command.app)) }
+        return try result.get()
+    }
+
+    /// A warning for each tag that has moved, but whose digest the command keeps.
+    func warnings(about command: AppCommand, pulls: ImagePulls, isDryRun: Bool) async -> [String] {
+        guard command.isDeploy, let current = context.cache.current.apps[command.app] else { return [] }
+        let users = Dictionary(grouping: command.imagesToResolve(in: current), by: \.image).filter {
+            pulls.keepsDigest(of: $1)
+        }
+        let kept = tags(of: users.values.flatMap(\.self), in: current)
+        let newest = await lookUp(kept, within: Self.deployTimeout)
+        let before = store.get(command.app, from: Tables.imageUpdates) ?? ImageUpdates()
+        var updates = before
+        updates.record(newest, for: current)
+        if updates != before, !isDryRun { try? await store.update(command.app, in: Tables.imageUpdates, to: updates) }
+        return kept.compactMap { image in
+            guard let digest = newest[image], digest != current.images[image] else { return nil }
+            let services = users[image, default: []].map(\.name).joined(separator: ",")
+            return
+                "\(image) has a newer image, which this deploy does not use. To update: sctl deploy --pull \(services)"
+        }
+    }
+
+    private func tags(of services: [Service], in desired: DesiredApp) -> [String] {
+        Set(services.filter { $0.isPulled && $0.pullPolicy != .never && desired.images[$0.image] != nil }.map(\.image))
+            .sorted()
+    }
+
+    /// The digests that the registries report in time, by image name.
+    private func lookUp(_ images: [String], within timeout: Duration) async -> [String: String] {
+        guard !images.isEmpty else { return [:] }
+        return await withTaskGroup(of: (image: String, digest: String?)?.self) { group in
+            for image in images { group.addTask { (image, try? await context.agent.resolve(image, .always).digest) } }
+            group.addTask {
+                try? await context.clock.sleep(for: timeout)
+                return nil
+            }
+            defer { group.cancelAll() }
+            var digests: [String: String] = [:]
+            for _ in images {
+                guard case let answer?? = await group.next() else { break }
+                digests[answer.image] = answer.digest
+            }
+            return digests
+        }
+    }
+}

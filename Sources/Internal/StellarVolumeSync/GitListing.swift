@@ -1,0 +1,51 @@
+package import StellarCore
+import StellarPlatform
+
+/// What Git knows about the files of a mounted directory, by their paths relative to it.
+package struct GitListing: Sendable {
+    /// A submodule that is not checked out has only its own path here.
+    package var tracked: Set<SeedManifest.Path>
+    /// The files that are neither tracked nor ignored. Those in submodules and nested repositories count as ignored.
+    package var unadded: Set<SeedManifest.Path>
+    /// The tracked files that the user has deleted, as opposed to those that a sparse checkout leaves out.
+    private var deleted: Set<SeedManifest.Path>
+
+    /// Whether a tracked file that is missing here was deleted from the project, and not just left out of this checkout.
+    func hasDeleted(_ path: SeedManifest.Path) -> Bool {
+        deleted.contains(path) || !tracked.isEmpty && tracked.isDisjoint(with: [path] + path.ancestors)
+    }
+
+    /// Asks Git about a directory, or about one file in it. Returns nil outside a repository. Blocking.
+    ///
+    /// - Parameter path: An absolute path without links. It need not exist.
+    /// - Parameter project: The project's directory, without links. A repository below it may be an app's data, as in a wiki.
+    package init?(path: String, isFile: Bool, project: String?) throws(StellarError) {
+        let full = Array(path.utf8)
+        let directory = isFile ? full.parent : full
+        // Some people keep their home directory in Git. That says nothing about the projects below it.
+        let home = Array((environmentVariable("HOME") ?? "").utf8)
+        let start = project.flatMap { path.isPath(below: $0) ? Array($0.utf8) : nil } ?? directory
+        let candidates = ([start] + start.ancestors).prefix { $0 != home && !$0.isEmpty }
+        guard let top = candidates.first(where: { access(($0 + "/.git".utf8).cString, F_OK) == 0 }) else { return nil }
+        let repository = String(decoding: top, as: UTF8.self)
+        let pattern = "." + String(decoding: full.dropFirst(top.count), as: UTF8.self)
+
+        func list(_ options: String) throws(StellarError) -> Set<SeedManifest.Path> {
+            // A repository's configuration can name programs to run, for the file monitor and for fetching. In a Git hook,
+            // the variables describe another repository.
+            let git =
+                "unset GIT_DIR GIT_WORK_TREE GIT_INDEX_FILE; GIT_ALLOW_PROTOCOL= git -c core.fsmonitor= --literal-pathspecs"
+            let command = "\(git) -C \(repository.shellQuoted) ls-files -z \(options) -- \(pattern.shellQuoted)"
+            let pipe = openShellPipe(command, mode: "r")
+            let output = pipe.flatMap { try? FileBytes.readAll(fileno($0), limit: SeedManifest.maximumSize) }
+            guard pipe.map(closeShellPipe) == 0, let output, output.count <= SeedManifest.maximumSize else {
+                let advice = "make sure that \"git status\" works in \(repository)"
+                throw StellarError(.failedPrecondition, "cannot ask Git which files in \(path) it tracks; \(advice)")
+            }
+            return Set(output.split(separator: 0).map { Array($0.dropFirst(directory.count - top.count)) })
+        }
+        tracked = try list("--recurse-submodules")
+        deleted = try list("--deleted")
+        unadded = try list("--others --exclude-standard")
+    }
+}

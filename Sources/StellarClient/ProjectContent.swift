@@ -1,0 +1,264 @@
+package import StellarAPI
+package import StellarCompose
+import StellarCore
+import StellarPlatform
+import StellarRPC
+import StellarVolumeSync
+import SwiftProtobuf
+
+/// Deploys a project's read-only mounts. Small ones are part of the request, and large ones are pushed as images.
+package struct ProjectContent: Sendable {
+    /// The app label that lists the directories of read-only mounts with files that Git ignores, separated by colons.
+    private static let untrackedLabel = "stellar.untracked-content"
+    private static let maximumLabelBytes = 2000
+
+    /// The files that must be pushed, by the provisional name of their image.
+    private var pending: [ImageReference: (source: String, files: LocalSeed)] = [:]
+
+    package init() {}
+
+    package var isEmpty: Bool { pending.isEmpty }
+
+    /// Whether ``init(preparing:_:fromDocker:cacheDirectory:prompts:)`` has anything to do.
+    package static func isNeeded(for project: ComposeProject) -> Bool {
+        !project.document.contentMounts.isEmpty
+            || project.app.services.flatMap(\.mounts).contains { $0.contentPath != nil }
+    }
+
+    /// Reads the files, and names their images in the project's app. Changes nothing in the cluster.
+    ///
+    /// - Parameter fromDocker: Whether the project is moving from Docker, whose copies of large mounts then become volumes.
+    package init(
+        preparing project: inout ComposeProject,
+        _ api: APIClient,
+        fromDocker: Bool = false,
+        cacheDirectory: String? = nil,
+        prompts: inout some MountPrompts
+    ) async throws {
+        guard Self.isNeeded(for: project) else { return }
+        let deployed = try await api.deployedApp(project.app.name)
+        // A login with the deploy role may have chosen the deployed files, which must not gain privileges unasked.
+        let gainsPrivileges = !project.app.privileges.isSubset(of: deployed?.privileges ?? [])
+        var sources: Set<String> = []
+        for mount in project.document.contentMounts {
+            guard let index = project.app.services.firstIndex(where: { $0.name == mount.service }) else { continue }
+            let service = project.app.services[index]
+            let isMoving = fromDocker && service.mounts.contains { $0.contentPath == mount.volume.source }
+            if !service.isGlobal,
+                try await Self.hasOtherData(mount.volume, of: project, deployed: deployed, api) || isMoving
+            {
+                if gainsPrivileges, !isMoving {
+                    try prompts.confirm(
+                        "the app gains privileges, and the cluster's \(mount.volume.source) may differ from yours"
+                    )
+                }
+                project.app.services[index].replaceMount(with: mount.volume)
+                await prompts.note(
+                    "\(mount.volume.source) is stored in the volume \(mount.volume.name), which ties \(service.name) to one node"
+                )
+            } else {
+                sources.insert(mount.volume.source)
+            }
+        }
+        let areas = try sources.sorted().flatMap {
+            try Self.ignoredAreas(in: $0, of: project, cacheDirectory: cacheDirectory)
+        }
+        try Self.checkCheckout(of: project, sources: sources, ignoredAreas: areas, against: deployed, prompts: &prompts)
+        var room = Self.maximumLabelBytes
+        project.app.labels[Self.untrackedLabel] =
+            areas.prefix { area in
+                room -= area.utf8.count + 1
+                return room >= 0
+            }.joined(separator: ":").nonEmpty
+        try await nameImages(
+            in: &project,
+            deployed: gainsPrivileges ? nil : deployed,
+            api,
+            cacheDirectory: cacheDirectory
+        )
+        for (source, files) in pending.values { try prompts.confirmUpload(of: files.manifest.size, from: source) }
+    }
+
+    /// Whether the deployed app has a read-only volume for the mount, with files that the project cannot provide.
+    private static func hasOtherData(
+        _ volume: Volume,
+        of project: ComposeProject,
+        deployed: App?,
+        _ api: APIClient
+    ) async throws -> Bool {
+        guard let old = deployed?.services.flatMap(\.volumes).first(where: { $0.name == volume.name && $0.readOnly })
+        else { return false }
+        let id = VolumeID(app: project.app.name, name: volume.name)
+        guard let base = try? await api.seedBase(of: id, deployed: old.seed) else { return true }
+        let path = try project.localPath(of: volume)
+        return base.isWritten || base.untracked == .never
+            || !volume.isFile
+                && base.manifest?.entries.contains { access("\(path)/\($0.displayPath)", F_OK) != 0 } == true
+    }
+
+    /// The directories of a mount that have files which a fresh clone would lack, such as `./public/build`.
+    private static func ignoredAreas(
+        in source: String,
+        of project: ComposeProject,
+        cacheDirectory: String?
+    ) throws -> [String] {
+        let (path, isFile) = try project.localPath(of: source)
+        guard !isFile, var git = try GitListing(path: path, isFile: false, project: project.directory.realPath) else {
+            return []
+        }
+        git.tracked.formUnion(git.unadded)
+        let files = LocalSeed(path: path, fileName: nil, mountPoints: [:], cacheDirectory: cacheDirectory)
+        return UntrackedAreas(in: files.manifest, git: git).directories.map {
+            source + ($0.isEmpty || source.hasSuffix("/") ? "" : "/") + String(decoding: $0, as: UTF8.self)
+        }.filter { !$0.contains(":") }.sorted()
+    }
+
+    /// Asks before a checkout deletes content that it only lacks, such as the output of a build that has not run.
+    private static func checkCheckout(
+        of project: ComposeProject,
+        sources: Set<String>,
+        ignoredAreas: [String],
+        against deployed: App?,
+        prompts: inout some MountPrompts
+    ) throws {
+        let recorded = (deployed?.labels[untrackedLabel] ?? "").split(separator: ":").map(String.init)
+        var missing = Set(recorded).subtracting(ignoredAreas).filter { sources.contains(where: $0.isPath(atOrBelow:)) }
+        for mount in project.document.contentMounts where sources.contains(mount.volume.source) {
+            let kind = try project.document.reader.kind(of: project.localPath(of: mount.volume))
+            let versions = [deployed, project.app].map {
+                $0?.service(named: mount.service)?.content(at: mount.volume.destination)
+            }
+            if kind == nil || kind == .emptyDirectory, versions[0] != nil, versions[0] != versions[1] {
+                missing.insert(mount.volume.source)
+            }
+        }
+        guard !missing.isEmpty else { return }
+        let paths = missing.sorted().joined(separator: ", ")
+        try prompts.confirm(
+            "this deploy would remove files from \(paths) that this checkout lacks. If they are build output, build them first"
+        )
+    }
+
+    private mutating func nameImages(
+        in project: inout ComposeProject,
+        deployed: App?,
+        _ api: APIClient,
+        cacheDirectory: String?
+    ) async throws {
+        // Another checkout has other modification times, so its image would replace the containers for nothing.
+        var current = deployed?.services.flatMap(\.mounts).compactMap(\.contentImage) ?? []
+        if !current.isEmpty {
+            let stored = try await api.images.list(.init()).images.filter { !$0.nodes.isEmpty }
+            current.removeAll { image in !stored.contains { $0.digest == image.digest } }
+        }
+        for (number, service) in project.app.services.enumerated() {
+            for (index, mount) in service.mounts.enumerated() {
+                guard let source = mount.contentPath else { continue }
+                let (path, isFile) = try project.localPath(of: source)
+                let files = LocalSeed(
+                    path: path,
+                    fileName: isFile ? Mount.contentName : nil,
+                    mountPoints: project.mountPoints(of: service, below: mount.destination, in: path),
+                    cacheDirectory: cacheDirectory
+                )
+                if let unreadable = files.unreadable.first {
+                    let name = isFile ? source : "\(source)/\(String(decoding: unreadable, as: UTF8.self))"
+                    throw StellarError(.permissionDenied, "cannot read \(name); run sctl as a user who can")
+                }
+                let digest = files.manifest.contentDigest
+                let name = "\(Name.suggestion(for: "files-\(source)")):\(digest.suffix(32))"
+                guard access(path, F_OK) == 0, let tag = ImageReference(name)?.pushed(for: project.app.name) else {
+                    throw StellarError(.invalidArgument, "\(source) does not exist; create it, or remove the mount")
+                }
+                let existing = current.first { $0.unpinned == tag }
+                if existing == nil { pending[tag.pinned(to: digest)] = (source, files) }
+                project.app.services[number].mounts[index].source = (existing ?? tag.pinned(to: digest)).description
+            }
+        }
+    }
+
+    /// Pushes the images, and puts their digests into the request.
+    package func upload(
+        for request: inout ApplicationCreateRequest,
+        _ api: APIClient,
+        progress: VolumeSeeds.Progress
+    ) async throws {
+        for (name, (source, files)) in pending {
+            let image = try ContentImage(files)
+            var start = image.start
+            start.name = name.unpinned.description
+            _ = try await api.push(start) {
+                image.blobs[$0.digest] ?? Data()
+            } progress: { blob, offset, _ in
+                if blob.size >= files.manifest.size { await progress(source, UInt64(offset), UInt64(blob.size)) }
+            }
+            try request.changeApp { app in
+                for (number, service) in app.services.enumerated() {
+                    for (index, mount) in service.mounts.enumerated() where mount.contentImage == name {
+                        app.services[number].mounts[index].source = name.pinned(to: start.digest).description
+                    }
+                }
+            }
+        }
+    }
+}
+
+extension SeedManifest {
+    /// Like ``digest``, but without the group's write permission, which depends on the checkout's umask.
+    fileprivate var contentDigest: String {
+        let plain = entries.map { entry in
+            var entry = entry
+            entry.mode &= ~0o020
+            return entry
+        }
+        return SeedManifest(plain).digest
+    }
+}
+
+extension App {
+    fileprivate var privileges: Set<String> {
+        Set(
+            services.flatMap { service in
+                var service = service
+                service.mounts.removeAll { $0.contentPath != nil }
+                return service.privileges(allowedMounts: [])
+            }
+        )
+    }
+}
+
+extension Service {
+    /// Identifies the read-only content that is mounted at a path.
+    fileprivate func content(at destination: String) -> String? {
+        files.first { $0.destination == destination }?.digest
+            ?? mounts.first { $0.destination == destination }?.contentImage?.description
+    }
+
+    fileprivate mutating func replaceMount(with volume: Volume) {
+        mounts.removeAll { $0.destination == volume.destination }
+        files.removeAll { $0.destination == volume.destination }
+        volumes.append(volume)
+    }
+}
+
+extension ComposeProject {
+    /// The places inside a read-only mount at which a service mounts something else. runc cannot create them there.
+    fileprivate func mountPoints(
+        of service: Service,
+        below destination: String,
+        in path: String
+    ) -> [String: SeedManifest.Kind] {
+        var isFile: [String: Bool] = [:]
+        for mount in service.mounts { isFile[mount.destination] = false }
+        for file in service.files { isFile[file.destination] = true }
+        for secret in service.secrets { isFile[secret.destination] = true }
+        for volume in service.volumes + document.contentMounts.filter({ $0.service == service.name }).map(\.volume) {
+            isFile[volume.destination] = volume.isFile
+        }
+        return isFile.filter { $0.key.isPath(below: destination) }.reduce(into: [:]) { points, inner in
+            let relative = inner.key.pathParts.dropFirst(destination.pathParts.count).joined(separator: "/")
+            points[relative] =
+                inner.value || document.reader.kind(of: "\(path)/\(relative)") == .file ? .file : .directory
+        }
+    }
+}
