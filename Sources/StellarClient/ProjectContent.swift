@@ -11,6 +11,8 @@ package struct ProjectContent: Sendable {
     /// The app label that lists the directories of read-only mounts with files that Git ignores, separated by colons.
     private static let untrackedLabel = "stellar.untracked-content"
     private static let maximumLabelBytes = 2000
+    /// Directories that running the project leaves in its source, and that no app needs.
+    private static let caches: Set = ["__pycache__", ".pytest_cache", ".mypy_cache", ".ruff_cache"]
 
     /// The files that must be pushed, by the provisional name of their image.
     private var pending: [ImageReference: (source: String, files: LocalSeed)] = [:]
@@ -103,14 +105,21 @@ package struct ProjectContent: Sendable {
         cacheDirectory: String?
     ) throws -> [String] {
         let (path, isFile) = try project.localPath(of: source)
-        guard !isFile, var git = try GitListing(path: path, isFile: false, project: project.directory.realPath) else {
+        guard !isFile,
+            var git = try GitListing(
+                path: path,
+                isFile: false,
+                project: project.directory.realPath,
+                tracksSubmodules: false
+            )
+        else {
             return []
         }
         git.tracked.formUnion(git.unadded)
         let files = LocalSeed(path: path, fileName: nil, mountPoints: [:], cacheDirectory: cacheDirectory)
         return UntrackedAreas(in: files.manifest, git: git).directories.map {
-            source + ($0.isEmpty || source.hasSuffix("/") ? "" : "/") + String(decoding: $0, as: UTF8.self)
-        }.filter { !$0.contains(":") }.sorted()
+            source.appending(inner: String(decoding: $0, as: UTF8.self))
+        }.filter { !$0.contains(":") && !caches.contains($0.pathParts.last ?? "") }.sorted()
     }
 
     /// Asks before a checkout deletes content that it only lacks, such as the output of a build that has not run.
@@ -135,7 +144,7 @@ package struct ProjectContent: Sendable {
         guard !missing.isEmpty else { return }
         let paths = missing.sorted().joined(separator: ", ")
         try prompts.confirm(
-            "this deploy would remove files from \(paths) that this checkout lacks. If they are build output, build them first"
+            "this deploy would remove files from \(paths) that this checkout lacks. If they are build output or submodules, build or fetch them first"
         )
     }
 
@@ -162,7 +171,7 @@ package struct ProjectContent: Sendable {
                     cacheDirectory: cacheDirectory
                 )
                 if let unreadable = files.unreadable.first {
-                    let name = isFile ? source : "\(source)/\(String(decoding: unreadable, as: UTF8.self))"
+                    let name = isFile ? source : source.appending(inner: String(decoding: unreadable, as: UTF8.self))
                     throw StellarError(.permissionDenied, "cannot read \(name); run sctl as a user who can")
                 }
                 let digest = files.manifest.contentDigest
@@ -204,11 +213,11 @@ package struct ProjectContent: Sendable {
 }
 
 extension SeedManifest {
-    /// Like ``digest``, but without the group's write permission, which depends on the checkout's umask.
+    /// Like ``digest``, but independent of the checkout's umask.
     fileprivate var contentDigest: String {
         let plain = entries.map { entry in
             var entry = entry
-            entry.mode &= ~0o020
+            entry.mode = entry.portableMode
             return entry
         }
         return SeedManifest(plain).digest

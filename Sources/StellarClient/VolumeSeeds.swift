@@ -59,6 +59,7 @@ package struct VolumeSeeds: Sendable {
         var local: LocalSeed
         var git: GitListing?
         var untracked: UntrackedFiles?
+        var requested: [SeedManifest.Path]
         var manifest = SeedManifest([])
         var digest = ""
         /// nil if there is nothing to upload.
@@ -66,7 +67,7 @@ package struct VolumeSeeds: Sendable {
         var isNew = true
 
         func selection(from base: SeedBase, _ choice: UntrackedFiles?) -> SeedSelection {
-            SeedSelection(local, git: git, base: base, choice: choice)
+            SeedSelection(local, git: git, base: base, choice: choice, requested: requested)
         }
 
         mutating func plan(_ action: VolumeSeedAction, of selection: SeedSelection) {
@@ -76,7 +77,7 @@ package struct VolumeSeeds: Sendable {
         }
 
         func name(of path: String) -> String {
-            local.isFile || path.isEmpty ? source : source + (source.hasSuffix("/") ? "" : "/") + path
+            local.isFile ? source : source.appending(inner: path)
         }
 
         /// Such as `./data/a, ./data/b, ./data/c and 4 more`.
@@ -97,17 +98,32 @@ package struct VolumeSeeds: Sendable {
     /// Reads the files. Blocking.
     ///
     /// - Parameters:
-    ///   - untracked: The user's choices, by the paths of their mounts.
+    ///   - untracked: The user's choices, by the paths of their mounts. A path inside a mount can only be sent once.
     ///   - cacheDirectory: Where to remember the hashes of large directories.
     package init(_ project: ComposeProject, untracked: [String: UntrackedFiles], cacheDirectory: String? = nil) throws {
         func absolute(_ path: String) -> String { LexicalPath.absolute(path, in: project.directory) }
         // An exported app names seeds that the cluster has, and may be deployed from any directory.
         let volumes = project.app.seededVolumes.filter(\.value.seed.isEmpty)
-        for path in untracked.keys.sorted() where !volumes.contains(where: { absolute($1.source) == absolute(path) }) {
-            let known = volumes.map(\.value.source).sorted().joined(separator: ", ").nonEmpty ?? "none"
-            throw StellarError(
-                .invalidArgument,
-                "--untracked: \(path) is not a writable mount; the project has: \(known)"
+        var requested: [VolumeID: [SeedManifest.Path]] = [:]
+        for (name, choice) in untracked.sorted(by: { $0.key < $1.key }) {
+            func invalid(_ problem: String) -> StellarError {
+                StellarError(.invalidArgument, "--untracked: \(name) \(problem)")
+            }
+            let path = absolute(name)
+            let around = volumes.mapValues { absolute($0.source) }.filter { path.isPath(atOrBelow: $0.value) }
+            guard let (id, top) = around.max(by: { $0.value.count < $1.value.count }) else {
+                let known = volumes.map(\.value.source).sorted().joined(separator: ", ").nonEmpty ?? "none"
+                throw invalid("is not in a writable mount; the project has: \(known)")
+            }
+            guard path != top else { continue }
+            guard choice == .once else {
+                throw invalid(
+                    "is only a part of a mount, so the choice must be once. To have \(choice) remembered, give it its own mount"
+                )
+            }
+            guard access(path, F_OK) == 0 else { throw invalid("does not exist") }
+            requested[id, default: []].append(
+                Array(path.pathParts.dropFirst(top.pathParts.count).joined(separator: "/").utf8)
             )
         }
         for (id, volume) in volumes.sorted(by: { $0.key < $1.key }) {
@@ -120,7 +136,16 @@ package struct VolumeSeeds: Sendable {
             )
             let git = try GitListing(path: path, isFile: volume.isFile, project: project.directory.realPath)
             let choice = untracked.first { absolute($0.key) == absolute(volume.source) }?.value
-            seeds.append(Seed(id: id, source: volume.source, local: local, git: git, untracked: choice))
+            seeds.append(
+                Seed(
+                    id: id,
+                    source: volume.source,
+                    local: local,
+                    git: git,
+                    untracked: choice,
+                    requested: requested[id] ?? []
+                )
+            )
         }
     }
 
@@ -165,8 +190,11 @@ package struct VolumeSeeds: Sendable {
                 if !seed.isNew { base = try await api.seedBase(of: seed.id, deployed: seed.digest) }
             } catch let error as RPCError where error.code == .unavailable {
                 // The rest of the app can be deployed, unless that would leave out a change to the source.
-                let source = seed.selection(from: base, nil).manifest
-                guard source.entries.allSatisfy({ $0.kind == .directory }) || source.digest == seed.digest else {
+                let source = seed.selection(from: base, seed.untracked).manifest
+                guard
+                    source.entries.allSatisfy({ $0.kind == .directory })
+                        || [source.digest, seed.local.manifest.digest].contains(seed.digest)
+                else {
                     throw error
                 }
                 await prompts.warn("\(seed.source) stays as it is in the cluster: \(error.message)")
@@ -184,6 +212,11 @@ package struct VolumeSeeds: Sendable {
     ) async throws {
         let current = seed.digest
         let selection = try await select(for: &seed, from: base, prompts: &prompts)
+        let lacksFile = seed.local.isFile && !selection.manifest.entries.contains { $0.kind == .file }
+        // A file that came from Docker or from a backup is in the volume, but not in its seed.
+        if lacksFile, !base.isWritten || base.manifest?.entries.contains(where: { $0.kind == .file }) == true {
+            throw StellarError(.invalidArgument, "\(seed.source) does not exist; create it, or remove the mount")
+        }
         seed.plan(.upload, of: selection)
         guard !seed.isNew else { return try prompts.confirmUpload(of: seed.manifest.size, from: seed.source) }
         if let old = base.manifest, old.digest == seed.digest {
@@ -227,25 +260,31 @@ package struct VolumeSeeds: Sendable {
         let reason = seed.git == nil ? "are not in a Git repository" : "Git does not track"
         if seed.untracked == nil, !selection.skipped.isEmpty {
             let subject = base.isWritten ? "the app writes to \(seed.source), and your copy" : seed.source
-            let situation = "\(subject) has new or changed files that \(reason): \(seed.list(selection.skipped))"
+            let situation =
+                seed.local.isFile
+                ? "\(seed.source) is new or has changed, and it is not in Git"
+                : "\(subject) has new or changed files that \(reason): \(seed.list(selection.skipped))"
             seed.untracked = try prompts.chooseUntracked(in: seed.source, situation: situation)
             selection = seed.selection(from: base, seed.untracked)
         } else {
-            let groups = Dictionary(grouping: selection.skipped) { seed.git?.unadded.contains($0.path) == false }
+            let groups = Dictionary(grouping: selection.skipped) { seed.git?.ignores($0.path) == true }
             if let ignored = groups[true] { await prompts.note("Skipped local data: \(seed.list(ignored))") }
             if let others = groups[false] {
-                let advice = seed.git == nil ? "use \(seed.flag(.once))" : "run git add"
+                let advice = seed.git == nil ? "name each file or directory in --untracked PATH=once" : "run git add"
                 await prompts.warn(
                     "skipped local files that \(reason): \(seed.list(others)). To deploy them, \(advice)"
                 )
             }
+        }
+        if let ignored = selection.sentIgnored.nonEmpty {
+            await prompts.note("Including files that Git ignores: \(seed.list(ignored))")
         }
         if let kept = selection.retained.filter({ $0.isTracked || seed.untracked != .never }).nonEmpty {
             await prompts.warn("this checkout lacks files that stay in the cluster: \(seed.list(kept))")
         }
         let tracked = (seed.git?.tracked ?? []).filter { !LocalSeed.placeholders.contains($0.name) }
         for path in seed.local.unreadable
-        where seed.untracked != .never || tracked.contains(where: { $0.starts(with: path) }) {
+        where seed.untracked != .never || tracked.contains(where: { $0.isAtOrBelow(path) }) {
             let name = seed.name(of: String(decoding: path, as: UTF8.self))
             let advice = "If it is local data, add \(seed.flag(.never)). To move it from Docker, add --from-docker"
             guard !seed.isNew else { throw StellarError(.permissionDenied, "cannot read \(name). \(advice)") }
@@ -264,7 +303,8 @@ package struct VolumeSeeds: Sendable {
         guard binary.contains(where: kept.contains), !binary.allSatisfy(kept.contains) else { return }
         throw StellarError(
             .aborted,
-            "\(seed.source) may be a database, which a mix of two versions would corrupt. Deploy with --on-conflict skip, "
+            "this would send some of the changed binary files in \(seed.source), but not all. They may be a database, "
+                + "which that would corrupt. Deploy with --on-conflict skip, "
                 + "or first replace the conflicting local files with the cluster's (see: sctl cp)"
         )
     }
@@ -351,6 +391,11 @@ package struct VolumeSeeds: Sendable {
         }
         if length > 0 { _ = await body(Data(chunk[..<length])) }
     }
+}
+
+extension String {
+    /// This path of a mount, followed by a relative path inside it.
+    func appending(inner path: String) -> String { path.isEmpty || hasSuffix("/") ? self + path : "\(self)/\(path)" }
 }
 
 extension VolumeSeedChanges {

@@ -118,7 +118,7 @@ public struct ComposeProject: Sendable {
     /// The path on this machine of a volume's ``Volume/source``, without links if it exists.
     package func localPath(of volume: Volume) throws(ComposeError) -> String {
         let (path, isFile) = try localPath(of: volume.source)
-        guard volume.isFile == isFile else {
+        guard volume.isFile == isFile || document.reader.kind(of: path) == nil else {
             throw ComposeError("\(volume.source) must be a directory, or a file whose name is the volume's \"subpath\"")
         }
         return path

@@ -298,7 +298,7 @@ struct TranslationTests {
                 expose: [80]
                 volumes:
                   - /var/run/docker.sock:/var/run/docker.sock
-                  - ./missing.conf:/etc/a.conf
+                  - ./missing.conf:/etc/a.conf:ro
                 stop_grace_period: soon
               db:
                 image: db
@@ -345,7 +345,7 @@ struct TranslationTests {
         ("services: {a: {image: x, uts: host}}", "own namespaces"),
         ("services: {a: {image: x, pid: 'container:b'}}", "use host"),
         ("services: {a: {image: x, network_mode: 'container:b'}}", "service:NAME"),
-        ("services: {a: {image: x, volumes: ['./Caddyfile:/Caddyfile']}}", "./Caddyfile does not exist"),
+        ("services: {a: {image: x, volumes: ['./Caddyfile:/Caddyfile:ro']}}", "./Caddyfile does not exist"),
     ])
     func rejectsFileThatWouldChangeMeaning(text: String, message: String) {
         #expect(

@@ -157,7 +157,9 @@ struct SeedStoreTests {
     func aPartialCheckoutDeletesNothing(edits: String) async throws {
         try await withVolume { volume, first in
             try await volume.sh(edits)
-            try expectEqual(volume.selection().manifest.digest, first)
+            for choice in [nil, UntrackedFiles.once] {
+                try expectEqual(volume.selection(choice).manifest.digest, first)
+            }
         }
     }
 

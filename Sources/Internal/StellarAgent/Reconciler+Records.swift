@@ -24,7 +24,12 @@ extension Reconciler {
         // if another node restores that same version.
         applied[name] = cache.apps[name] == nil ? nil : cache.versions[name]
         directory.setServices(cache.apps[name]?.services.map(\.name) ?? [], of: name)
-        let slots = cache.apps[name]?.slots(on: node.id) ?? []
+        let slots =
+            cache.apps[name].map { desired in
+                desired.slots(on: node.id).map {
+                    desired.keepingUpgrade(of: $0, status: store.status(of: $0.id, on: node.id))
+                }
+            } ?? []
         let gone = Set(known(of: name).map(\.id)).subtracting(slots.map(\.id))
         // Compute each spec's hash only once. The key is the whole spec and not the service name, because replicas of one
         // service have different specs during a rollout.

@@ -83,9 +83,3 @@ extension App {
             }
     }
 }
-
-extension Service {
-    func writtenVolumes(of replica: ContainerID) -> [VolumeID] {
-        volumes.filter { !$0.readOnly }.map { $0.id(for: replica) }
-    }
-}

@@ -35,6 +35,9 @@ struct AppWriter {
             history = AppHistory.removal(of: name, in: context.store)
         }
         var changes = [Tables.apps.put(desired, at: name)] + claims + history
+        if desired == nil, let previous, !previous.volumes.claims.isEmpty {
+            changes.append(Tables.imageUpdates.put(ImageUpdates(removing: previous), at: name))
+        }
         let remembered = context.store.get(name, from: Tables.hostPaths) ?? []
         if let uses = previous?.hostPathUses(after: remembered), uses != remembered {
             changes.append(Tables.hostPaths.put(uses, at: name))
@@ -62,8 +65,10 @@ struct AppWriter {
         var changes = claimNewVolumes(of: &desired, isCommand: false)
         changes.append(Tables.rollouts.put(desired, at: key))
         if rank == .reported, desired.hasSucceeded { changes.append(Tables.confirmed.put(desired, at: name)) }
-        if let previous, previous.rollbackReason.isEmpty, !desired.rollbackReason.isEmpty {
-            changes += AppHistory(of: name, in: context.store).mark(previous, failure: desired.rollbackReason)
+        if let previous, previous.rollbackReason.isEmpty != desired.rollbackReason.isEmpty {
+            // A rollback begins, or is undone.
+            let deploy = previous.rollbackReason.isEmpty ? previous : desired
+            changes += AppHistory(of: name, in: context.store).mark(deploy, failure: desired.rollbackReason)
         } else if let rollout = desired.rollout, rollout.isFirstDeploy, !rollout.reason.isEmpty {
             changes += AppHistory(of: name, in: context.store).mark(desired, failure: rollout.reason)
         }

@@ -283,7 +283,7 @@ package actor NodeProxy {
         table.basis = nil
         _ = directory.takeChanges(for: .routes)
         guard !routes.routes.isEmpty || !table.files.isCurrent || isNeeded else { return false }
-        var new = ProxyRoutes(apps, replicas: directory.serving())
+        var new = ProxyRoutes(apps, replicas: directory.serving(), drained: directory.drained)
         if let dashboardHost { new.addDashboard(host: dashboardHost, backend: gateway) }
         new.use(added: certificates.shared.added.all())
         table.checked = (try? await check(new)) ?? CheckedSettings(unchecked: new)

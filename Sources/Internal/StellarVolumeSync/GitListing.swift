@@ -5,10 +5,12 @@ import StellarPlatform
 package struct GitListing: Sendable {
     /// A submodule that is not checked out has only its own path here.
     package var tracked: Set<SeedManifest.Path>
-    /// The files that are neither tracked nor ignored. Those in submodules and nested repositories count as ignored.
+    /// The files that `git add` would add. Git does not look for these in submodules and nested repositories.
     package var unadded: Set<SeedManifest.Path>
     /// The tracked files that the user has deleted, as opposed to those that a sparse checkout leaves out.
     private var deleted: Set<SeedManifest.Path>
+
+    package func ignores(_ path: SeedManifest.Path) -> Bool { !tracked.contains(path) && !unadded.contains(path) }
 
     /// Whether a tracked file that is missing here was deleted from the project, and not just left out of this checkout.
     func hasDeleted(_ path: SeedManifest.Path) -> Bool {
@@ -19,7 +21,8 @@ package struct GitListing: Sendable {
     ///
     /// - Parameter path: An absolute path without links. It need not exist.
     /// - Parameter project: The project's directory, without links. A repository below it may be an app's data, as in a wiki.
-    package init?(path: String, isFile: Bool, project: String?) throws(StellarError) {
+    /// - Parameter tracksSubmodules: Whether the files of submodules count as tracked. A plain clone lacks them.
+    package init?(path: String, isFile: Bool, project: String?, tracksSubmodules: Bool = true) throws(StellarError) {
         let full = Array(path.utf8)
         let directory = isFile ? full.parent : full
         // Some people keep their home directory in Git. That says nothing about the projects below it.
@@ -44,7 +47,7 @@ package struct GitListing: Sendable {
             }
             return Set(output.split(separator: 0).map { Array($0.dropFirst(directory.count - top.count)) })
         }
-        tracked = try list("--recurse-submodules")
+        tracked = try list(tracksSubmodules ? "--recurse-submodules" : "")
         deleted = try list("--deleted")
         unadded = try list("--others --exclude-standard")
     }

@@ -34,6 +34,8 @@ package struct SeedManifest: Sendable, Hashable {
 
         package var displayPath: String { String(decoding: path, as: UTF8.self) }
         package func hasContent(of other: Entry?) -> Bool { kind == other?.kind && content == other?.content }
+        /// Checkouts with different umasks differ in the group's write permission, so this leaves it out.
+        package var portableMode: UInt16 { mode & ~0o020 }
         package func hasOwner(of other: Entry) -> Bool {
             isOwn && other.isOwn || uid == other.uid && gid == other.gid
         }
@@ -148,6 +150,7 @@ extension SeedManifest.Path {
     package var name: Self { Array(self[(lastIndex(of: UInt8(ascii: "/")).map { $0 + 1 } ?? 0)...]) }
     /// The directories that contain this path, from its parent to the top.
     package var ancestors: [Self] { [Self](sequence(first: self) { $0.isEmpty ? nil : $0.parent }.dropFirst()) }
+    package func isAtOrBelow(_ other: Self) -> Bool { self == other || starts(with: other.appending(name: [])) }
     package func appending(name: Self) -> Self { isEmpty ? name : self + [UInt8(ascii: "/")] + name }
     package var cString: [CChar] { map(CChar.init(truncatingIfNeeded:)) + [0] }
 }

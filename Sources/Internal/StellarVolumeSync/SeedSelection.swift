@@ -25,53 +25,36 @@ package struct SeedSelection: Sendable {
     package private(set) var skipped: [SeedManifest.Entry] = []
     /// The files that stay in the seed although this checkout lacks them.
     package private(set) var retained: [SeedManifest.Entry] = []
+    /// The new or changed files that are sent although Git ignores them.
+    package private(set) var sentIgnored: [SeedManifest.Entry] = []
 
+    private let local: LocalSeed
+    private let git: GitListing?
+    private let base: SeedBase
+    private let choice: UntrackedFiles?
+    private let requested: [Path]
     private var entries: [Path: SeedManifest.Entry] = [:]
 
     /// - Parameters:
     ///   - git: nil if the files are not in a repository.
     ///   - choice: With nil, only the untracked files that Git does not ignore are sent, and only to an unwritten volume.
-    package init(_ local: LocalSeed, git: GitListing?, base: SeedBase, choice: UntrackedFiles?) {
+    ///   - requested: The files and directories that are sent this once, whatever the choice for the rest.
+    package init(
+        _ local: LocalSeed,
+        git: GitListing?,
+        base: SeedBase,
+        choice: UntrackedFiles?,
+        requested: [SeedManifest.Path] = []
+    ) {
+        self.local = local
+        self.git = git
+        self.base = base
+        self.choice = choice
+        self.requested = requested
         let old = base.manifest?.entriesByPath ?? [:]
-        let present = local.manifest.entriesByPath
-        let sendsUntracked = choice.map { $0 != .never } ?? !base.isWritten
-        var sent: [SeedManifest.Entry] = []
-        for var entry in local.manifest.entries where entry.kind != .directory {
-            var before = old[entry.path]
-            entry.isTracked = git?.tracked.contains(entry.path) ?? (before?.isTracked == true)
-            before?.isTracked = entry.isTracked
-            // Checkouts with different umasks differ in the group's write permission.
-            if let before, before.hasContent(of: entry), before.mode ^ entry.mode == 0o020 { entry.mode = before.mode }
-            let isIgnored = git?.unadded.contains(entry.path) == false
-            if git != nil && entry.isTracked || sendsUntracked && (choice != nil || !isIgnored)
-                || local.mountPoints[entry.path] != nil
-            {
-                sent.append(entry)
-                continue
-            }
-            if !entry.hasContent(of: before), local.isFile || !entry.isPlaceholder { skipped.append(entry) }
-            // A container cannot start without the file that it mounts.
-            entries[entry.path] = before ?? (local.isFile && !base.isWritten ? entry.emptied : nil)
-        }
-        retainMissingFiles(of: base, lackedBy: local, git: git, choice: choice)
-        for entry in sent { entries[entry.path] = entry }
-        // A database refuses to initialize a directory that has a placeholder in it.
-        let hasContent = local.isFile || entries.values.contains { !$0.isPlaceholder }
-
-        // A local database changes the owner and mode of its directory, which must not reach the cluster.
-        let sources = Set(sent.filter { !$0.isPlaceholder }.map(\.path.parent)).withAncestors
-        let empty =
-            git == nil && sendsUntracked || choice == .once || choice == .always ? local.manifest.directories : []
-        let mounted = local.mountPoints.filter { $0.value == .directory }.keys
-        let needed = Set(entries.keys.map(\.parent) + mounted + [[]]).union(empty).union(
-            base.manifest?.emptyDirectories ?? []
-        )
-        if !hasContent { entries = [:] }
-        for path in needed.withAncestors where entries[path] == nil {
-            let versions = [old[path], present[path]].compactMap(\.self).filter { $0.kind == .directory }
-            let isUmask = versions.count == 2 && versions[0].mode ^ versions[1].mode == 0o020
-            entries[path] = sources.contains(path) && !isUmask ? versions.last : versions.first
-        }
+        let sent = addLocalFiles(over: old)
+        retainMissingFiles()
+        addDirectories(over: old, sent: sent)
         // One side can have a file where the other has a directory.
         manifest = SeedManifest(
             entries.values.filter { $0.path.ancestors.allSatisfy { entries[$0]?.kind == .directory } }
@@ -79,26 +62,75 @@ package struct SeedSelection: Sendable {
         entries = [:]
     }
 
+    private func choice(for path: Path) -> UntrackedFiles? {
+        requested.contains(where: path.isAtOrBelow) ? .once : choice
+    }
+
+    private func sends(_ path: Path) -> Bool {
+        if git?.tracked.contains(path) == true || local.mountPoints[path] != nil { return true }
+        return choice(for: path).map { $0 != .never } ?? (!base.isWritten && git?.ignores(path) != true)
+    }
+
+    /// - Returns: The files that are sent.
+    private mutating func addLocalFiles(over old: [Path: SeedManifest.Entry]) -> [SeedManifest.Entry] {
+        var sent: [SeedManifest.Entry] = []
+        for var entry in local.manifest.entries where entry.kind != .directory {
+            var before = old[entry.path]
+            entry.isTracked = git?.tracked.contains(entry.path) ?? (before?.isTracked == true)
+            before?.isTracked = entry.isTracked
+            if let before, before.hasContent(of: entry), before.portableMode == entry.portableMode {
+                entry.mode = before.mode
+            }
+            let isChanged = !entry.hasContent(of: before) && (local.isFile || !entry.isPlaceholder)
+            if sends(entry.path) {
+                if isChanged, git?.ignores(entry.path) == true, local.mountPoints[entry.path] == nil {
+                    sentIgnored.append(entry)
+                }
+                sent.append(entry)
+                entries[entry.path] = entry
+            } else {
+                if isChanged { skipped.append(entry) }
+                // A container cannot start without the file that it mounts.
+                entries[entry.path] = before ?? (local.isFile && !base.isWritten ? entry.emptied : nil)
+            }
+        }
+        return sent
+    }
+
     /// Keeps the files that may be missing only from this checkout.
-    private mutating func retainMissingFiles(
-        of base: SeedBase,
-        lackedBy local: LocalSeed,
-        git: GitListing?,
-        choice: UntrackedFiles?
-    ) {
+    private mutating func retainMissingFiles() {
         let present = Set(local.manifest.entries.map(\.path))
         let unreadable = Set(local.unreadable)
         let areas = UntrackedAreas(in: local.manifest, git: git)
         for entry in base.manifest?.entries ?? [] where entry.kind != .directory && !present.contains(entry.path) {
             if unreadable.isDisjoint(with: [entry.path] + entry.path.ancestors) {
+                let choice = choice(for: entry.path)
                 let isDeleted =
                     if let git, entry.isTracked { git.hasDeleted(entry.path) } else {
-                        choice != .never && areas.hasFiles(beside: entry.path)
+                        choice == .once || choice != .never && areas.hasFiles(beside: entry.path)
                     }
-                if isDeleted || choice == .once { continue }
+                if isDeleted { continue }
                 retained.append(entry)
             }
             entries[entry.path] = entry
+        }
+    }
+
+    private mutating func addDirectories(over old: [Path: SeedManifest.Entry], sent: [SeedManifest.Entry]) {
+        let present = local.manifest.entriesByPath
+        let needed = Set(entries.keys.map(\.parent) + [[]]).union(
+            local.manifest.directories.filter { git?.tracked.contains($0) != true && sends($0) }
+        )
+        .union(base.manifest?.emptyDirectories ?? [])
+        // A database refuses to initialize a directory that has a placeholder in it.
+        if !local.isFile, entries.values.allSatisfy(\.isPlaceholder) { entries = [:] }
+        // A local database changes the owner and mode of its directory, which must not reach the cluster.
+        let sources = Set(sent.filter { !$0.isPlaceholder }.map(\.path.parent)).withAncestors
+        for path in needed.withAncestors where entries[path] == nil {
+            let versions = [old[path], present[path]].compactMap(\.self).filter { $0.kind == .directory }
+            guard let first = versions.first, let last = versions.last else { continue }
+            let differsInUmask = first.mode != last.mode && first.portableMode == last.portableMode
+            entries[path] = sources.contains(path) && !differsInUmask ? last : first
         }
     }
 }

@@ -195,7 +195,9 @@ extension ServiceTranslator {
     /// A path in the project becomes a volume if any container can write to it. Otherwise it is content, which every node can get.
     private mutating func projectPath(_ source: String, as mount: ComposeValue) {
         let path = LexicalPath.absolute(source, in: project.directory)
-        let (kind, target) = (project.files.kind(of: path), mount["target"]?.text ?? "")
+        let (kind, target) = (
+            runsOnEveryNode ? project.files.kind(of: path) : project.mountedKind(of: path), mount["target"]?.text ?? ""
+        )
         let overlapping = project.mountedPaths.filter { $0.path.isPath(atOrBelow: path) || path.isPath(below: $0.path) }
         if kind == .other { return diagnostics.refuse(mount, "\(source) is not a regular file or a directory") }
         if kind == nil, mount["type"]?.text == "bind",
@@ -233,7 +235,7 @@ extension ServiceTranslator {
                 let place = LexicalPath.absolute(LexicalPath.relative(inner, to: path), in: target)
                 guard !targets.contains(where: place.isPath(atOrBelow:)) else { continue }
                 addSeededVolume(inner, at: place, as: mount)
-                if mount.isReadOnly || project.files.kind(of: inner) == .file { continue }
+                if mount.isReadOnly || project.mountedKind(of: inner) == .file { continue }
                 diagnostics.warn(
                     mount,
                     "\(place) is a separate mount here, so files cannot be renamed or hard-linked into it. If \(service.key) does that, mount only \(source) in all services"
@@ -271,11 +273,14 @@ extension ServiceTranslator {
 
     private mutating func addSeededVolume(_ path: String, at target: String, as mount: ComposeValue) {
         let source = LexicalPath.relative(path, to: project.directory)
-        let kind = project.files.kind(of: path)
+        let kind = project.mountedKind(of: path)
         let name = Self.volumeName(for: source, isFile: kind == .file)
         let users = project.mountedPaths.filter { path.isPath(atOrBelow: $0.path) }
         let services = Set(users.map(\.service)).sorted()
         if project.volumeSources[name] == nil {
+            if kind != project.files.kind(of: path) {
+                diagnostics.warn(mount, "\(source) does not exist here, so the cluster must already have it")
+            }
             let mayBeConfiguration =
                 [.file, .directory].contains(kind) && users.contains { $0.path == path && !$0.mount.isReadOnly }
             diagnostics.note(
@@ -374,12 +379,24 @@ extension ProjectTranslator {
         }
     }
 
+    /// What a mount of a path expects. A writable file may be data, such as `./app.db`, which a fresh clone lacks.
+    fileprivate func mountedKind(of path: String) -> ProjectFileKind? {
+        let isWritten = mountedPaths.contains {
+            $0.path == path && !$0.mount.isReadOnly && $0.mount["type"]?.text == "bind"
+        }
+        return files.kind(of: path) ?? (isWritten && path.looksLikeFile ? .file : nil)
+    }
+
     /// Whether a container can write to a path or to anything in it.
     fileprivate func isWritable(_ path: String) -> Bool {
         mountedPaths.contains {
             !$0.mount.isReadOnly && ($0.path.isPath(atOrBelow: path) || path.isPath(below: $0.path))
         }
     }
+}
+
+extension String {
+    fileprivate var looksLikeFile: Bool { firstMatch(of: /([^.\/]\.[A-Za-z][A-Za-z0-9]{1,9}|[A-Z][a-z]+file)$/) != nil }
 }
 
 extension ComposeValue {
@@ -408,8 +425,7 @@ extension ComposeValue {
     /// Whether a missing `source` of this bind mount stands for a directory. Docker creates one for every mount in the short
     /// syntax, but that hides a mistake if the name is that of a file.
     fileprivate func isMissingDirectory(_ source: String) -> Bool {
-        let isFileName = source.firstMatch(of: /([^.\/]\.[A-Za-z][A-Za-z0-9]{1,9}|[A-Z][a-z]+file)$/) != nil
-        return self["bind"]?["create_host_path"]?.flag == true && !isFileName
+        self["bind"]?["create_host_path"]?.flag == true && !source.looksLikeFile
     }
 
     /// Whether a missing `source` of this bind mount is a place for the service's data.

@@ -6,6 +6,8 @@ extension ContainerRuntime {
     /// Marks a container that has more snapshots than that of its root file system.
     static let contentLabel = "stellar.io/content"
 
+    static func contentKey(of container: String, mount index: Int) -> String { "\(container)/\(index)" }
+
     /// The service's mounts, with each content image replaced by a read-only bind mount of its layer.
     ///
     /// Containers share the layer's files. An empty snapshot on top keeps them from the garbage collector.
@@ -14,7 +16,7 @@ extension ContainerRuntime {
         for (index, mount) in mounts.enumerated() {
             guard let image = mount.contentImage?.description else { continue }
             let snapshot = try await prepareSnapshot(
-                "\(id)/\(index)",
+                Self.contentKey(of: id, mount: index),
                 of: id,
                 on: imageConfiguration(image).chainID?.description ?? "",
                 snapshotter: service.snapshotter,

@@ -51,7 +51,7 @@ extension ContainerRuntime {
             // Start over after an interrupted attempt: its files may be incomplete, and the layers of a snapshot with new
             // owners cannot be read without a mount.
             if let present = try await ifPresent({ try await self.record(id) }), Self.isOurs(present.labels) { return }
-            await removeUnrecorded(id, snapshotter: service.snapshotter)
+            await removeUnrecorded(id, of: service)
             try await ContainerFile.remove(specification.files.map(\.path))
         }
         let parent = image.chainID?.description ?? ""
@@ -93,7 +93,7 @@ extension ContainerRuntime {
             if mounts.first?.type == "bind" { try await SnapshotFlush.flush(mounts, name: "container \"\(id)\"") }
             try await createRecord(record)
         } catch {
-            await removeUnrecorded(id, snapshotter: service.snapshotter)
+            await removeUnrecorded(id, of: service)
             throw error
         }
         self.prepared.keep(isMapped ? OwnerShift.mounts(mounts) : mounts, for: id)
@@ -126,11 +126,17 @@ extension ContainerRuntime {
     }
 
     /// Removes the snapshot of a failed create, unless an existing container uses it.
-    private func removeUnrecorded(_ id: String, snapshotter: String) async {
+    private func removeUnrecorded(_ id: String, of service: Service) async {
         do {
             _ = try await record(id)
         } catch  where says(error, .notFound) {
-            try? await removeSnapshot(id, snapshotter: snapshotter)
+            for key in [id]
+                + service.mounts.indices.filter({ service.mounts[$0].contentImage != nil }).map({
+                    Self.contentKey(of: id, mount: $0)
+                })
+            {
+                try? await removeSnapshot(key, snapshotter: service.snapshotter)
+            }
         } catch {
             // containerd is unreachable, so leave the snapshot for `sweep`.
             logger.debug("snapshot left behind", metadata: ["id": "\(id)", "error": "\(error)"])

@@ -26,7 +26,7 @@ struct SeedChange {
     /// (https://sqlite.org/howtocorrupt.html, section 1.4).
     static let journalSuffixes = ["-wal", "-journal"].map { Array($0.utf8) }
 
-    var isJournal: Bool { Self.journalSuffixes.contains { path.suffix($0.count) == $0[...] } }
+    var hasJournalName: Bool { Self.journalSuffixes.contains { path.suffix($0.count) == $0[...] } }
 
     /// The changes in the order in which to apply them: deletions from the inside out, then the rest from the outside in.
     static func all(from old: SeedManifest?, to new: SeedManifest) -> [SeedChange] {
@@ -85,7 +85,7 @@ package struct SeedPlan: Sendable {
             guard found != .new else { continue }
             if found != .old || mayBeData(change) {
                 let cause: Conflict.Cause =
-                    isDeletion ? .deleted : found == .old || change.isJournal ? .binary : .changedOnBothSides
+                    isDeletion ? .deleted : found == .old || change.hasJournalName ? .binary : .changedOnBothSides
                 conflicts.append(Conflict(path: path, cause: cause, isObstacle: found == .obstacle))
                 guard overwrites else {
                     self.protected.insert(path)

@@ -56,6 +56,21 @@ struct ProjectMountTests {
         }
     }
 
+    @Test func ignoredFilesCanBeSentOneByOneAndACloneNeedsNone() async throws {
+        try await withProject(", ./uploads:/www, ./app.db:/www/app.db, ./src:/src:ro") { node in
+            let setup = """
+                mkdir -p src/__pycache__; touch src/a.py src/__pycache__/a.pyc; printf key >uploads/env; printf test >uploads/test
+                printf '%s\\n' env test app.db __pycache__ >.gitignore; git init -q; git add .
+                ! sctl deploy --untracked uploads=never 2>&1
+                """
+            try await expectValue(node.inProject(setup)) { $0.contains("./app.db does not exist; create it") }
+            try await node.inProject(
+                "printf rows >app.db; sctl deploy --untracked uploads=never --untracked uploads/env=once --untracked app.db=once"
+            )
+            try await expectEqual(node.inProject("git clean -qdfx; sctl deploy; get env app.db; ! get test"), "keyrows")
+        }
+    }
+
     @Test func largeReadOnlyContentReachesEveryNode() async throws {
         try await withProject(", ./dist:/www:ro, ./uploads/old:/www/in/old:ro") { node in
             let long = String(repeating: "long", count: 40)

@@ -62,6 +62,7 @@ struct DataDeployTests {
                 exec 2>&1
                 CHECK=/typo GRACE=1s sctl deploy && exit 1
                 \(local); sed -i s/'"one"'/'"two"'/ src/orders.py; \(commit); START_SECONDS=8 sctl deploy
+                sctl restart site.web
                 git clone -q . ../ci; cd ../ci; git rm -q src/old.py; sctl deploy
                 echo broken >>src/orders.py; ! sctl deploy
                 """
@@ -95,7 +96,10 @@ struct DataDeployTests {
             for command in ["A=1 sctl deploy -q", "sctl ls"] {
                 try await expectValue(node.inProject("\(command) 2>&1")) { $0.contains("sctl deploy --pull app") }
             }
-            try await expectEqual(node.inProject("sctl rm site >&2; sctl deploy; get schema"), "1")
+            // Another app moves the node's own tag too.
+            try await node.inProject("sctl rm site; sctl deploy -p other || sctl rm other")
+            try await expectValue(node.inProject("sctl deploy -q 2>&1")) { $0.contains("sctl deploy --pull app") }
+            try await expectEqual(node.inProject("get schema"), "1")
             try await expectValue(node.inProject("! sctl deploy --pull app 2>&1")) { $0.contains("was rolled back") }
 
             _ = try await release("printf 2 >/data/schema; test $A && \(serve)")

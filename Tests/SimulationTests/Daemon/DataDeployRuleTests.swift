@@ -197,16 +197,53 @@ struct DataDeployRuleTests {
         }
     }
 
-    @Test func aFailedRollbackCannotRemoveTheVersionThatWorks() async throws {
+    /// The node with the data upgrades it on its own side of a partition, where the deploy then fails.
+    @Test(arguments: [false, true]) func theOtherSideOfAPartitionDowngradesNothing(failsThere: Bool) async throws {
+        @Sendable func helper(_ version: Int) -> Service {
+            var helper = Self.service("helper", version)
+            helper.node = "n1"
+            if version > 1, failsThere { helper.process.args += ["exit", "1", "after", "30"] }
+            return helper
+        }
+        try await Self.with(Self.shop(Self.service("app", 1, volume: true), helper(1))) { test in
+            var next = Self.service("app", 2, .crashes, volume: true)
+            next.preStart = [PreStartStep(command: ["step", "exit", "0", "after", "10"])]
+            test.cluster.after(8_000_000_000) { test.cluster.cutOff(0) }
+            test.attempt { [next] in try await $0.create(Self.shop(next, helper(2))) { _ in } }
+            test.wait(60)
+            test.cluster.reconnect()
+            test.wait(90)
+            let versions = test.started.filter { $0.hasPrefix("app") }
+            test.expect(versions.contains("app 2") && versions == versions.sorted(), true)
+        }
+    }
+
+    /// The user's own image migrates the database, and fails only as a worker.
+    @Test(arguments: [UpdatePolicy.Order.startFirst, .stopFirst], [nil, UpdatePolicy.FailureAction.rollback])
+    func aFailedRollbackGivesWayToTheVersionThatWorks(
+        order: UpdatePolicy.Order,
+        action: UpdatePolicy.FailureAction?
+    ) async throws {
         var first = Self.service("app", 1)
         first.process.env = ["SCHEMA=1"]
+        first.update.order = order
         try await Self.with(Self.shop(first)) { test in
             for host in test.cluster.hosts { host.badVariables = ["SCHEMA=1"] }
+            var app = Self.service("app", 2)
+            app.update.onFailure = action
             var worker = Self.service("worker", 2)
             worker.process.env = ["SCHEMA=1"]
             worker.dependsOn = ["app": .healthy]
-            test.deploy(Self.shop(Self.service("app", 2), worker), refusal: "previous version fails too")
-            test.run(.rollout("shop", .undo), refusal: "already rolling back")
+            guard action == nil else {
+                test.deploy(Self.shop(app, worker), refusal: "previous version fails too")
+                test.run(.rollout("shop", .undo), refusal: "already rolling back")
+                return test.expect(test.programs.contains("app 2"), order == .startFirst)
+            }
+            test.deploy(Self.shop(app, worker), refusal: "went back to the new one")
+            test.expect(test.programs, ["app 2"])
+            test.run(.stop("shop"))
+            test.expect(test.programs, [])
+            test.run(.start("shop.app"))
             test.expect(test.programs, ["app 2"])
         }
     }

@@ -7,14 +7,16 @@ extension VolumeKeeper {
     /// Notes the time if `service` is about to start with a new image, and forgets the upgrades of earlier deploys.
     func recordUpgrade(by service: Service, in status: VolumeStatus, _ local: inout LocalVolumes) async throws {
         guard let desired = cache.current.apps[status.volume.app] else { return }
-        let current = desired.pinned.services.compactMap(desired.downgrade)
+        let current = desired.canRollBack ? desired.pinned.services.compactMap(desired.downgrade) : []
         var upgrades = (status.upgrades ?? [:]).filter { current.contains($0.key) }
         let old = service.isPulled ? desired.downgrade(of: service) : nil
         // The clock rounds down, and the deploy may have just changed the project's files.
         if let old, upgrades[old] == nil { upgrades[old] = .init(since: clock.unixMilliseconds + 1) }
         var next = status
         next.upgrades = upgrades.nonEmpty
-        if next != status { try await write(next, &local) }
+        guard next != status else { return }
+        // A full disk must not keep the old image from starting.
+        do { try await write(next, &local) } catch  where old == nil {}
     }
 
     func findWrites(to volumes: [VolumeID], _ local: inout LocalVolumes) async throws {

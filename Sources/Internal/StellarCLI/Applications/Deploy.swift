@@ -73,7 +73,7 @@ struct Deploy: Verb {
     @Option(
         help: ArgumentHelp(
             "Whether to send the files of a writable mount that Git does not track: never, once or always, as in "
-                + "./data=never. The cluster remembers the choice. Can be repeated. (default: ask)",
+                + "./data=never. The cluster remembers the choice. A path inside a mount can be sent once. Can be repeated. (default: ask)",
             valueName: "path=choice"
         ),
         transform: { text in

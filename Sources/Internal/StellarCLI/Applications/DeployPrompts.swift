@@ -45,7 +45,7 @@ struct DeployPrompts: MountPrompts {
             .always: "  they are build output or configuration",
         ]
         let question =
-            "Should deploys send the untracked files in \(source.singleLine)? The cluster remembers the answer."
+            "Should deploys send untracked files for the mount \(source.singleLine)? The cluster remembers the answer."
         if canAsk {
             console.warn(situation)
             let text = ([question] + choices.map { "  \($0.rawValue)\($1)" } + ["Type never, once or always:"]).joined(

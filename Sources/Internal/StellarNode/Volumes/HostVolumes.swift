@@ -106,7 +106,10 @@ package struct HostVolumes: VolumePort {
 
     package func apply(seed: String, to volume: VolumeID, _ policy: SeedMergePolicy) async throws -> [String] {
         let seeds = SeedStore(of: volume, in: folders)
-        guard try await VolumeFolders.blocking({ seeds.applied }) != seed else { return [] }
+        let (applied, expired) = try await VolumeFolders.blocking { (seeds.applied, try? seeds.expiredReplacements()) }
+        // The node calls this periodically for each seeded volume.
+        removeInBackground(expired ?? [])
+        guard applied != seed else { return [] }
         let users = try await mounting([volume])
         return try await VolumeFolders.blocking { try seeds.apply(seed, policy, containers: users) }
     }

@@ -64,7 +64,6 @@ extension VolumeOperations {
                     try seeds.prune(keeping: needed)
                 }
             }
-            try await VolumeFolders.remove(VolumeFolders.blocking { try seeds.expiredReplacements() })
         }
     }
 

@@ -176,6 +176,8 @@ package indirect enum AppCommand: Sendable, Hashable, Codable {
         next?.addImageVolumes(inputs.placement.imageVolumes)
         next?.startSchedules(after: current, now: inputs.now)
         next?.command = summary(given: current)
+        // Returning to an earlier state would undo this command.
+        next?.rollout?.fallback = nil
         next?.isRollbackRequested = self == .rollout(app, .undo)
         return next
     }
@@ -255,7 +257,7 @@ package indirect enum AppCommand: Sendable, Hashable, Codable {
                 "cannot \(isStop ? "stop" : "start") the single replica \(name); specify its service, or use sctl scale"
             )
         }
-        try current.checkNoRollout()
+        if current.rollout?.state != .paused { try current.checkNoRollout() }
         if let service, current.app.service(named: service) == nil { throw AppError.notFound(name) }
         var counts: [String: Int] = [:]
         let selected = current.app.services.filter { service == nil || service == $0.name }
@@ -263,6 +265,7 @@ package indirect enum AppCommand: Sendable, Hashable, Codable {
             if isStop, candidate.replicas > 0 { counts[candidate.name] = 0 }
             if !isStop, candidate.replicas == 0 { counts[candidate.name] = current.stopped[candidate.name] }
         }
+        for service in counts.keys { try current.checkNotPaused(before: service) }
         if isStop, counts.isEmpty, let global = selected.first(where: \.isGlobal) {
             throw AppError(
                 .failedPrecondition,

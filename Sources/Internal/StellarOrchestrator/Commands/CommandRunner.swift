@@ -67,8 +67,11 @@ package struct CommandRunner: Sendable {
         )
         return try await context.witnesses.publishing(command.app) {
             var started: Started?
-            let write = try await ImageUpdateCheck(context: context).warning(about: command, pulls: pulls, to: progress)
-            {
+            let write = try await ImageUpdateCheck(context: context).reportingWarnings(
+                about: command,
+                pulls: pulls,
+                to: progress
+            ) {
                 try await rollouts.watching(command, progress) {
                     let result: (write: AppVersion.Write?, started: Started?) = try await context.withApp(command.app) {
                         try checks.checkAccess(for: command)
@@ -282,7 +285,8 @@ package struct CommandRunner: Sendable {
             // Send the new revision to the nodes, unless the command started or changed a rollout. In that case the rollout
             // controller sends each batch.
             let hasSpec = record.command.spec(given: previous) != nil
-            guard desired.rollout == nil || desired.rollout == previous?.rollout && !hasSpec else {
+            let leavesRollout = desired.rollout == previous?.rollout || desired.rollout?.state == .paused
+            guard desired.rollout == nil || leavesRollout && !hasSpec else {
                 return (records.version.command, nil)
             }
             let plan = AppPlan(from: previous, to: desired)

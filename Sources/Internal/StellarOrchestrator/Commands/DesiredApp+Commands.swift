@@ -46,12 +46,14 @@ extension DesiredApp {
                     + "to scale it, remove its \"mode\""
             )
         }
-        if let rollout, rollout.state == .paused,
-            rollout.isChanging(service.name) || rollout.stages[service.name] != nil
-        {
-            try checkNoRollout()
-        }
+        try checkNotPaused(before: service.name)
         return service.name
+    }
+
+    /// Refuses to change the replica count of a service that a paused rollout has not finished with.
+    func checkNotPaused(before service: String) throws {
+        guard let rollout, rollout.state == .paused else { return }
+        if rollout.isChanging(service) || rollout.stages[service] != nil { try checkNoRollout() }
     }
 
     /// Changes the replica count of one service, and leaves the other services alone.

@@ -10,7 +10,13 @@ extension DesiredApp {
     func firstBatch(from previous: DesiredApp?, _ input: PlacementInput, runsSteps: Bool = true) throws -> DesiredApp {
         if runsSteps { try checkStepsCanRun(after: previous) }
         var first = try (previous.map(rollout) ?? self).staged(after: previous, runsSteps: runsSteps).nextBatch(input)
-        first.rollout?.migrated = previous?.rollout?.migrated
+        let migrated = (previous?.rollout?.migrated ?? []).compactMap { previous?.app.service(named: $0) }
+        first.rollout?.migrated =
+            Set(
+                migrated.compactMap { old in
+                    (app.service(named: old.name) ?? app.services.first(where: old.sharesFolders))?.name
+                }
+            ).nonEmpty
         guard first.rollout != nil else { return first }
         // A rollout stores the old and new revisions in one record. If that record exceeds the store's size limit, skip the
         // rolling update and replace all replicas at once.

@@ -1,5 +1,6 @@
 import StellarCore
 import StellarState
+import StellarStore
 
 /// Decides whether a failed deploy may be rolled back without asking.
 ///
@@ -22,11 +23,25 @@ struct RollbackCheck {
     /// The ``upgrades`` whose volumes are known to be as the old image left them.
     var unwritten: Set<ContainerID> = []
 
+    /// The replicas, each with the newest spec that it may be running.
     private var replicas: [Slot] {
-        let placed = desired.placed
-        return placed.assignment.entries.compactMap { id, _ in placed.service(of: id).map { Slot(id: id, service: $0) }
+        let (placed, pinned) = (desired.placed, desired.pinned)
+        return placed.assignment.entries.compactMap { id, _ in
+            guard let service = placed.service(of: id), service.job == nil else { return nil }
+            // A node that is only cut off goes on with the deploy by itself.
+            if unreachable.contains(id), service.hasDataOnNodes, let new = pinned.service(named: id.service) {
+                return Slot(id: id, service: new)
+            }
+            return desired.keepingUpgrade(of: Slot(id: id, service: service), status: statuses[id])
         }
-        .filter { $0.service.job == nil }
+    }
+
+    /// The services that are running a new image, which a rollback would take away although they have not failed.
+    var working: Set<String> {
+        let upgraded = replicas.filter {
+            $0.service.update.onFailure != .rollback && mayBeWorking($0) && desired.downgrade(of: $0.service) != nil
+        }
+        return Set(upgraded.map(\.id.service)).subtracting([failed])
     }
 
     /// The replicas that must not be downgraded if they have written to their volumes.
@@ -85,7 +100,7 @@ extension RollbackCheck {
             }
         }
         for replica in upgrades where replica.service.writableFolders.isEmpty {
-            let volumes = Set(replica.service.volumes.filter { !$0.readOnly }.map { $0.id(for: replica.id) }).sorted()
+            let volumes = Set(replica.service.writtenVolumes(of: replica.id)).sorted()
             guard let node = desired.assignment[replica.id], let old = desired.downgrade(of: replica.service),
                 (try? await VolumeCommands(context: context).perform(.findWrites, volumes, on: node, { _ in })) != nil
             else { continue }
@@ -98,13 +113,34 @@ extension RollbackCheck {
 }
 
 extension DesiredApp {
+    /// This rollback, with the state to return to if it fails. That is left out if the store has no room for it.
+    ///
+    /// - Parameter working: see ``RollbackCheck/working``.
+    func fallingBack(to paused: DesiredApp, working: Set<String>) -> DesiredApp {
+        guard !working.isEmpty else { return self }
+        var (rollback, paused) = (self, paused)
+        paused.rollout?.migrated = working
+        rollback.rollout?.fallback = .failedDeploy(paused)
+        return rollback.encoded.count < StoreLimits.value / 4 * 3 ? rollback : self
+    }
+
+    /// The state after this rollback has failed in `service`; nil unless the new version served its clients better.
+    func fallback(afterFailureOf service: String, because reason: String) -> DesiredApp? {
+        guard case .failedDeploy(var paused) = rollout?.fallback else { return nil }
+        let culprit = paused.failedReplica.flatMap { paused.app.service(named: $0.service) }
+        guard paused.rollout?.migrated?.contains(service) == true || culprit?.readinessPort == nil else { return nil }
+        paused.rollout?.reason +=
+            ". Stellar tried the previous version, and went back to the new one, because \(reason)"
+        return paused
+    }
+
     /// Whether a service gets a new image, and has data of its own that is not declared safe to downgrade.
     func upgradesOwnData(_ service: Service) -> Bool {
         (service.volumes.contains { !$0.readOnly } || !service.writableFolders.isEmpty)
             && service.update.onFailure != .rollback && downgrade(of: service) != nil
     }
 
-    /// Whether writes to a service's volumes count as a migration. The user's own builds are always rolled back.
+    /// Whether writes to a service's volumes count as a migration. Those of the user's own builds do not.
     fileprivate func mayMigrateOwnData(_ service: Service) -> Bool {
         // The old version is still using the same volumes, and its writes cannot be told from those of the new one.
         let isBesideOldVersion = service.startsFirst && rollout?.isChanging(service.name) == true

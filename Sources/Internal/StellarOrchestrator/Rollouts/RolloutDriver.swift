@@ -280,7 +280,7 @@ struct RolloutDriver {
                 try await pause(desired, version, forNodesOf: absent)
             } else if let (stuck, limit) = desired.stageDeadline(available: available), now - lastStageProgress >= limit
             {
-                // A node that is only cut off finishes the deploy by itself, and a rollback would then downgrade its data.
+                // A node that is only cut off finishes the deploy by itself, so the outcome is still open.
                 if absent.contains(stuck), desired.pinned.service(named: stuck).map(desired.upgradesOwnData) == true {
                     try await pause(desired, version, forNodesOf: [stuck])
                     return true
@@ -342,8 +342,8 @@ struct RolloutDriver {
         try await abort(desired, version, service: failure.id.service, broken: [failure.id], because: reason)
     }
 
-    /// Rolls back or pauses the rollout after a replica or a step has failed. A first deploy and a rollback have nothing to go
-    /// back to, so they pause. So does a deploy that fails the ``RollbackCheck``.
+    /// Rolls back or pauses the rollout after a replica or a step has failed. A first deploy has nothing to go back to, so it
+    /// pauses. So does a deploy that fails the ``RollbackCheck``, and a rollback, in its ``Rollout/fallback`` if it has one.
     private mutating func abort(
         _ desired: DesiredApp,
         _ version: AppVersion,
@@ -353,9 +353,13 @@ struct RolloutDriver {
     ) async throws {
         failures = []
         hasAborted = true
-        let objections =
-            desired.canRollBack ? await RollbackCheck(of: desired, failed: service, context: context).objections : []
+        let check = desired.canRollBack ? await RollbackCheck(of: desired, failed: service, context: context) : nil
+        let objections = check?.objections ?? []
         try Task.checkCancellation()
+        if let fallback = desired.fallback(afterFailureOf: service, because: reason) {
+            context.logger.warning("undoing a failed rollback", metadata: ["app": "\(name)", "reason": "\(reason)"])
+            return try await write(after: version) { _ in fallback }
+        }
         let isRequested = desired.app.service(named: service)?.update.onFailure == .pause
         let pauses = isRequested || !desired.canRollBack || !objections.isEmpty
         var desired = desired
@@ -370,9 +374,13 @@ struct RolloutDriver {
             metadata: ["app": "\(name)", "reason": "\(reason)"]
         )
         try await write(after: version) { input in
-            guard !pauses else { return desired.paused(because: reason, failed: service) }
+            let paused = desired.paused(because: reason, failed: service)
+            guard !pauses else { return paused }
             do {
-                return try desired.rollback(input, broken: broken, because: reason)
+                return try desired.rollback(input, broken: broken, because: reason).fallingBack(
+                    to: paused,
+                    working: check?.working ?? []
+                )
             } catch {
                 return desired.paused(because: "\(reason); cannot roll back: \(error)")
             }

@@ -98,7 +98,7 @@ struct RolloutMonitor {
 
         let watched = Set(replicas.filter { gate.watchEnd(of: [$0], now: now) != nil }.map(\.id))
         let responses =
-            desired.canRollBack && goal != .ready
+            desired.isReversible && goal != .ready
             ? await endpoints.verdict(replicas, watched: watched, of: desired) : .passed
         try Task.checkCancellation()
         if case .failed(let id, let reason) = responses { return .failed(id, reason) }

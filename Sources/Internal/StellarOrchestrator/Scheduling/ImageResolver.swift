@@ -45,14 +45,7 @@ struct ImageResolver {
         _ progress: @escaping ProgressHandler
     ) async throws -> [String: String] {
         let app = command.app
-        var known = current?.images ?? [:]
-        // The services of an inactive profile have their digests in their image names.
-        for image in current?.app.services.compactMap({ ImageReference($0.image) }) ?? []
-        where known["\(image.unpinned)"] == nil {
-            known["\(image.unpinned)"] = image.digest
-        }
-        // The volumes of a removed app must not meet a newer image than the one that their node has.
-        let homes = current == nil ? Set(context.cache.volumeCatalog(of: app).homes.values) : []
+        let known = knownDigests(of: app, given: current)
         let services = command.imagesToResolve(in: current)
         // Services share volumes and secrets, so one privileged service makes the whole app privileged.
         let allServices = services + ((command.spec(given: current) ?? current?.app)?.services ?? [])
@@ -65,15 +58,11 @@ struct ImageResolver {
             for (image, services) in Dictionary(grouping: wanted, by: \.image).sorted(by: { $0.key < $1.key }) {
                 let policy = pulls.policy(of: services)
                 let id = ContainerID(app: app, service: services[0].name, replica: 0)
-                group.addTask { [known] in
+                group.addTask {
                     if ImageReference(image)?.isPushed == true {
                         return (image, try digest(ofPushed: image, isPrivileged: isPrivileged))
                     }
-                    if pulls.keepsDigest(of: services) {
-                        if let digest = known[image] { return (image, digest) }
-                        let nodes = await context.nodes().filter { $0.isAvailable && homes.contains($0.id) }
-                        if let found = await firstDigest(of: image, .never, on: nodes) { return (image, found.digest) }
-                    }
+                    if pulls.keepsDigest(of: services), let digest = known[image] { return (image, digest) }
                     do {
                         let digest = try await digest(of: services[0], policy) { message, isWarning in
                             let waiting = SlotProgress(id: id, node: context.node.id, state: .waiting, message: message)
@@ -90,6 +79,21 @@ struct ImageResolver {
             }
             return try await group.reduce(into: [:]) { $0[$1.0] = $1.1 }
         }
+    }
+
+    /// The digests that a deploy can keep, by image name. A removed app has them for as long as it has volumes.
+    func knownDigests(of app: String, given current: DesiredApp?) -> [String: String] {
+        guard let current else {
+            guard context.cache.volumeCatalog(of: app).claims.contains(where: \.hasData) else { return [:] }
+            return context.store.get(app, from: Tables.imageUpdates)?.removed ?? [:]
+        }
+        var known = current.images
+        // The services of an inactive profile have their digests in their image names.
+        for image in current.app.services.compactMap({ ImageReference($0.image) })
+        where known["\(image.unpinned)"] == nil {
+            known["\(image.unpinned)"] = image.digest
+        }
+        return known
     }
 
     private func digest(ofPushed image: String, isPrivileged: Bool) throws(AppError) -> String {

@@ -27,14 +27,16 @@ struct ImageUpdateCheck {
             for name in Set(context.cache.current.apps.keys + store.keys(in: Tables.imageUpdates)).sorted()
             where AppLeaders.ranking(for: name, among: nodes, preferring: nil).first == context.node.id {
                 guard let desired = context.cache.current.apps[name] else {
-                    try await store.update(name, in: Tables.imageUpdates, to: nil)
+                    if ImageResolver(context: context).knownDigests(of: name, given: nil).isEmpty {
+                        try await store.update(name, in: Tables.imageUpdates, to: nil)
+                    }
                     continue
                 }
                 var updates = store.get(name, from: Tables.imageUpdates) ?? ImageUpdates()
                 let now = context.clock.unixSeconds
                 guard !(now - Self.day + 1...now).contains(updates.checkedAt) else { continue }
                 updates.record(
-                    await lookUp(tags(of: desired.services, in: desired), within: Self.dailyTimeout),
+                    await lookUp(tags(of: desired.services, among: desired.images), within: Self.dailyTimeout),
                     for: desired
                 )
                 updates.checkedAt = now
@@ -44,7 +46,7 @@ struct ImageUpdateCheck {
     }
 
     /// Looks up the tags while `deploy` runs, and then reports the warnings. After a failure, a newer image may be the fix.
-    func warning<Value>(
+    func reportingWarnings<Value>(
         about command: AppCommand,
         pulls: ImagePulls,
         to progress: ProgressHandler,
@@ -57,28 +59,35 @@ struct ImageUpdateCheck {
         return try result.get()
     }
 
-    /// A warning for each tag that has moved, but whose digest the command keeps.
+    /// A warning for each tag whose digest the command keeps, unless its registry confirms that it has not moved.
     func warnings(about command: AppCommand, pulls: ImagePulls, isDryRun: Bool) async -> [String] {
-        guard command.isDeploy, let current = context.cache.current.apps[command.app] else { return [] }
+        guard command.isDeploy else { return [] }
+        let current = context.cache.current.apps[command.app]
+        let known = ImageResolver(context: context).knownDigests(of: command.app, given: current)
         let users = Dictionary(grouping: command.imagesToResolve(in: current), by: \.image).filter {
             pulls.keepsDigest(of: $1)
         }
-        let kept = tags(of: users.values.flatMap(\.self), in: current)
+        let kept = tags(of: users.values.flatMap(\.self), among: known)
         let newest = await lookUp(kept, within: Self.deployTimeout)
-        let before = store.get(command.app, from: Tables.imageUpdates) ?? ImageUpdates()
-        var updates = before
-        updates.record(newest, for: current)
-        if updates != before, !isDryRun { try? await store.update(command.app, in: Tables.imageUpdates, to: updates) }
-        return kept.compactMap { image in
-            guard let digest = newest[image], digest != current.images[image] else { return nil }
-            let services = users[image, default: []].map(\.name).joined(separator: ",")
+        if let current, !isDryRun {
+            let before = store.get(command.app, from: Tables.imageUpdates) ?? ImageUpdates()
+            var updates = before
+            updates.record(newest, for: current)
+            if updates != before { try? await store.update(command.app, in: Tables.imageUpdates, to: updates) }
+        }
+        return kept.filter { newest[$0] != known[$0] }.compactMap { image in
+            let services = users[image, default: []]
+            let advice = "To update: sctl deploy --pull \(services.map(\.name).joined(separator: ","))"
+            if newest[image] != nil { return "\(image) has a newer image, which this deploy does not use. \(advice)" }
+            // With the policy `missing`, the image need not be in any registry.
+            guard services.contains(where: { $0.pullPolicy == nil }) else { return nil }
             return
-                "\(image) has a newer image, which this deploy does not use. To update: sctl deploy --pull \(services)"
+                "cannot ask the registry whether \(image) has a newer image; this deploy keeps the current one. \(advice)"
         }
     }
 
-    private func tags(of services: [Service], in desired: DesiredApp) -> [String] {
-        Set(services.filter { $0.isPulled && $0.pullPolicy != .never && desired.images[$0.image] != nil }.map(\.image))
+    private func tags(of services: [Service], among digests: [String: String]) -> [String] {
+        Set(services.filter { $0.isPulled && $0.pullPolicy != .never && digests[$0.image] != nil }.map(\.image))
             .sorted()
     }
 

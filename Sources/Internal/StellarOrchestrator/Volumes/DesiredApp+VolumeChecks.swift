@@ -25,12 +25,14 @@ extension DesiredApp {
             // unused. Volumes added by scaling up are fine.
             guard previous?.app.services(using: volume).isEmpty ?? true, !unused.isEmpty else { continue }
             let old = unused.first { previous?.app.services(using: $0).isEmpty == false } ?? unused[0]
-            let stop =
-                previous?.replicas(using: old).first.map { "sctl stop \($0.app).\($0.service), then " } ?? ""
+            let users = Set((previous?.replicas(using: old) ?? []).map { "\($0.app).\($0.service)" }).sorted()
+            let steps =
+                users.map { "sctl stop \($0)" } + ["sctl volumes rename \(old) \(volume)", "this deploy again"]
+                + (users.isEmpty ? [] : ["sctl start \(app.name)"])
             throw AppError(
                 .failedPrecondition,
                 "volume \(volume) would start empty, while volume \(old) has data and would no longer be used. To keep the data, run "
-                    + "\(stop)sctl volumes rename \(old) \(volume), and deploy again. \(confirm)"
+                    + "\(steps.joined(separator: ", then ")). \(confirm)"
             )
         }
         for volume in catalog.volumes where catalog.claims(of: volume).contains(where: \.hasData) {

@@ -59,6 +59,7 @@ package struct ReplicaDrain: Sendable {
     package func drain(_ id: ContainerID, replica: Replica) async {
         let served = replica.endpoints.filter { $0.protocol == Endpoint.Kind.http.rawValue }.map(\.port)
         let targets = Set(served.map { ProxyTarget(address: replica.address, port: $0) })
+        if !targets.isEmpty { expectReplacement(of: id) }
         let request = PeerNodeDrainRequest.with { message in
             message.node = node
             message.slot = id.description
@@ -104,6 +105,11 @@ package struct ReplicaDrain: Sendable {
         let requested = request.hasTimeoutMilliseconds ? Duration.milliseconds(request.timeoutMilliseconds) : nil
         let timeout = min(requested ?? Service.defaultDrainTimeout, Service.maximumDrainTimeout)
         directory.setEnding(id, on: request.node, pid: request.pid, after: timeout, now: clock.now)
+        if !request.addresses.isEmpty { expectReplacement(of: id) }
         await environment.finishRequests(to: Set(request.addresses.compactMap { ProxyTarget($0) }), within: timeout)
+    }
+
+    private func expectReplacement(of id: ContainerID) {
+        if cache.current.apps[id.app]?.assignment[id] != nil { directory.setDrained(id) }
     }
 }

@@ -28,7 +28,9 @@ struct RouteTable {
     /// - Returns: false if anything other than replicas changed, or if the write failed.
     mutating func updateReplicas(from directory: ServiceDirectory, apps: AppCache) -> Bool {
         guard basis == apps.versions else { return false }
-        let changed = routes.update(directory.takeChanges(for: .routes)) { directory.serving($0) }
+        let services = directory.takeChanges(for: .routes)
+        routes.drained = directory.drained
+        let changed = routes.update(services) { directory.serving($0) }
         return (try? files.replace(changed)) != nil
     }
 

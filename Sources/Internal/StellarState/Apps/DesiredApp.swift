@@ -69,6 +69,19 @@ package struct DesiredApp: StoredValue {
     /// Whether a deploy is unfinished, and has an earlier revision to return to.
     package var canRollBack: Bool { rollbackReason.isEmpty && rollout?.isFirstDeploy == false }
 
+    /// Whether the rollout has a state to return to, so that it is worth testing its new replicas thoroughly.
+    package var isReversible: Bool { canRollBack || rollout?.fallback != nil }
+
+    /// `slot` with the deploy's new spec if its container has that already, and has data; otherwise `slot` itself.
+    ///
+    /// Each side of a network partition can drive a rollout, and the status that wins may be the one that got less far.
+    package func keepingUpgrade(of slot: Slot, status: @autoclosure () -> ReplicaStatus?) -> Slot {
+        guard canRollBack, slot.service.hasDataOnNodes, let new = pinned.service(named: slot.id.service),
+            !new.hasImage(of: slot.service), status()?.specification == SpecificationHash(of: new)
+        else { return slot }
+        return Slot(id: slot.id, service: new)
+    }
+
     /// The image that a rollback would run in place of a service's; nil if that is the same image, or there is none.
     ///
     /// - Parameter service: a service whose image name has a digest.
@@ -176,6 +189,10 @@ extension Service {
     /// Whether two services with pinned images run the same one, under whatever names.
     package func hasImage(of other: Service) -> Bool {
         ImageReference(image)?.digest ?? image == ImageReference(other.image)?.digest ?? other.image
+    }
+
+    package func writtenVolumes(of replica: ContainerID) -> [VolumeID] {
+        volumes.filter { !$0.readOnly }.map { $0.id(for: replica) }
     }
 
     /// Whether the image comes from a registry, as opposed to being built or pushed by the user.

@@ -54,6 +54,12 @@ package struct Rollout: Sendable, Hashable, Codable {
         }
     }
 
+    /// What to do if an automatic rollback fails.
+    package indirect enum Fallback: Sendable, Hashable, Codable {
+        /// Go back to the failed deploy, which is paused in this state. Its ``Rollout/migrated`` services were working.
+        case failedDeploy(DesiredApp)
+    }
+
     /// The services that are waiting, by name.
     package var stages: [String: Stage] = [:]
     /// The revisions being replaced; never empty. A rollback returns to the first one, even if no replica runs it any more. In a
@@ -72,6 +78,8 @@ package struct Rollout: Sendable, Hashable, Codable {
     /// The services whose new images may have migrated the app's data, so that this deploy, or an unfinished one before it,
     /// was not rolled back; nil if there are none.
     package var migrated: Set<String>?
+    /// Set during an automatic rollback that downgrades a working service.
+    package var fallback: Fallback?
 
     package init(former: [OldRevision]) { self.former = former }
 

@@ -12,7 +12,12 @@ package struct ImageUpdates: StoredValue {
     package var checkedAt: Int64 = 0
     private var updates: [String: Update] = [:]
 
+    /// The digests that the app had when it was removed, by image name.
+    package private(set) var removed: [String: String]?
+
     package init() {}
+
+    package init(removing desired: DesiredApp) { removed = desired.images }
 
     /// Records the registry's digests, by image name.
     package mutating func record(_ newest: [String: String], for desired: DesiredApp) {

@@ -29,12 +29,12 @@ package struct ProxyRoutes: Sendable, Hashable {
         package var options: Endpoint.HTTP
         /// The addresses and ports of the replicas that receive the route's requests; empty while no replica is serving.
         package var backends: [ProxyTarget] = []
-        /// Whether a rollout is replacing the containers of one of ``services``.
+        /// Whether the containers of one of ``services`` are being replaced, restarted or moved.
         var isBeingReplaced = false
         /// The replicas of the route's login gate.
         package var gateBackends: [ProxyTarget] = []
 
-        /// Where the proxy sends requests. It holds them if a rollout has stopped the last replica.
+        /// Where the proxy sends requests. While the last replica is being replaced, that is a stand-in that makes them wait.
         package var targets: [ProxyTarget] { backends.isEmpty && isBeingReplaced ? [ProxyNames.hold] : backends }
 
         /// The login gate's service, as `app.service`. It always belongs to the route's own app.
@@ -48,6 +48,8 @@ package struct ProxyRoutes: Sendable, Hashable {
         var port: UInt16
         /// The ports of replicas still on an older revision, by replica number.
         var formerPorts: [Int: UInt16]
+        var isInRollout: Bool
+        var isStopped: Bool
     }
 
     package private(set) var routes: [Place: Route] = [:]
@@ -55,6 +57,8 @@ package struct ProxyRoutes: Sendable, Hashable {
     package private(set) var holders: [String: String] = [:]
     /// The apps that have a route, oldest first.
     package private(set) var apps: [String] = []
+    /// See ``ServiceDirectory/drained``. A change takes effect when the backends are updated.
+    package var drained: Set<String>
     private var sources: [Place: [Source]] = [:]
     /// The routes that lead to each `app.service`.
     private var places: [String: Set<Place>] = [:]
@@ -67,7 +71,8 @@ package struct ProxyRoutes: Sendable, Hashable {
     /// Builds the routing table for `apps`. If two apps use the same host name, the older app gets it.
     ///
     /// - Parameter replicas: The serving replicas, by `app.service`.
-    package init(_ apps: some Collection<DesiredApp>, replicas: [String: [Replica]] = [:]) {
+    package init(_ apps: some Collection<DesiredApp>, replicas: [String: [Replica]] = [:], drained: Set<String> = []) {
+        self.drained = drained
         for desired in apps.sorted(by: DesiredApp.isOlder) {
             let app = desired.app.name
             // While a service is being renamed, the route keeps its old settings, unless only the new ones restrict access.
@@ -88,10 +93,15 @@ package struct ProxyRoutes: Sendable, Hashable {
                     if options.restrictsAccess, routes[place]?.options.restrictsAccess == false {
                         routes[place]?.options = options
                     }
-                    if desired.isReplacing(service) { routes[place]?.isBeingReplaced = true }
                     let formerPorts = former.compactMapValues { $0.port(for: endpoint) }
                     sources[place, default: []].append(
-                        Source(service: id, port: endpoint.port, formerPorts: formerPorts)
+                        Source(
+                            service: id,
+                            port: endpoint.port,
+                            formerPorts: formerPorts,
+                            isInRollout: desired.isReplacing(service),
+                            isStopped: service.replicas == 0 || desired.isRestoring(service.name)
+                        )
                     )
                     places[id, default: []].insert(place)
                 }
@@ -114,6 +124,10 @@ package struct ProxyRoutes: Sendable, Hashable {
             }
         }
         routes[place]?.backends = backends.sorted()
+        let isBeingReplaced = sources[place, default: []].contains {
+            !$0.isStopped && ($0.isInRollout || drained.contains($0.service))
+        }
+        routes[place]?.isBeingReplaced = isBeingReplaced
         guard let gate = routes[place]?.gateService, let port = routes[place]?.options.forwardAuth?.port else { return }
         let gates = replicas[gate, default: []].nearest.map { ProxyTarget(address: $0.address, port: port) }
         routes[place]?.gateBackends = gates.sorted()
@@ -277,7 +291,7 @@ extension Endpoint.HTTP {
 
 extension DesiredApp {
     fileprivate func isReplacing(_ service: Service) -> Bool {
-        guard let rollout, rollout.state == .running, !rollout.isFirstDeploy, service.replicas > 0 else { return false }
+        guard let rollout, rollout.state == .running, !rollout.isFirstDeploy else { return false }
         return rollout.former.contains {
             $0.app.service(named: service.name) != service || $0.images[service.image] != images[service.image]
         }

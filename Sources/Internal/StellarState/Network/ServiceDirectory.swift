@@ -74,6 +74,8 @@ package final class ServiceDirectory: Sendable {
         var serving: [String: [Place: Replica]] = [:]
         /// The replicas that run but do not pass their health check, by `app.service`.
         var unready: [String: [Place: Replica]] = [:]
+        /// The services whose last serving replica was stopped on purpose, as in a restart or a move.
+        var drained: Set<String> = []
         /// For each reader, the services whose replicas changed since its last call of ``takeChanges(for:)``.
         var changed: [Reader: Set<String>] = [:]
 
@@ -173,6 +175,20 @@ package final class ServiceDirectory: Sendable {
         }
     }
 
+    /// Notes that a replica was taken out of service on purpose, so that the proxy can wait for its replacement.
+    package func setDrained(_ id: ContainerID) {
+        let service = "\(id.app).\(id.service)"
+        state.withLock { state in
+            guard state.serving[service] == nil else { return }
+            state.drained.insert(service)
+            state.changed[.routes]?.insert(service)
+        }
+        for listener in listeners.withLock({ $0 }) { listener.yield() }
+    }
+
+    /// The services that have had no serving replica since ``setDrained(_:)``, as `app.service`.
+    package var drained: Set<String> { state.withLock { $0.drained } }
+
     /// Puts replicas back into DNS and routing if they were marked as shutting down but no exit was reported within
     /// ``reportLimit``.
     package func restoreUnreported(now: ContinuousClock.Instant) {
@@ -252,6 +268,7 @@ package final class ServiceDirectory: Sendable {
         if state.unready[service]?.isEmpty == true { state.unready[service] = nil }
         for reader in [Reader.routes, .ports] { state.changed[reader]?.insert(service) }
         let isServed = state.serving[service] != nil
+        if isServed { state.drained.remove(service) }
         func publish(_ replica: Replica?, at place: Place) {
             let id = ContainerID(app: id.app, service: id.service, replica: place.number)
             let records = replica.map { SlotRecords.all(of: id, $0, on: place.node, isServiceHealthy: isServed) }
