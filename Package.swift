@@ -371,7 +371,8 @@ let testTargets = [
     tests(
         "StellarCLITests",
         [
-            "StellarAPI", "StellarCLI", "StellarCompose", "StellarCore", "StellarPlatform", "StellarRPC",
+            "StellarAPI", "StellarCLI", "StellarClient", "StellarCompose", "StellarCore", "StellarPlatform",
+            "StellarRPC",
             "StellarRPCProtobuf", "StellarTestKit", argumentParser, protobuf,
         ]
     ),

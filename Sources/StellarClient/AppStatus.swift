@@ -4,9 +4,9 @@ public import StellarPlatform
 import SwiftProtobuf
 
 /// An app and the states of its replicas.
-public struct AppStatus: Sendable, Hashable {
+public struct AppStatus: Sendable, Hashable, Codable {
     /// One copy of a service, as its node last reported it.
-    public struct Replica: Sendable, Hashable {
+    public struct Replica: Sendable, Hashable, Codable {
         /// The app, the service and the number of the replica.
         public var id: ContainerID
         /// The node's name.
@@ -40,6 +40,29 @@ public struct AppStatus: Sendable, Hashable {
             startTime = service.status.hasStartedAt ? service.status.startedAt.date : nil
             restarts = Int(service.status.restarts)
         }
+
+        /// Creates a value, as for a test.
+        public init(
+            id: ContainerID,
+            node: String,
+            image: String,
+            state: ReplicaState? = nil,
+            health: Health? = nil,
+            reason: String? = nil,
+            address: IPv4Address? = nil,
+            startTime: Date? = nil,
+            restarts: Int
+        ) {
+            self.id = id
+            self.node = node
+            self.image = image
+            self.state = state
+            self.health = health
+            self.reason = reason
+            self.address = address
+            self.startTime = startTime
+            self.restarts = restarts
+        }
     }
 
     /// The app's name.
@@ -60,10 +83,25 @@ public struct AppStatus: Sendable, Hashable {
         isUpdating = app.hasRollout
         rollbackReason = app.rollbackReason.nonEmpty
     }
+
+    /// Creates a value, as for a test.
+    public init(
+        name: String,
+        summary: String,
+        replicas: [Replica] = [],
+        isUpdating: Bool,
+        rollbackReason: String? = nil
+    ) {
+        self.name = name
+        self.summary = summary
+        self.replicas = replicas
+        self.isUpdating = isUpdating
+        self.rollbackReason = rollbackReason
+    }
 }
 
 /// A version in an app's history.
-public struct AppRevision: Sendable, Hashable {
+public struct AppRevision: Sendable, Hashable, Codable {
     /// Counts the app's versions from 1.
     public var number: Int
     /// When the version was created.
@@ -85,20 +123,43 @@ public struct AppRevision: Sendable, Hashable {
         isCurrent = version.current
         failure = version.failure.nonEmpty
     }
+
+    /// Creates a value, as for a test.
+    public init(
+        number: Int,
+        time: Date,
+        command: String,
+        changes: [String] = [],
+        isCurrent: Bool,
+        failure: String? = nil
+    ) {
+        self.number = number
+        self.time = time
+        self.command = command
+        self.changes = changes
+        self.isCurrent = isCurrent
+        self.failure = failure
+    }
 }
 
 /// A node and its status.
-public struct NodeSummary: Sendable, Hashable {
+public struct NodeSummary: Sendable, Hashable, Codable {
     /// The node's name, API address and labels. Its capacity is nil.
     public var node: Node
     /// The status, as the connected node sees it.
     public var status: NodeStatus
+
+    /// Creates a value, as for a test.
+    public init(node: Node, status: NodeStatus) {
+        self.node = node
+        self.status = status
+    }
 }
 
 /// A volume's data on one node.
-public struct VolumeSummary: Sendable, Hashable {
+public struct VolumeSummary: Sendable, Hashable, Codable {
     /// The state of a node's data.
-    public enum Role: String, Sendable {
+    public enum Role: String, Sendable, Codable {
         /// The data that replicas use.
         case primary
         /// An earlier state of the primary.
@@ -139,5 +200,61 @@ public struct VolumeSummary: Sendable, Hashable {
             case .unreachable, .UNRECOGNIZED: .unreachable
             }
         copyTime = volume.hasUpdatedAt ? volume.updatedAt.date : nil
+    }
+
+    /// Creates a value, as for a test.
+    public init(id: VolumeID, node: String, role: Role, copyTime: Date? = nil) {
+        self.id = id
+        self.node = node
+        self.role = role
+        self.copyTime = copyTime
+    }
+}
+
+/// What a running replica uses. Subtract two measurements of a counter to get a rate; a restart resets the counters.
+public struct ReplicaResourceUsage: Sendable, Hashable, Codable {
+    /// The replica.
+    public var id: ContainerID
+    /// The node's name.
+    public var node: String
+    /// The time of the measurement on the node's monotonic clock.
+    public var clock: Duration
+    /// The CPU time since the container started.
+    public var cpuTime: Duration
+    /// The memory in use, not counting inactive file cache.
+    public var memoryBytes: UInt64
+    /// The network traffic that the container has received since it started.
+    public var receivedBytes: UInt64
+    /// The network traffic that the container has sent since it started.
+    public var sentBytes: UInt64
+
+    init?(_ usage: ReplicaUsage) {
+        guard let id = ContainerID(usage.replica) else { return nil }
+        self.id = id
+        node = usage.node
+        clock = .nanoseconds(usage.time)
+        cpuTime = .nanoseconds(usage.cpu)
+        memoryBytes = usage.memory
+        receivedBytes = usage.received
+        sentBytes = usage.sent
+    }
+
+    /// Creates a value, as for a test.
+    public init(
+        id: ContainerID,
+        node: String,
+        clock: Duration,
+        cpuTime: Duration,
+        memoryBytes: UInt64,
+        receivedBytes: UInt64,
+        sentBytes: UInt64
+    ) {
+        self.id = id
+        self.node = node
+        self.clock = clock
+        self.cpuTime = cpuTime
+        self.memoryBytes = memoryBytes
+        self.receivedBytes = receivedBytes
+        self.sentBytes = sentBytes
     }
 }

@@ -1,92 +1,117 @@
-package import StellarAPI
+import StellarAPI
 public import StellarCompose
 public import StellarCore
 import StellarPlatform
+import StellarRPC
 import SwiftProtobuf
 
 extension ClusterClient {
     /// Receives the progress of a change, one event at a time and in order.
     public typealias ProgressHandler = @Sendable (DeployEvent) async -> Void
 
-    /// Deploys or updates a compose project with its files and secrets, and waits until it is serving.
+    /// Deploys or updates a project with its files and secrets, as `sctl deploy` does, and waits until it is serving.
     ///
-    /// As with `sctl deploy`, changes are applied as a rolling update, new replicas must keep working for five seconds, and
-    /// a failed update is rolled back. Cancelling the task ends the wait, but the cluster continues the deploy.
-    ///
-    /// - Parameters:
-    ///   - project: The project. This method does not build images, so no service may have `build`.
-    ///   - allowingEmptyVolumes: Lets a replica start on a new volume although an existing one would no longer be used.
-    ///   - onConflict: What to do if a mounted file has changed on both sides. With nil, the deploy is refused.
-    ///   - untracked: Whether to send the files that Git does not track, by the path of their writable mount. A deploy that
-    ///     needs this choice is refused unless it is given here, or the cluster remembers it.
-    ///   - pulling: The services whose tags are looked up again. The others keep their digests, as in Docker Compose.
-    ///   - acceptingRisks: Allows an upload of over 1 GB, and the removal of read-only files that only another checkout has.
-    ///   - progress: Receives the progress.
-    /// - Returns: The new version and its URLs.
-    /// - Throws: ``DeployError`` if the deploy was accepted but did not succeed. `StellarError` if it was refused or the
-    ///   connection was lost.
+    /// This calls ``prepare(_:options:progress:)`` and ``Deployment/run(progress:)``, and throws their errors.
     @discardableResult
     public func deploy(
         _ project: ComposeProject,
-        allowingEmptyVolumes: Bool = false,
-        onConflict: ConflictResolution? = nil,
-        untracked: [String: UntrackedFiles] = [:],
-        pulling: Set<String> = [],
-        acceptingRisks: Bool = false,
+        options: DeployOptions = DeployOptions(),
         progress: @escaping ProgressHandler = { _ in }
     ) async throws -> DeployResult {
-        var project = project
-        do {
-            var answers = FixedAnswers(onConflict: onConflict, acceptsRisks: acceptingRisks, progress: progress)
-            let content = try await Self.convertingErrors {
-                try await ProjectContent(preparing: &project, api, prompts: &answers)
-            }
-            var seeds = try VolumeSeeds(project, untracked: untracked)
-            try await Self.convertingErrors { try await seeds.compare(api, prompts: &answers) }
-            project.app = seeds.applied(to: project.app)
-            var request = try ApplicationCreateRequest(project)
-            request.pull = pulling.sorted()
-            return try await deploy(
-                request,
-                of: project.app,
-                seeds: seeds,
-                content: content,
-                allowingEmptyVolumes,
-                progress
-            )
-        } catch let error as ComposeError {
-            throw StellarError(.failedPrecondition, error.description)
-        }
+        try await prepare(project, options: options, progress: progress).run(progress: progress)
     }
 
-    /// Deploys or updates an app that needs no uploads, in the same way as a compose project.
-    ///
-    /// Every service gets the number of replicas that `app` states, which overrides any earlier scaling.
+    /// Deploys or updates an app that needs no uploads, in the same way as a project.
     @discardableResult
     public func deploy(
         app: App,
-        allowingEmptyVolumes: Bool = false,
+        options: DeployOptions = DeployOptions(),
         progress: @escaping ProgressHandler = { _ in }
     ) async throws -> DeployResult {
-        try await deploy(ApplicationCreateRequest(app), of: app, allowingEmptyVolumes, progress)
+        try await prepare(app: app, options: options, progress: progress).run(progress: progress)
+    }
+
+    /// Compares a project and its mounted files with the cluster, and asks any questions. This blocks while it reads the files.
+    ///
+    /// - Throws: `ComposeError` if a file, secret or build context cannot be read, and `StellarError` for other problems.
+    public func prepare(
+        _ project: ComposeProject,
+        options: DeployOptions = DeployOptions(),
+        progress: @escaping ProgressHandler = { _ in }
+    ) async throws -> Deployment {
+        var deployment = try Deployment(
+            of: project.spec,
+            in: project,
+            client: self,
+            options: options,
+            progress: progress
+        )
+        try await deployment.prepare()
+        return deployment
+    }
+
+    /// Prepares the deploy of an app that needs no uploads.
+    ///
+    /// Every service gets the number of replicas that `app` states, which overrides any earlier scaling.
+    public func prepare(
+        app: App,
+        options: DeployOptions = DeployOptions(),
+        progress: @escaping ProgressHandler = { _ in }
+    ) async throws -> Deployment {
+        var deployment = try Deployment(of: AppSpec(app), in: nil, client: self, options: options, progress: progress)
+        try await deployment.prepare()
+        return deployment
+    }
+
+    /// Returns what ``scale(_:to:progress:)`` would do.
+    public func plan(scaling service: String, to replicas: Int) async throws -> DeployPlan {
+        let request = try ApplicationScaleRequest(service, replicas: replicas)
+        return DeployPlan(try await query { try await $0.application.plan(.with { $0.scale = request }) })
+    }
+
+    /// Returns what ``delete(_:progress:)`` would do.
+    public func plan(deleting name: String) async throws -> DeployPlan {
+        DeployPlan(try await query { try await $0.application.plan(.with { $0.delete.name = name }) })
     }
 
     /// Deploys an earlier version of an app again. It fails in the same ways as a deploy.
     ///
     /// - Parameters:
     ///   - app: The app's name.
-    ///   - version: A number from ``history(of:)``. The default is the last fully deployed version before the current one.
+    ///   - version: A number from ``history(of:)``, or an ID. The default is the last fully deployed version before the current one.
+    ///   - allowingEmptyVolumes: See ``DeployOptions/allowsEmptyVolumes``.
     ///   - progress: Receives the progress.
     /// - Returns: The new entry in the history, and its URLs.
     @discardableResult
     public func rollBack(
         _ app: String,
-        to version: Int? = nil,
+        to version: String? = nil,
+        allowingEmptyVolumes: Bool = false,
         progress: @escaping ProgressHandler = { _ in }
     ) async throws -> DeployResult {
-        try await follow(progress) {
-            try await api.application.rollback(app, to: version?.description ?? "", progress: $0)
-        }
+        var request = ApplicationRollbackRequest()
+        request.name = app
+        request.version = version ?? ""
+        request.allowEmptyVolumes = allowingEmptyVolumes
+        return try await follow(progress) { try await $0.application.rollbackStream(request, $1) }
+    }
+
+    /// Pauses an app's rolling update.
+    @discardableResult
+    public func pauseRollout(
+        of app: String,
+        progress: @escaping ProgressHandler = { _ in }
+    ) async throws -> DeployResult {
+        try await follow(progress) { try await $0.application.rollout(app, .pause, progress: $1) }
+    }
+
+    /// Resumes an app's rolling update, and waits until it has finished.
+    @discardableResult
+    public func resumeRollout(
+        of app: String,
+        progress: @escaping ProgressHandler = { _ in }
+    ) async throws -> DeployResult {
+        try await follow(progress) { try await $0.application.rollout(app, .resume, progress: $1) }
     }
 
     /// Changes the number of replicas of a service, and waits until the new ones are ready.
@@ -95,32 +120,38 @@ extension ClusterClient {
     ///   - service: The service, as `APP.SERVICE`.
     ///   - replicas: The number of replicas, from 0 to 10,000.
     ///   - progress: Receives the progress.
-    public func scale(_ service: String, to replicas: Int, progress: @escaping ProgressHandler = { _ in }) async throws
-    {
-        guard let count = UInt64(exactly: replicas) else {
-            throw StellarError(.invalidArgument, "cannot scale \(service) to \(replicas) replicas; use 0 or more")
-        }
-        try await follow(progress) { try await api.application.scale(service, replicas: count, progress: $0) }
+    @discardableResult
+    public func scale(
+        _ service: String,
+        to replicas: Int,
+        progress: @escaping ProgressHandler = { _ in }
+    ) async throws -> DeployResult {
+        let request = try ApplicationScaleRequest(service, replicas: replicas)
+        return try await follow(progress) { try await $0.application.scaleStream(request, $1) }
     }
 
     /// Restarts the replicas of `APP`, `APP.SERVICE` or `APP.SERVICE.REPLICA`.
-    public func restart(_ name: String, progress: @escaping ProgressHandler = { _ in }) async throws {
-        try await follow(progress) { try await api.application.restart(name, progress: $0) }
+    @discardableResult
+    public func restart(_ name: String, progress: @escaping ProgressHandler = { _ in }) async throws -> DeployResult {
+        try await follow(progress) { try await $0.application.restart(name, progress: $1) }
     }
 
     /// Stops the replicas of `APP` or `APP.SERVICE`, and keeps its definition and volumes.
-    public func stop(_ name: String, progress: @escaping ProgressHandler = { _ in }) async throws {
-        try await follow(progress) { try await api.application.stop(name, progress: $0) }
+    @discardableResult
+    public func stop(_ name: String, progress: @escaping ProgressHandler = { _ in }) async throws -> DeployResult {
+        try await follow(progress) { try await $0.application.stop(name, progress: $1) }
     }
 
     /// Starts a stopped `APP` or `APP.SERVICE`, and waits until it is ready.
-    public func start(_ name: String, progress: @escaping ProgressHandler = { _ in }) async throws {
-        try await follow(progress) { try await api.application.start(name, progress: $0) }
+    @discardableResult
+    public func start(_ name: String, progress: @escaping ProgressHandler = { _ in }) async throws -> DeployResult {
+        try await follow(progress) { try await $0.application.start(name, progress: $1) }
     }
 
     /// Deletes `APP` or `APP.SERVICE`, and waits until the reachable nodes have removed its containers. Volumes are kept.
-    public func delete(_ name: String, progress: @escaping ProgressHandler = { _ in }) async throws {
-        try await follow(progress) { try await api.application.delete(name, progress: $0) }
+    @discardableResult
+    public func delete(_ name: String, progress: @escaping ProgressHandler = { _ in }) async throws -> DeployResult {
+        try await follow(progress) { try await $0.application.delete(name, progress: $1) }
     }
 
     /// Sets a secret, and waits for the rolling update of the services that use it. The app need not exist yet.
@@ -129,99 +160,59 @@ extension ClusterClient {
     ///   - name: The secret, as `APP.NAME`.
     ///   - value: From 1 byte to 64 KiB.
     ///   - progress: Receives the progress.
+    @discardableResult
     public func setSecret(
         _ name: String,
         to value: some Sequence<UInt8>,
         progress: @escaping ProgressHandler = { _ in }
-    ) async throws {
+    ) async throws -> DeployResult {
         var request = SecretsSetRequest()
         request.name = name
         request.value = Data(value)
-        try await follow(progress) { try await api.secrets.set(request, $0) }
+        return try await follow(progress) { try await $0.secrets.set(request, $1) }
     }
 
-    private func deploy(
-        _ request: ApplicationCreateRequest,
-        of app: App,
-        seeds: VolumeSeeds? = nil,
-        content: ProjectContent = ProjectContent(),
-        _ allowsEmptyVolumes: Bool,
-        _ progress: @escaping ProgressHandler
-    ) async throws -> DeployResult {
-        if let service = app.services.first(where: { $0.build != nil }) {
-            let advice = "use sctl deploy, or set the service's image and set its build to nil"
-            throw StellarError(.failedPrecondition, "\(app.name).\(service.name) needs an image build; \(advice)")
-        }
-        var request = request
-        request.allowEmptyVolumes = allowsEmptyVolumes
-        request.watchStartup = true
-        return try await follow(progress) {
-            let report: VolumeSeeds.Progress = { source, sent, total in
-                if sent == total { await progress(.message("uploaded \(source) (\(HumanSize.format(total)))")) }
-            }
-            try await seeds?.upload(for: request, api, progress: report)
-            try await content.upload(for: &request, api, progress: report)
-            try await api.application.create(request, progress: $0)
-        }
-    }
-
+    /// Sets the secret `APP.NAME` to 32 random letters and digits. Unless `replacing` is true, it must not exist yet.
     @discardableResult
-    private func follow(
-        _ progress: @escaping ProgressHandler,
-        _ call: (APIClient.Application.Progress) async throws -> Void
+    public func generateSecret(
+        _ name: String,
+        replacing: Bool = false,
+        progress: @escaping ProgressHandler = { _ in }
     ) async throws -> DeployResult {
-        var result: ApplicationResult?
-        do {
-            try await Self.convertingErrors {
-                try await call { message in
+        var request = SecretsSetRequest()
+        request.name = name
+        request.generate = true
+        request.replace = replacing
+        return try await follow(progress) { try await $0.secrets.set(request, $1) }
+    }
+
+    func follow(
+        _ progress: @escaping ProgressHandler,
+        _ change: (APIClient, APIClient.Application.Progress) async throws -> Void
+    ) async throws -> DeployResult {
+        try await call { api in
+            var result: ApplicationResult?
+            do {
+                try await change(api) { message in
                     if message.hasResult { result = message.result }
                     if let event = DeployEvent(message) { await progress(event) }
                 }
+            } catch let error as RPCError {
+                guard let result, result.outcome != .succeeded else { throw error }
+                throw DeployError(result, cause: StellarError(rpc: error))
             }
-        } catch let error as StellarError {
-            guard let result, result.outcome != .succeeded else { throw error }
-            throw DeployError(result, message: error.message)
+            return DeployResult(result ?? ApplicationResult())
         }
-        return DeployResult(result ?? ApplicationResult())
     }
 }
 
-/// Answers from the arguments of a deploy. A question without an answer refuses the deploy.
-private struct FixedAnswers: MountPrompts {
-    var onConflict: ConflictResolution?
-    var acceptsRisks: Bool
-    var progress: ClusterClient.ProgressHandler
-
-    func note(_ text: String) async { await progress(.message(text)) }
-    func warn(_ text: String) async { await note("warning: \(text)") }
-
-    func resolve(conflicts: [String], in source: String) throws -> ConflictResolution {
-        if let onConflict { return onConflict }
-        throw StellarError(.aborted, (conflicts + ["choose a version with onConflict"]).joined(separator: "; "))
-    }
-
-    func chooseUntracked(in source: String, situation: String) throws -> UntrackedFiles {
-        throw StellarError(.aborted, "\(situation); choose whether to send them with the argument untracked")
-    }
-
-    func confirm(_ risk: String) throws {
-        guard acceptsRisks else { throw StellarError(.aborted, "\(risk). To deploy anyway, set acceptingRisks") }
-    }
-}
-
-extension ApplicationCreateRequest {
-    package mutating func changeApp(_ change: (inout App) -> Void) throws {
-        var submitted = try AppSpec(request: self)
-        change(&submitted.app)
-        spec = submitted.text
-    }
-
-    /// Creates the request that deploys a project.
-    package init(_ project: ComposeProject) throws(ComposeError) {
-        try project.checkSecrets()
-        self.init(project.spec)
-        files = project.files
-        secrets = project.secrets
-        keepDigests = project.document.composeName != nil
+extension ApplicationScaleRequest {
+    fileprivate init(_ service: String, replicas: Int) throws {
+        guard let count = UInt64(exactly: replicas) else {
+            throw StellarError(.invalidArgument, "cannot scale \(service) to \(replicas) replicas; use 0 or more")
+        }
+        self.init()
+        name = service
+        self.replicas = count
     }
 }

@@ -2,6 +2,7 @@ public import Logging
 package import StellarAPI
 import StellarCompose
 public import StellarCore
+import StellarPlatform
 package import StellarRPC
 import SwiftProtobuf
 
@@ -14,6 +15,8 @@ public enum ClusterEndpoint: Sendable, Hashable {
     case standard
     /// A context from `sctl context list`, with its login. It uses any node that responds, and learns new ones.
     case context(String)
+    /// The path of a login file from `sctl cluster access grant`. It uses any node that responds, and saves nothing.
+    case login(file: String)
     /// One daemon: `HOST[:PORT]`, `unix:///PATH` or `ssh://[USER@]HOST[:PORT]`.
     ///
     /// The default port for `HOST` is 9000. The saved context of the cluster that responds there provides the login.
@@ -21,10 +24,20 @@ public enum ClusterEndpoint: Sendable, Hashable {
     /// A daemon with a certificate from your own CA. The last three values are the paths of PEM files.
     case mutualTLS(address: String, certificate: String, key: String, authorities: String)
 
+    private static func login(at path: String) throws -> LoginFile {
+        let bytes: [UInt8]
+        do { bytes = try FileBytes.read(path, limit: LoginFile.maximumBytes) } catch {
+            throw StellarError(.invalidArgument, "cannot read the login file: \(error)")
+        }
+        if let login = LoginFile(String(decoding: bytes, as: UTF8.self)) { return login }
+        throw StellarError(.invalidArgument, "\(path) is not a login file; create one with: sctl cluster access grant")
+    }
+
     fileprivate func resolve() throws -> StellarEndpoint {
         switch self {
         case .standard: try .standard()
         case .context(let name): try .context(name)
+        case .login(let path): try .of(Self.login(at: path), path: path)
         case .address(let address): try .known(address)
         case .mutualTLS(let address, let certificate, let key, let authorities):
             try StellarEndpoint(address, tls: ClientTLS(certificate: certificate, key: key, authorities: authorities))
@@ -48,14 +61,23 @@ public struct ClusterClient: Sendable {
         return configuration
     }
 
-    let api: APIClient
+    /// How often a read is tried, if the client can move to another node.
+    static let maximumAttempts = 3
 
-    package init(_ api: APIClient) { self.api = api }
+    package let connection: ClusterConnection
+    private let keepsRPCErrors: Bool
+
+    /// - Parameter keepsRPCErrors: Throws `RPCError` instead of `StellarError`, for its details about TLS.
+    package init(_ connection: ClusterConnection, keepsRPCErrors: Bool = false) {
+        self.connection = connection
+        self.keepsRPCErrors = keepsRPCErrors
+    }
 
     /// Runs `body` with a client, and then closes the connection.
     ///
-    /// The client picks one node, and reconnects to the same node when needed. Connecting times out after 5
-    /// seconds, and a query after 30. Deploys and logs have no timeout.
+    /// The client connects at its first call. With a login or a context, it moves to another node if its own fails. It then
+    /// repeats a query and resumes logs, but a change that was under way throws, because it may have taken effect.
+    /// Connecting times out after 5 seconds, and a query after 30. Deploys and logs have no timeout.
     ///
     /// - Parameters:
     ///   - endpoint: The cluster. An `ssh://` address runs `ssh` to open a tunnel.
@@ -63,7 +85,7 @@ public struct ClusterClient: Sendable {
     ///   - logger: Receives connection events. By default, nothing is logged.
     ///   - body: Uses the client. Calls that are made after it has returned throw.
     /// - Returns: The result of `body`.
-    /// - Throws: `StellarError` if the endpoint is invalid or no node responds, or the error of `body`.
+    /// - Throws: `StellarError` if the endpoint is invalid, or the error of `body`.
     public nonisolated(nonsending) static func withClient<Result>(
         to endpoint: ClusterEndpoint = .standard,
         domains: [String] = [],
@@ -71,12 +93,8 @@ public struct ClusterClient: Sendable {
         _ body: nonisolated(nonsending) (ClusterClient) async throws -> Result
     ) async throws -> Result {
         let target = try endpoint.resolve().trying(domains: domains)
-        do {
-            return try await APIClient.connected(to: target, configuration: connectionSettings, logger: logger) {
-                try await body(ClusterClient($0))
-            }
-        } catch let error as RPCError {
-            throw StellarError(.init(rawValue: error.code.rawValue) ?? .unknown, error.message)
+        return try await ClusterConnection.with(target, configuration: connectionSettings, logger: logger) {
+            try await body(ClusterClient($0))
         }
     }
 
@@ -92,12 +110,21 @@ public struct ClusterClient: Sendable {
 
     /// Returns the current definition of an app, which you can change and deploy again.
     ///
-    /// For the `view` role, it omits environment variables, passwords and headers.
-    public func definition(of app: String) async throws -> App {
-        guard let app = try await query({ try await $0.application.get(app) }).definition.decodedSpec else {
+    /// Pass its version as ``DeployOptions/expectedVersion``, so that you do not revert somebody else's deploy. For the `view`
+    /// role, the definition omits environment variables, passwords and headers.
+    public func definition(of app: String) async throws -> (app: App, version: Int) {
+        let message = try await query { try await $0.application.get(app) }
+        guard let decoded = message.definition.decodedSpec else {
             throw StellarError(.unimplemented, "cannot decode \(app); use a client that is as new as the cluster")
         }
-        return app
+        return (decoded, Int(message.version))
+    }
+
+    /// Returns the resource usage of the running replicas of `APP`, `APP.SERVICE` or `APP.SERVICE.REPLICA`, on the nodes that respond.
+    public func usage(of name: String) async throws -> [ReplicaResourceUsage] {
+        try await query { try await $0.replicas.usage(.with { $0.names = [name] }) }.replicas.compactMap {
+            ReplicaResourceUsage($0)
+        }
     }
 
     /// Returns the versions of an app that the cluster keeps, newest first.
@@ -119,22 +146,38 @@ public struct ClusterClient: Sendable {
         try await query { try await $0.volumeSummaries(of: app) }
     }
 
-    private func query<Result>(_ call: (APIClient) async throws -> Result) async throws -> Result {
-        try await Self.convertingErrors {
-            try await call(APIClient(api.rpc, options: .init(timeout: Self.queryTimeout)))
+    /// Makes calls that change nothing, and so can be repeated on another node.
+    func query<Result>(_ body: (APIClient) async throws -> Result) async throws -> Result {
+        for _ in 1..<Self.maximumAttempts {
+            var isConnected = false
+            do {
+                return try await call(timeout: Self.queryTimeout) {
+                    isConnected = true
+                    return try await body($0)
+                }
+            } catch  where isConnected && canRetry(after: error) {}
         }
+        return try await call(timeout: Self.queryTimeout, body)
     }
 
-    static func convertingErrors<Result>(
-        _ body: () async throws -> Result
-    ) async throws -> Result {
+    func canRetry(after error: any Error) -> Bool {
+        let code = ((error as? RPCError).map { StellarError(rpc: $0) } ?? error as? StellarError)?.code
+        return connection.canMove && (code == .unavailable || code == .deadlineExceeded)
+    }
+
+    /// Makes calls once.
+    func call<Result>(timeout: Duration? = nil, _ body: (APIClient) async throws -> Result) async throws -> Result {
         do {
-            return try await body()
-        } catch let error as RPCError {
+            return try await connection.use(options: .init(timeout: timeout)) { try await body($0) }
+        } catch let error as RPCError where !keepsRPCErrors {
             try Task.checkCancellation()
-            throw StellarError(.init(rawValue: error.code.rawValue) ?? .unknown, error.message)
+            throw StellarError(rpc: error)
         }
     }
+}
+
+extension StellarError {
+    init(rpc error: RPCError) { self.init(.init(rawValue: error.code.rawValue) ?? .unknown, error.message) }
 }
 
 extension APIClient {

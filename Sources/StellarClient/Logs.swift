@@ -36,10 +36,23 @@ extension ClusterClient {
             if let last { request.last = UInt32(clamping: last) }
             if let since { request.since = .init(date: since) }
             var joiner = LogLineJoiner()
-            try await Self.convertingErrors {
-                try await api.replicas.logs(request) { response in
-                    if !response.warning.isEmpty { onWarning(response.warning) }
-                    await send(joiner.add(response.records).compactMap(LogLine.init))
+            var position = LogPosition()
+            var attempts = 0
+            while true {
+                do {
+                    attempts += 1
+                    try await call { api in
+                        try await api.replicas.logs(position.resume(request)) { response in
+                            if !response.warning.isEmpty { onWarning(response.warning) }
+                            if response.live { attempts = 0 }
+                            await send(
+                                joiner.add(position.advance(over: response, now: Date())).compactMap { LogLine($0) }
+                            )
+                        }
+                    }
+                    break
+                } catch  where attempts < Self.maximumAttempts && canRetry(after: error) {
+                    try await Task.sleep(for: .seconds(1))
                 }
             }
             await send(joiner.finish().compactMap(LogLine.init))
@@ -48,7 +61,7 @@ extension ClusterClient {
 }
 
 /// A line of a replica's output. A line of more than 1 MiB is split.
-public struct LogLine: Sendable, Hashable {
+public struct LogLine: Sendable, Hashable, Codable {
     /// The replica that printed the line.
     public var replica: ContainerID
     /// The name of the replica's node.
@@ -69,6 +82,15 @@ public struct LogLine: Sendable, Hashable {
         time = record.hasTime ? record.time.date : nil
         isStandardError = record.error
         bytes = Array(record.text)
+    }
+
+    /// Creates a value, as for a test.
+    public init(replica: ContainerID, node: String, time: Date? = nil, isStandardError: Bool, bytes: [UInt8] = []) {
+        self.replica = replica
+        self.node = node
+        self.time = time
+        self.isStandardError = isStandardError
+        self.bytes = bytes
     }
 }
 
@@ -113,12 +135,47 @@ public struct LogLines: AsyncSequence, Sendable {
     }
 }
 
+/// How far a log has been read, so that another node can continue it without gaps or repeats.
+private struct LogPosition {
+    /// The time of a stream's last record, and the number of records with that time.
+    private typealias Mark = (time: Google_Protobuf_Timestamp, count: Int)
+
+    private var marks: [LogLineJoiner.Source: Mark] = [:]
+    /// What the current request is going to send again.
+    private var repeats: [LogLineJoiner.Source: Mark] = [:]
+    private var liveSince: Date?
+
+    mutating func resume(_ first: ReplicaLogsRequest) -> ReplicaLogsRequest {
+        repeats = marks
+        guard let liveSince else { return first }
+        var request = first
+        request.clearLast()
+        request.since = marks.values.map(\.time).min { $0.date < $1.date } ?? .init(date: liveSince)
+        return request
+    }
+
+    /// Returns the records that are new.
+    mutating func advance(over response: ReplicaLogsResponse, now: Date) -> [ReplicaLogRecord] {
+        if response.live { liveSince = liveSince ?? now }
+        return response.records.filter { record in
+            let source = LogLineJoiner.Source(replica: record.replica, node: record.node, isError: record.error)
+            if let (time, count) = repeats[source] {
+                if record.time == time { repeats[source]?.count -= 1 }
+                if record.time == time ? count > 0 : record.time.date <= time.date { return false }
+                repeats[source] = nil
+            }
+            marks[source] = (record.time, marks[source].map { $0.time == record.time ? $0.count + 1 : 1 } ?? 1)
+            return true
+        }
+    }
+}
+
 /// Joins partial log records into whole lines.
 package struct LogLineJoiner {
     /// The number of bytes after which an unterminated line is returned anyway.
     private static let longestLine = 1 << 20
 
-    private struct Source: Hashable {
+    fileprivate struct Source: Hashable {
         var replica: String
         var node: String
         var isError: Bool

@@ -51,5 +51,5 @@ public struct ComposeError: Error, Sendable, Hashable, CustomStringConvertible {
 }
 
 extension ComposeError {
-    init(_ message: String) { diagnostics = [Diagnostic(.error, "", at: nil, message)] }
+    package init(_ message: String) { diagnostics = [Diagnostic(.error, "", at: nil, message)] }
 }

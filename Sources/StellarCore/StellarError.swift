@@ -1,9 +1,9 @@
 /// The error that Stellar's libraries throw when an operation fails.
 ///
 /// Use ``code`` to decide what to do, and show ``message`` to the user. A cancelled task throws `CancellationError` instead.
-public struct StellarError: Error, Sendable, Hashable, CustomStringConvertible {
+public struct StellarError: Error, Sendable, Hashable, Codable, CustomStringConvertible {
     /// The kind of an error. The raw values are gRPC status codes (`doc/statuscodes.md` in gRPC).
-    public enum Code: Int, Sendable, Hashable {
+    public enum Code: Int, Sendable, Hashable, Codable {
         /// The other side cancelled the operation.
         case cancelled = 1
         /// No other code fits.

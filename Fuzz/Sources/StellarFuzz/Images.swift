@@ -1,7 +1,7 @@
 import FoundationEssentials
 
 @testable import StellarAPI
-@testable import StellarCLI
+@testable import StellarClient
 
 /// Fuzzes an image archive whose files are the NUL-separated parts of the input. Also uses the input as a chunk of a
 /// pushed blob.

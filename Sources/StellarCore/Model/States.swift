@@ -1,5 +1,5 @@
 /// The lifecycle state of a replica.
-public enum ReplicaState: String, Sendable {
+public enum ReplicaState: String, Sendable, Codable {
     /// It waits for a node, a volume or another service.
     case waiting
     /// Its node is downloading the image.
@@ -23,7 +23,7 @@ public enum ReplicaState: String, Sendable {
 }
 
 /// The progress of pulling an image or one of its layers.
-public enum PullState: String, Sendable {
+public enum PullState: String, Sendable, Codable {
     /// The image's tag is being looked up.
     case resolving
     /// The image's digest is known.
@@ -43,7 +43,7 @@ public enum PullState: String, Sendable {
 }
 
 /// The status of a node, as seen by another node.
-public enum NodeStatus: String, Sendable {
+public enum NodeStatus: String, Sendable, Codable {
     /// It responds.
     case alive
     /// It missed a probe, but can still refute that.

@@ -1,5 +1,6 @@
 import FoundationEssentials
 import StellarAPI
+import StellarClient
 import StellarRPC
 import StellarRPCProtobuf
 import StellarTestKit
@@ -81,9 +82,16 @@ import Testing
                 change.newValue = "(secret)"
             }
         ]
-        #expect(PlanTable.text(plan).hasPrefix("shop.db:\n  process.env.PASSWORD: (not set) → (secret)\n\nREPLICA"))
-        #expect(PlanTable.text(plan).contains("No downtime"))
+        #expect(
+            PlanTable.text(DeployPlan(plan)).hasPrefix(
+                "shop.db:\n  process.env.PASSWORD: (not set) → (secret)\n\nREPLICA"
+            )
+        )
+        #expect(PlanTable.text(DeployPlan(plan)).contains("No downtime"))
         plan.downtime = [.with { $0.name = "shop.db" }]
-        #expect(PlanTable.text(plan).contains("Downtime for shop.db") && !PlanTable.text(plan).contains("No downtime"))
+        #expect(
+            PlanTable.text(DeployPlan(plan)).contains("Downtime for shop.db")
+                && !PlanTable.text(DeployPlan(plan)).contains("No downtime")
+        )
     }
 }

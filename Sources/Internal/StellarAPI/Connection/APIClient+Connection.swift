@@ -34,25 +34,13 @@ extension APIClient {
         logger: Logger = Logger(label: "stellar.client", factory: { _ in SwiftLogNoOpLogHandler() }),
         _ body: nonisolated(nonsending) (APIClient) async throws -> Result
     ) async throws -> Result {
-        let dialer = ClusterDialer(configuration: configuration, eventLoopGroup: eventLoopGroup, logger: logger)
-        let endpoint = try await dialer.addingLogin(to: endpoint)
-        let node = try await dialer.connect(to: endpoint)
-        let learning = endpoint.contextName.map { name in
-            Task { await node.exchangeAddresses(with: name, isChosenNode: endpoint.isChosenNode) }
-        }
-        do {
-            let result = try await body(APIClient(node.rpc, options: options))
-            await learning?.value
-            await node.close()
-            return result
-        } catch {
-            if Task.isCancelled { learning?.cancel() }
-            await learning?.value
-            await node.close()
-            guard let tunnel = node.tunnel, let failure = error as? RPCError, failure.code == .unavailable,
-                failure.message.contains(tunnel.socket)
-            else { throw error }
-            throw StellarError(.unavailable, "no daemon responds at \(tunnel.host)")
+        try await ClusterConnection.with(
+            endpoint,
+            configuration: configuration,
+            eventLoopGroup: eventLoopGroup,
+            logger: logger
+        ) {
+            try await $0.use(options: options, body)
         }
     }
 }

@@ -23,15 +23,18 @@ struct NodeConnection: Sendable {
     /// Updates the context with the cluster's addresses, and the cluster with the context's SSH addresses.
     ///
     /// Errors are ignored, because the next connection tries again.
-    func exchangeAddresses(with name: String, isChosenNode: Bool) async {
+    ///
+    /// - Parameter name: The context; nil for a login that is not saved.
+    /// - Returns: The cluster's addresses.
+    func exchangeAddresses(with name: String?, isChosenNode: Bool) async -> AccessAddressesResponse? {
         var response = listing
         if response == nil { response = try? await access.addresses() }
-        guard let response, let context = try? SavedContext.named(name),
+        guard let response, let name, let context = try? SavedContext.named(name),
             context.cluster.isEmpty || context.cluster == response.cluster
-        else { return }
+        else { return response }
         var learned = context.learned
         // A rehearsal accepts the original cluster's logins. Inspecting one must not redirect later commands.
-        if isChosenNode, response.rehearsal || learned.isRehearsal { return }
+        if isChosenNode, response.rehearsal || learned.isRehearsal { return response }
         learned.update(with: response, from: tunnel?.host.description ?? rpc.address.description)
         for (node, host) in learned.addressesToShare(own: context.ownNodes) {
             var request = AccessSetSSHAddressRequest()
@@ -42,6 +45,7 @@ struct NodeConnection: Sendable {
             learned.unshared[node] = nil
         }
         try? context.remember(learned)
+        return response
     }
 }
 

@@ -167,6 +167,20 @@ public struct StellarEndpoint: Sendable, Equatable, CustomStringConvertible {
         return try Self.of(SavedContext.named(contextName), domains: domains)
     }
 
+    /// Adds the nodes that the cluster has listed, unless the user chose one node.
+    mutating func add(_ listing: AccessAddressesResponse) {
+        guard !isChosenNode else { return }
+        var learned = LearnedAddresses()
+        learned.update(with: listing, from: "")
+        if let ssh {
+            let known = [ssh] + otherHosts
+            otherHosts += learned.candidates(startingWith: ssh, own: [:]).filter { !known.contains($0) }
+        } else {
+            let known = addresses
+            others += learned.api.compactMap { RPCAddress($0) }.filter { !known.contains($0) }
+        }
+    }
+
     /// Returns an endpoint for one node of the same cluster, with the same credentials.
     package func limited(to node: RPCAddress) -> StellarEndpoint {
         var endpoint = self

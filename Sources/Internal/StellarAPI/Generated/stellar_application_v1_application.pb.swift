@@ -87,6 +87,16 @@ public nonisolated struct ApplicationCreateRequest: Sendable {
   /// The services whose tags are looked up in any case.
   public var pull: [String] = []
 
+  /// Refuses the deploy with ABORTED unless this is the app's current version. 0 means that the app must not exist.
+  public var expectedVersion: UInt32 {
+    get {_expectedVersion ?? 0}
+    set {_expectedVersion = newValue}
+  }
+  /// Returns true if `expectedVersion` has been explicitly set.
+  public var hasExpectedVersion: Bool {self._expectedVersion != nil}
+  /// Clears the value of `expectedVersion`. Subsequent reads from it will return its default value.
+  public mutating func clearExpectedVersion() {self._expectedVersion = nil}
+
   /// Values of the app's secrets, by name, of at most 64 KiB each. Plan reads only the names.
   public var secrets: Dictionary<String,Data> = [:]
 
@@ -102,6 +112,8 @@ public nonisolated struct ApplicationCreateRequest: Sendable {
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
   public init() {}
+
+  fileprivate var _expectedVersion: UInt32? = nil
 }
 
 /// A progress update. The stream ends with OK when all reachable nodes have finished, and otherwise with an error that
@@ -399,6 +411,12 @@ public nonisolated struct ApplicationApp: @unchecked Sendable {
   public var imageUpdates: [String] {
     get {_storage._imageUpdates}
     set {_uniqueStorage()._imageUpdates = newValue}
+  }
+
+  /// Only in the response of Get: the number of the definition's version in the app's history; 0 if it is not known.
+  public var version: UInt32 {
+    get {_storage._version}
+    set {_uniqueStorage()._version = newValue}
   }
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -739,6 +757,9 @@ public nonisolated struct ApplicationPlanRequest: Sendable {
   /// Clears the value of `delete`. Subsequent reads from it will return its default value.
   public mutating func clearDelete() {self._delete = nil}
 
+  /// With create: the app still runs on Docker, so its volumes do not exist yet, and its ports may be in use.
+  public var beforeImport: Bool = false
+
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
   public init() {}
@@ -789,6 +810,12 @@ public nonisolated struct ApplicationPlanResponse: Sendable {
 
   /// Warnings about the images, such as a tag that has moved.
   public var warnings: [String] = []
+
+  /// The settings with which an existing app could control its node, and which it does not have yet.
+  public var newPrivileges: [String] = []
+
+  /// Whether the app's definition, images and placement would stay as they are.
+  public var unchanged: Bool = false
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
@@ -921,7 +948,7 @@ nonisolated extension ApplicationInfoResponse: SwiftProtobuf.Message, SwiftProto
 
 nonisolated extension ApplicationCreateRequest: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".CreateRequest"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0\u{1}labels\0\u{1}services\0\u{4}a\u{1}keep_images\0\u{1}spec\0\u{3}allow_empty_volumes\0\u{3}watch_startup\0\u{3}keep_digests\0\u{1}pull\0\u{2}\u{5}files\0\u{2}\u{a}secrets\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0\u{1}labels\0\u{1}services\0\u{4}a\u{1}keep_images\0\u{1}spec\0\u{3}allow_empty_volumes\0\u{3}watch_startup\0\u{3}keep_digests\0\u{1}pull\0\u{3}expected_version\0\u{2}\u{4}files\0\u{2}\u{a}secrets\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -938,6 +965,7 @@ nonisolated extension ApplicationCreateRequest: SwiftProtobuf.Message, SwiftProt
       case 103: try { try decoder.decodeSingularBoolField(value: &self.watchStartup) }()
       case 104: try { try decoder.decodeSingularBoolField(value: &self.keepDigests) }()
       case 105: try { try decoder.decodeRepeatedStringField(value: &self.pull) }()
+      case 106: try { try decoder.decodeSingularUInt32Field(value: &self._expectedVersion) }()
       case 110: try { try decoder.decodeRepeatedBytesField(value: &self.files) }()
       case 120: try { try decoder.decodeMapField(fieldType: SwiftProtobuf._ProtobufMap<SwiftProtobuf.ProtobufString,SwiftProtobuf.ProtobufBytes>.self, value: &self.secrets) }()
       default: break
@@ -946,6 +974,10 @@ nonisolated extension ApplicationCreateRequest: SwiftProtobuf.Message, SwiftProt
   }
 
   public func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
+    // The use of inline closures is to circumvent an issue where the compiler
+    // allocates stack space for every if/case branch local when no optimizations
+    // are enabled. https://github.com/apple/swift-protobuf/issues/1034 and
+    // https://github.com/apple/swift-protobuf/issues/1182
     if !self.name.isEmpty {
       try visitor.visitSingularStringField(value: self.name, fieldNumber: 1)
     }
@@ -973,6 +1005,9 @@ nonisolated extension ApplicationCreateRequest: SwiftProtobuf.Message, SwiftProt
     if !self.pull.isEmpty {
       try visitor.visitRepeatedStringField(value: self.pull, fieldNumber: 105)
     }
+    try { if let v = self._expectedVersion {
+      try visitor.visitSingularUInt32Field(value: v, fieldNumber: 106)
+    } }()
     if !self.files.isEmpty {
       try visitor.visitRepeatedBytesField(value: self.files, fieldNumber: 110)
     }
@@ -992,6 +1027,7 @@ nonisolated extension ApplicationCreateRequest: SwiftProtobuf.Message, SwiftProt
     if lhs.watchStartup != rhs.watchStartup {return false}
     if lhs.keepDigests != rhs.keepDigests {return false}
     if lhs.pull != rhs.pull {return false}
+    if lhs._expectedVersion != rhs._expectedVersion {return false}
     if lhs.secrets != rhs.secrets {return false}
     if lhs.files != rhs.files {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
@@ -1333,7 +1369,7 @@ nonisolated extension ApplicationListRequest: SwiftProtobuf.Message, SwiftProtob
 
 nonisolated extension ApplicationApp: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".App"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0\u{1}services\0\u{2}b\u{1}labels\0\u{3}created_at\0\u{1}definition\0\u{1}rollout\0\u{3}rollback_reason\0\u{3}image_updates\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0\u{1}services\0\u{2}b\u{1}labels\0\u{3}created_at\0\u{1}definition\0\u{1}rollout\0\u{3}rollback_reason\0\u{3}image_updates\0\u{1}version\0")
 
   fileprivate class _StorageClass {
     var _name: String = String()
@@ -1344,6 +1380,7 @@ nonisolated extension ApplicationApp: SwiftProtobuf.Message, SwiftProtobuf._Mess
     var _rollout: ApplicationRollout? = nil
     var _rollbackReason: String = String()
     var _imageUpdates: [String] = []
+    var _version: UInt32 = 0
 
       // This property is used as the initial default value for new instances of the type.
       // The type itself is protecting the reference to its storage via CoW semantics.
@@ -1362,6 +1399,7 @@ nonisolated extension ApplicationApp: SwiftProtobuf.Message, SwiftProtobuf._Mess
       _rollout = source._rollout
       _rollbackReason = source._rollbackReason
       _imageUpdates = source._imageUpdates
+      _version = source._version
     }
   }
 
@@ -1388,6 +1426,7 @@ nonisolated extension ApplicationApp: SwiftProtobuf.Message, SwiftProtobuf._Mess
         case 103: try { try decoder.decodeSingularMessageField(value: &_storage._rollout) }()
         case 104: try { try decoder.decodeSingularStringField(value: &_storage._rollbackReason) }()
         case 105: try { try decoder.decodeRepeatedStringField(value: &_storage._imageUpdates) }()
+        case 106: try { try decoder.decodeSingularUInt32Field(value: &_storage._version) }()
         default: break
         }
       }
@@ -1424,6 +1463,9 @@ nonisolated extension ApplicationApp: SwiftProtobuf.Message, SwiftProtobuf._Mess
       if !_storage._imageUpdates.isEmpty {
         try visitor.visitRepeatedStringField(value: _storage._imageUpdates, fieldNumber: 105)
       }
+      if _storage._version != 0 {
+        try visitor.visitSingularUInt32Field(value: _storage._version, fieldNumber: 106)
+      }
     }
     try unknownFields.traverse(visitor: &visitor)
   }
@@ -1441,6 +1483,7 @@ nonisolated extension ApplicationApp: SwiftProtobuf.Message, SwiftProtobuf._Mess
         if _storage._rollout != rhs_storage._rollout {return false}
         if _storage._rollbackReason != rhs_storage._rollbackReason {return false}
         if _storage._imageUpdates != rhs_storage._imageUpdates {return false}
+        if _storage._version != rhs_storage._version {return false}
         return true
       }
       if !storagesAreEqual {return false}
@@ -1929,7 +1972,7 @@ nonisolated extension ApplicationStartRequest: SwiftProtobuf.Message, SwiftProto
 
 nonisolated extension ApplicationPlanRequest: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".PlanRequest"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}create\0\u{1}scale\0\u{1}delete\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}create\0\u{1}scale\0\u{1}delete\0\u{3}before_import\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -1940,6 +1983,7 @@ nonisolated extension ApplicationPlanRequest: SwiftProtobuf.Message, SwiftProtob
       case 1: try { try decoder.decodeSingularMessageField(value: &self._create) }()
       case 2: try { try decoder.decodeSingularMessageField(value: &self._scale) }()
       case 3: try { try decoder.decodeSingularMessageField(value: &self._delete) }()
+      case 4: try { try decoder.decodeSingularBoolField(value: &self.beforeImport) }()
       default: break
       }
     }
@@ -1959,6 +2003,9 @@ nonisolated extension ApplicationPlanRequest: SwiftProtobuf.Message, SwiftProtob
     try { if let v = self._delete {
       try visitor.visitSingularMessageField(value: v, fieldNumber: 3)
     } }()
+    if self.beforeImport != false {
+      try visitor.visitSingularBoolField(value: self.beforeImport, fieldNumber: 4)
+    }
     try unknownFields.traverse(visitor: &visitor)
   }
 
@@ -1966,6 +2013,7 @@ nonisolated extension ApplicationPlanRequest: SwiftProtobuf.Message, SwiftProtob
     if lhs._create != rhs._create {return false}
     if lhs._scale != rhs._scale {return false}
     if lhs._delete != rhs._delete {return false}
+    if lhs.beforeImport != rhs.beforeImport {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }
@@ -2018,7 +2066,7 @@ nonisolated extension ApplicationPlanStep: SwiftProtobuf.Message, SwiftProtobuf.
 
 nonisolated extension ApplicationPlanResponse: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".PlanResponse"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}steps\0\u{1}changes\0\u{1}downtime\0\u{1}warnings\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}steps\0\u{1}changes\0\u{1}downtime\0\u{1}warnings\0\u{3}new_privileges\0\u{1}unchanged\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -2030,6 +2078,8 @@ nonisolated extension ApplicationPlanResponse: SwiftProtobuf.Message, SwiftProto
       case 2: try { try decoder.decodeRepeatedMessageField(value: &self.changes) }()
       case 3: try { try decoder.decodeRepeatedMessageField(value: &self.downtime) }()
       case 4: try { try decoder.decodeRepeatedStringField(value: &self.warnings) }()
+      case 5: try { try decoder.decodeRepeatedStringField(value: &self.newPrivileges) }()
+      case 6: try { try decoder.decodeSingularBoolField(value: &self.unchanged) }()
       default: break
       }
     }
@@ -2048,6 +2098,12 @@ nonisolated extension ApplicationPlanResponse: SwiftProtobuf.Message, SwiftProto
     if !self.warnings.isEmpty {
       try visitor.visitRepeatedStringField(value: self.warnings, fieldNumber: 4)
     }
+    if !self.newPrivileges.isEmpty {
+      try visitor.visitRepeatedStringField(value: self.newPrivileges, fieldNumber: 5)
+    }
+    if self.unchanged != false {
+      try visitor.visitSingularBoolField(value: self.unchanged, fieldNumber: 6)
+    }
     try unknownFields.traverse(visitor: &visitor)
   }
 
@@ -2056,6 +2112,8 @@ nonisolated extension ApplicationPlanResponse: SwiftProtobuf.Message, SwiftProto
     if lhs.changes != rhs.changes {return false}
     if lhs.downtime != rhs.downtime {return false}
     if lhs.warnings != rhs.warnings {return false}
+    if lhs.newPrivileges != rhs.newPrivileges {return false}
+    if lhs.unchanged != rhs.unchanged {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }

@@ -37,34 +37,6 @@ struct LabelObject: JSONValue {
     package var isAbsent: Bool { false }
 }
 
-extension ApplicationResult: JSONMessage {
-    package var members: KeyValuePairs<String, any JSONValue> {
-        [
-            "name": app, "outcome": outcomeName, "version": version, "urls": urls, "warnings": warnings,
-            "failures": failures,
-        ]
-    }
-
-    private var outcomeName: String {
-        switch outcome {
-        case .succeeded: "succeeded"
-        case .rolledBack: "rolled_back"
-        case .paused: "paused"
-        case .superseded: "superseded"
-        case .waitingForNode: "waiting_for_node"
-        case .failed, .UNRECOGNIZED: "failed"
-        }
-    }
-}
-
-extension ApplicationResult.URL: JSONMessage {
-    package var members: KeyValuePairs<String, any JSONValue> { ["service": service, "url": url, "status": status] }
-}
-
-extension ApplicationResult.Failure: JSONMessage {
-    package var members: KeyValuePairs<String, any JSONValue> { ["name": name, "node": node, "reason": reason] }
-}
-
 extension ApplicationRollout: JSONMessage {
     package var members: KeyValuePairs<String, any JSONValue> { ["state": state, "reason": reason] }
 }
@@ -79,26 +51,10 @@ extension ApplicationVersion: JSONMessage {
     }
 }
 
-extension ApplicationPlanStep: JSONMessage {
-    package var members: KeyValuePairs<String, any JSONValue> {
-        ["slot": slot, "node": node, "action": action, "note": note]
-    }
-}
-
-extension ApplicationPlanResponse: JSONMessage {
-    package var members: KeyValuePairs<String, any JSONValue> {
-        ["steps": steps, "changes": changes, "downtime": downtime, "warnings": warnings]
-    }
-}
-
 extension ApplicationFieldChange: JSONMessage {
     package var members: KeyValuePairs<String, any JSONValue> {
         ["name": name, "field": field, "old_value": oldValue, "new_value": newValue]
     }
-}
-
-extension ApplicationDowntime: JSONMessage {
-    package var members: KeyValuePairs<String, any JSONValue> { ["name": name, "reason": reason] }
 }
 
 /// A replica. The rest of its service's settings are in the app's `definition`.

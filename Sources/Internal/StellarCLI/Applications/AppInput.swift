@@ -1,6 +1,4 @@
 import ArgumentParser
-import StellarAPI
-import StellarClient
 import StellarCompose
 import StellarCore
 import StellarPlatform
@@ -78,31 +76,5 @@ struct AppInput: ParsableArguments {
             projects.append(try ComposeProject(document))
         }
         return projects
-    }
-}
-
-extension ComposeProject {
-    /// Converts the project to a deploy request, and to the builds that must come before it.
-    ///
-    /// - Parameter buildsImages: if false, a service with `build` uses the image that exists already.
-    func request(
-        buildsImages: Bool,
-        recordsOptions: Bool
-    ) throws -> (request: ApplicationCreateRequest, builds: [ServiceBuilds.Build]) {
-        var project = self
-        let builds = try ServiceBuilds(
-            resolving: &project.app,
-            in: directory,
-            reader: document.reader,
-            variables: document.environment,
-            isEnabled: buildsImages
-        )
-        // An exported app keeps the options of the version that it came from.
-        if recordsOptions, app.labels[DeployWarnings.optionsLabel] == nil {
-            project.app.labels[DeployWarnings.optionsLabel] = document.options.map {
-                $0.contains(where: \.isWhitespace) ? $0.shellQuoted : $0
-            }.joined(separator: " ")
-        }
-        return (try ApplicationCreateRequest(project), builds.builds)
     }
 }

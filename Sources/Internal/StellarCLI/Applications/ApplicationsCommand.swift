@@ -1,9 +1,9 @@
 import ArgumentParser
 import StellarAPI
+import StellarClient
 import StellarCore
 import StellarPlatform
 import StellarRPC
-import Synchronization
 
 /// The `--dry-run` flag, shared by the commands that change apps.
 struct DryRunOption: ParsableArguments {
@@ -25,41 +25,29 @@ extension Verb {
         creating app: String? = nil,
         verb: String = "Deployed",
         printsResult: Bool = false,
-        _ command:
-            @escaping @Sendable (
-                APIClient, @escaping @Sendable (ApplicationCreateProgress) async throws -> Void
-            ) async throws -> Void
+        _ command: @escaping @Sendable (@escaping ClusterClient.ProgressHandler) async throws -> DeployResult
     ) async throws {
         let reporter = ProgressReporter(console: console, mode: mode)
-        let received = Mutex<ApplicationResult?>(nil)
-        var result: ApplicationResult? { received.withLock { $0 } }
-        defer {
-            if let result {
-                for line in result.summary { console.note("\(verb) \(line)".singleLine) }
-                for warning in result.warnings { console.warn(warning) }
-                if printsResult, globals.output == .json { console.print(result.jsonText(indent: 1)) }
-            }
+        func show(_ report: DeployReport) {
+            for warning in report.result.warnings { console.warn(warning) }
+            if printsResult, globals.output == .json { console.print(report.jsonText(indent: 1)) }
         }
         do {
-            try await withClient(limit: nil) { client in
-                try await reporter.run(outlivesUs: true) {
-                    try await command(client) { message in
-                        guard message.hasResult else { return reporter.report(ProgressEvent(message)) }
-                        received.withLock { $0 = message.result }
-                    }
-                }
+            try await connect()
+            let result = try await reporter.run(outlivesUs: true) {
+                try await command { reporter.report(ProgressEvent($0)) }
             }
             reporter.printWaiting()
-        } catch let error as RPCError where result?.outcome == .waitingForNode {
-            throw Failure(error, status: .waitingForNode)
-        } catch var error as RPCError where reporter.model.hasFailed || result?.failures.isEmpty == false {
-            if !globals.quiet { error.message = FailureText.withoutOutput(error.message) }
-            var failure = Failure(error, status: .notRunning)
-            if let command = reporter.model.logCommand { failure.notes.append("Full log: \(command)") }
-            guard let app, await !exists(app) else { throw failure }
-            failure.notes.append("The app was not created. Any volumes are kept: sctl volumes list")
-            failure.status = SctlExit(error.code)
-            throw failure
+            for line in result.summary { console.note("\(verb) \(line)".singleLine) }
+            show(DeployReport(result: result))
+        } catch let error as DeployError {
+            show(DeployReport(result: error.result, error: error))
+            let cause = RPCError(RPCCode(rawValue: error.cause.code.rawValue), error.cause.message)
+            if error.outcome == .waitingForNode { throw Failure(cause, status: .waitingForNode) }
+            guard reporter.model.hasFailed || !error.failures.isEmpty else { throw cause }
+            throw await replicaFailure(cause, after: reporter.model, creating: app)
+        } catch let error as RPCError where reporter.model.hasFailed {
+            throw await replicaFailure(error, after: reporter.model, creating: app)
         } catch let error as RPCError where error.code == .unavailable {
             var failure = Failure(error, endpoint: try? globals.endpoint())
             // A failure without a code means that the connection was lost.
@@ -70,68 +58,70 @@ extension Verb {
         }
     }
 
-    private func exists(_ app: String) async -> Bool {
-        do {
-            _ = try await withClient { try await $0.application.get(app) }
-            return true
-        } catch {
-            return (error as? RPCError)?.code != .notFound
-        }
+    /// Call this before progress is drawn, because ssh may ask for a password.
+    func connect() async throws { try await withClient { _ in } }
+
+    private func replicaFailure(
+        _ error: RPCError,
+        after progress: ProgressModel,
+        creating app: String?
+    ) async -> Failure {
+        var error = error
+        if !globals.quiet { error.message = FailureText.withoutOutput(error.message) }
+        var failure = Failure(error, status: .notRunning)
+        if let command = progress.logCommand { failure.notes.append("Full log: \(command)") }
+        guard let app, (try? await withClient { try await $0.existingApp(app) == nil }) == true else { return failure }
+        failure.notes.append("The app was not created. Any volumes are kept: sctl volumes list")
+        failure.status = SctlExit(error.code)
+        return failure
     }
 
-    /// Checks a command, and returns what it would do. The values of secrets are not sent.
-    func plan(_ request: ApplicationPlanRequest) async throws -> ApplicationPlanResponse {
-        var request = request
-        if request.hasCreate { request.create.secrets = request.create.secrets.mapValues { _ in .init() } }
-        return try await withClient { try await $0.application.plan(request) }
-    }
-
-    func showPlan(_ request: ApplicationPlanRequest) async throws {
-        if !request.create.secrets.isEmpty {
-            console.note("A dry run does not upload secrets, so it assumes that their values are unchanged.")
-        }
-        let plan = try await plan(request)
+    func show(_ plan: DeployPlan) {
+        for warning in plan.questions.flatMap(\.details) { console.warn(warning) }
+        for line in plan.questions.advice { console.note(line) }
         for warning in plan.warnings { console.warn(warning) }
         render(plan) { PlanTable.text(plan) }
     }
 }
 
-extension ApplicationResult {
+extension DeployResult {
     /// What a successful deploy has made available: each URL, or else the app.
     fileprivate var summary: [String] {
-        guard outcome == .succeeded, !app.isEmpty else { return [] }
+        guard !app.isEmpty else { return [] }
         return urls.isEmpty
-            ? [app] : urls.map { "\($0.service): \($0.url)\($0.status == 0 ? "" : " (HTTP \($0.status))")" }
+            ? [app] : urls.map { "\($0.service): \($0.url)" + ($0.status.map { " (HTTP \($0))" } ?? "") }
     }
 }
 
 /// Formats the output of `--dry-run`.
 enum PlanTable {
     /// The changed fields, the steps, and the downtime if the command affects running replicas.
-    static func text(_ plan: ApplicationPlanResponse) -> String {
+    static func text(_ plan: DeployPlan) -> String {
         var changes = ""
         for (index, change) in plan.changes.enumerated() {
             if index == 0 || plan.changes[index - 1].name != change.name { changes += "\(change.name.singleLine):\n" }
-            let values = [change.oldValue, change.newValue].map { $0.isEmpty ? "(not set)" : $0 }
+            let values = [change.oldValue, change.newValue].map { $0 ?? "(not set)" }
             var summary = "\(values[0]) → \(values[1])"
             if change.field.hasPrefix("files[") {
-                summary = change.oldValue.isEmpty ? "added" : change.newValue.isEmpty ? "removed" : "changed"
+                summary = change.oldValue == nil ? "added" : change.newValue == nil ? "removed" : "changed"
             }
             changes += "  \("\(change.field): \(summary)".singleLine)\n"
         }
-        var downtime = plan.downtime.map { "Downtime for \($0.name): \($0.reason).".singleLine + "\n" }.joined()
+        var downtime = plan.risks.filter { $0.kind == .downtime }.map {
+            "Downtime for \($0.subject): \($0.message).".singleLine + "\n"
+        }.joined()
         if downtime.isEmpty,
-            !changes.isEmpty || plan.steps.contains(where: { ["replace", "remove"].contains($0.action) })
+            !changes.isEmpty || plan.steps.contains(where: { [.replace, .remove].contains($0.action) })
         {
             downtime = "No downtime: every running service keeps at least one replica.\n"
         }
         return [changes, text(plan.steps), downtime].filter { !$0.isEmpty }.joined(separator: "\n")
     }
 
-    static func text(_ steps: [ApplicationPlanStep]) -> String {
+    static func text(_ steps: [DeployPlan.Step]) -> String {
         var table = Table("REPLICA", "NODE", "ACTION", "NOTE")
-        for step in steps.sorted(by: { ReplicaName($0.slot) < ReplicaName($1.slot) }) {
-            table.add(step.slot, step.node.isEmpty ? "-" : step.node, step.action, step.note)
+        for step in steps.sorted(by: { ReplicaName($0.name) < ReplicaName($1.name) }) {
+            table.add(step.name, step.node ?? "-", step.action.rawValue, step.note ?? "")
         }
         return table.text
     }

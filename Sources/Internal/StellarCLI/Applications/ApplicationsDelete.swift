@@ -1,9 +1,10 @@
 import ArgumentParser
 import StellarAPI
+import StellarClient
 import StellarRPC
 import SwiftProtobuf
 
-struct ApplicationsDelete: Verb {
+struct ApplicationsDelete: AppVerb {
     static let configuration = CommandConfiguration.verb(
         commandName: "delete",
         abstract: "Remove an app, a service or a replica.",
@@ -31,17 +32,10 @@ struct ApplicationsDelete: Verb {
 
     func validate() throws { _ = try ApplicationName.required(name) }
 
-    func run() async throws {
+    func run(with client: ClusterClient) async throws {
         let name = try ApplicationName.required(name)
-        if dry.dryRun { return try await showPlan(.with { $0.delete.name = name }) }
-        try await follow(progress.progress) { client, report in
-            do {
-                try await client.application.delete(name, progress: report)
-            } catch let error as RPCError where error.code == .unimplemented {
-                // The original Go daemon has no streaming delete.
-                try await client.application.delete(name)
-            }
-        }
+        if dry.dryRun { return show(try await client.plan(deleting: name)) }
+        try await follow(progress.progress) { try await client.delete(name, progress: $0) }
         report(name, "deleted")
         try await wait(waiting)
     }

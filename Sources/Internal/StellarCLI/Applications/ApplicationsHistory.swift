@@ -1,5 +1,6 @@
 import ArgumentParser
 import StellarAPI
+import StellarClient
 import StellarPlatform
 import SwiftProtobuf
 
@@ -57,7 +58,7 @@ struct ApplicationsHistory: Verb {
     }
 }
 
-struct ApplicationsRollback: Verb {
+struct ApplicationsRollback: AppVerb {
     static let configuration = CommandConfiguration.verb(
         commandName: "rollback",
         abstract: "Roll back an app to an earlier version.",
@@ -93,15 +94,10 @@ struct ApplicationsRollback: Verb {
 
     func validate() throws { _ = try ApplicationName.required(name) }
 
-    func run() async throws {
+    func run(with client: ClusterClient) async throws {
         let name = try await wholeApp(named: name)
-        let request = ApplicationRollbackRequest.with {
-            $0.name = name
-            $0.version = version ?? ""
-            $0.allowEmptyVolumes = volumes.allowEmptyVolumes
-        }
         try await follow(progress.progress, verb: "Rolled back", printsResult: true) {
-            try await $0.application.rollbackStream(request, $1)
+            try await client.rollBack(name, to: version, allowingEmptyVolumes: volumes.allowEmptyVolumes, progress: $0)
         }
         try await wait(waiting)
     }

@@ -1,5 +1,6 @@
 import ArgumentParser
 import StellarAPI
+import StellarClient
 
 struct ApplicationsRebalance: Verb {
     static let configuration = CommandConfiguration.verb(
@@ -27,7 +28,9 @@ struct ApplicationsRebalance: Verb {
 
     func run() async throws {
         let (name, isDry) = (name ?? "", dry.dryRun)
-        let steps = try await withClient { try await $0.application.rebalance(name, dryRun: isDry) }
+        let steps = try await withClient { try await $0.application.rebalance(name, dryRun: isDry) }.map {
+            DeployPlan.Step($0)
+        }
         render(steps) { steps.isEmpty ? "" : PlanTable.text(steps) }
         if steps.isEmpty { console.note("nothing to move") }
     }

@@ -1,8 +1,9 @@
 import ArgumentParser
 import StellarAPI
+import StellarClient
 import StellarRPC
 
-struct ApplicationsRestart: Verb {
+struct ApplicationsRestart: AppVerb {
     static let configuration = CommandConfiguration.verb(
         commandName: "restart",
         abstract: "Restart an app, a service or a replica.",
@@ -30,16 +31,9 @@ struct ApplicationsRestart: Verb {
 
     func validate() throws { _ = try ApplicationName.required(name) }
 
-    func run() async throws {
+    func run(with client: ClusterClient) async throws {
         let name = try ApplicationName.required(name)
-        try await follow(progress.progress) { client, report in
-            do {
-                try await client.application.restart(name, progress: report)
-            } catch let error as RPCError where error.code == .unimplemented {
-                // The original Go daemon has no streaming restart.
-                try await client.application.restart(name)
-            }
-        }
+        try await follow(progress.progress) { try await client.restart(name, progress: $0) }
         try await wait(waiting)
         try await reportApp(name)
     }

@@ -1,5 +1,6 @@
 import ArgumentParser
 import StellarAPI
+import StellarClient
 
 struct ApplicationsRolloutGroup: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
@@ -13,7 +14,7 @@ struct ApplicationsRolloutGroup: AsyncParsableCommand {
     )
 }
 
-struct ApplicationsRolloutPause: Verb {
+struct ApplicationsRolloutPause: AppVerb {
     static let configuration = CommandConfiguration.verb(
         commandName: "pause",
         abstract: "Pause a rolling update.",
@@ -33,15 +34,15 @@ struct ApplicationsRolloutPause: Verb {
 
     func validate() throws { _ = try ApplicationName.required(name) }
 
-    func run() async throws {
+    func run(with client: ClusterClient) async throws {
         let name = try await wholeApp(named: name)
-        try await withClient { try await $0.application.rollout(name, .pause) { console.noteWaiting($0) } }
+        try await client.pauseRollout(of: name)
         try await reportApp(name)
         console.note("to continue: sctl apps rollout resume \(name)")
     }
 }
 
-struct ApplicationsRolloutResume: Verb {
+struct ApplicationsRolloutResume: AppVerb {
     static let configuration = CommandConfiguration.verb(
         commandName: "resume",
         abstract: "Resume a paused rolling update.",
@@ -62,9 +63,9 @@ struct ApplicationsRolloutResume: Verb {
 
     func validate() throws { _ = try ApplicationName.required(name) }
 
-    func run() async throws {
+    func run(with client: ClusterClient) async throws {
         let name = try await wholeApp(named: name)
-        try await follow(progress.progress) { try await $0.application.rollout(name, .resume, progress: $1) }
+        try await follow(progress.progress) { try await client.resumeRollout(of: name, progress: $0) }
         try await reportApp(name)
     }
 }

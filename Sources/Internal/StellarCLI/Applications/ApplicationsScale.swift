@@ -1,8 +1,9 @@
 import ArgumentParser
 import StellarAPI
+import StellarClient
 import SwiftProtobuf
 
-struct ApplicationsScale: Verb {
+struct ApplicationsScale: AppVerb {
     static let configuration = CommandConfiguration.verb(
         commandName: "scale",
         abstract: "Change the number of replicas of a service.",
@@ -45,19 +46,11 @@ struct ApplicationsScale: Verb {
         return (name, count)
     }
 
-    func run() async throws {
+    func run(with client: ClusterClient) async throws {
         let (name, count) = try wanted()
-        if dry.dryRun {
-            return try await showPlan(
-                .with {
-                    $0.scale.name = name
-                    $0.scale.replicas = count
-                }
-            )
-        }
-        try await follow(progress.progress) { client, report in
-            try await client.application.scale(name, replicas: count, progress: report)
-        }
+        let replicas = Int(clamping: count)
+        if dry.dryRun { return show(try await client.plan(scaling: name, to: replicas)) }
+        try await follow(progress.progress) { try await client.scale(name, to: replicas, progress: $0) }
         try await wait(waiting)
         try await reportApp(name)
     }

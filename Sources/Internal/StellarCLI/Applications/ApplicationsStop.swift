@@ -1,7 +1,8 @@
 import ArgumentParser
 import StellarAPI
+import StellarClient
 
-struct ApplicationsStop: Verb {
+struct ApplicationsStop: AppVerb {
     static let configuration = CommandConfiguration.verb(
         commandName: "stop",
         abstract: "Stop an app or a service.",
@@ -27,16 +28,14 @@ struct ApplicationsStop: Verb {
 
     func validate() throws { _ = try ApplicationName.required(name) }
 
-    func run() async throws {
+    func run(with client: ClusterClient) async throws {
         let name = try ApplicationName.required(name)
-        try await follow(progress.progress) { client, report in
-            try await client.application.stop(name, progress: report)
-        }
+        try await follow(progress.progress) { try await client.stop(name, progress: $0) }
         try await reportApp(name)
     }
 }
 
-struct ApplicationsStart: Verb {
+struct ApplicationsStart: AppVerb {
     static let configuration = CommandConfiguration.verb(
         commandName: "start",
         abstract: "Start a stopped app or service.",
@@ -61,11 +60,9 @@ struct ApplicationsStart: Verb {
 
     func validate() throws { _ = try ApplicationName.required(name) }
 
-    func run() async throws {
+    func run(with client: ClusterClient) async throws {
         let name = try ApplicationName.required(name)
-        try await follow(progress.progress) { client, report in
-            try await client.application.start(name, progress: report)
-        }
+        try await follow(progress.progress) { try await client.start(name, progress: $0) }
         try await reportApp(name)
     }
 }

@@ -4,8 +4,6 @@ import StellarClient
 import StellarCompose
 import StellarCore
 import StellarPlatform
-import StellarRPC
-import SwiftProtobuf
 
 struct Deploy: Verb {
     static let configuration = CommandConfiguration.verb(
@@ -23,7 +21,8 @@ struct Deploy: Verb {
             deploy continues when the node is back.
 
             New replicas must keep working for five seconds. sctl asks first if the app was deployed from other files, \
-            if a new profile adds services, or if it would lose a host name, a service with data or all services. \
+            if a new profile adds services, if the app gains control of its node, \
+            or if it would lose a host name, a service with data or all services. \
             'sctl apps create' skips these questions, and the five seconds on a first deploy.
 
             EXAMPLES:
@@ -49,7 +48,7 @@ struct Deploy: Verb {
         name: [.long, .customShort("y")],
         help: ArgumentHelp(
             "Do not ask before switching to other files, removing a host name, service or read-only content, "
-                + "uploading over 1 GB, or stopping a Docker project."
+                + "adding privileges, uploading over 1 GB, or stopping a Docker project."
         )
     )
     var yes = false
@@ -108,6 +107,14 @@ struct Deploy: Verb {
     )
     var fromDocker: String?
 
+    @Option(
+        help: ArgumentHelp(
+            "Deploy only if the app is at this version (see 'sctl history'), or with 0, if it is new.",
+            valueName: "number"
+        )
+    )
+    var ifVersion: Int?
+
     func run() async throws { try await deploy(likeOriginal: false) }
 
     /// - Parameter likeOriginal: whether to behave like the original `apps create`, which asks no questions and does not watch the
@@ -117,151 +124,87 @@ struct Deploy: Verb {
         let projects = try input.projects(console: console)
         var command = self
         command.globals.domains = projects.flatMap(\.app.domains)
-        try await command.deploy(projects, likeOriginal: likeOriginal)
+        try await command.withOneConnection { try await command.deploy(projects, with: $0, likeOriginal: likeOriginal) }
     }
 
-    private func deploy(_ projects: [ComposeProject], likeOriginal: Bool) async throws {
-        let requests = try projects.map { try request(for: $0, likeOriginal: likeOriginal) }
-        for (request, _) in requests where !likeOriginal { try await confirm(AppSpec(request: request)) }
-        for (var project, (var request, builds)) in zip(projects, requests) {
-            let content = try await readContent(of: &project, into: &request)
-            // A move checks the volumes itself. They do not exist when it plans, and those of images look unused later.
-            request.allowEmptyVolumes = volumes.allowEmptyVolumes || fromDocker != nil
-            request.watchStartup = !likeOriginal
-            var move: DockerMove?
-            if let fromDocker { move = try await DockerMove(project, request, from: fromDocker, by: self) }
-            let seeds = try await readSeeds(of: project, into: &request, moving: move, adopting: move?.volumeIDs ?? [])
-            if !builds.isEmpty, dry.dryRun {
-                console.note("A dry run does not build images. This plan uses the ones that were pushed last.")
-            } else if !builds.isEmpty {
-                // A build can take minutes, so find missing secrets and other mistakes first.
-                _ = try await plan(.with { $0.create = request })
-                try await buildAndPush(builds, app: request.name, progress: progress.progress)
-            }
-            if !content.isEmpty, !dry.dryRun {
-                request = try await uploading { [request] client, progress in
-                    var request = request
-                    try await content.upload(for: &request, client, progress: progress)
-                    return request
-                }
-            }
-            guard let move, !dry.dryRun else {
-                try await create(request, with: seeds, printsResult: !likeOriginal)
-                continue
-            }
-            try move.adjust(&request)
-            try await move.run {
-                // The old containers may have written to the project's directories until they stopped.
-                let seeds = try await readSeeds(of: project, into: &request, moving: move, adopting: move.localVolumes)
-                try await create(request, with: seeds, printsResult: !likeOriginal)
-            }
-        }
-    }
-
-    private func request(
-        for project: ComposeProject,
-        likeOriginal: Bool
-    ) throws -> (ApplicationCreateRequest, [ServiceBuilds.Build]) {
-        var (request, builds) = try project.request(buildsImages: !noBuild, recordsOptions: !likeOriginal)
-        let services = project.app.services.map(\.name)
-        for word in (pull ?? "").split(separator: ",").map(String.init) {
-            let name = project.document.composeName.map { ComposeNames(project: $0).service(word) } ?? word
-            // Docker Compose spells it `--pull always`.
-            guard services.contains(name) || ["all", "always"].contains(word) else {
-                throw Failure(
-                    "--pull: \(request.name) has no service \(quoted(word)); use one of: \(services.joined(separator: ", "))"
-                )
-            }
-            request.pull += services.contains(name) ? [name] : services
-        }
-        return (request, builds)
-    }
-
-    private var cacheDirectory: String? {
-        (environmentVariable("XDG_CACHE_HOME") ?? environmentVariable("HOME").map { "\($0)/.cache" }).map {
-            "\($0)/stellar/seeds"
-        }
-    }
-
-    /// Reads the project's read-only mounts, and puts their versions into the request.
-    private func readContent(
-        of project: inout ComposeProject,
-        into request: inout ApplicationCreateRequest
-    ) async throws -> ProjectContent {
-        guard ProjectContent.isNeeded(for: project) else { return ProjectContent() }
-        project.app = try App(request: request)
-        var prompts = DeployPrompts(for: self)
-        let content = try await withClient(limit: nil) {
-            try await ProjectContent(
-                preparing: &project,
-                $0,
-                fromDocker: fromDocker != nil,
-                cacheDirectory: cacheDirectory,
-                prompts: &prompts
-            )
-        }
-        try prompts.finish()
-        try request.changeApp { $0 = project.app }
-        return content
-    }
-
-    /// Compares the project's mounted files with their volumes, and puts their versions into the request.
-    private func readSeeds(
-        of project: ComposeProject,
-        into request: inout ApplicationCreateRequest,
-        moving move: DockerMove?,
-        adopting: Set<VolumeID>
-    ) async throws -> VolumeSeeds {
-        var seeds = try VolumeSeeds(project, untracked: Dictionary(untracked) { $1 }, cacheDirectory: cacheDirectory)
-        guard !seeds.isEmpty else { return seeds }
-        var prompts = DeployPrompts(for: self)
-        try await withClient(limit: nil) {
-            try await seeds.compare($0, fromDocker: move?.volumeIDs ?? [], adopting: adopting, prompts: &prompts)
-        }
-        try prompts.finish()
-        try request.changeApp { $0 = seeds.applied(to: $0) }
-        return seeds
-    }
-
-    private func uploading<Result: Sendable>(
-        _ body: (APIClient, VolumeSeeds.Progress) async throws -> Result
-    ) async throws -> Result {
+    private func deploy(_ projects: [ComposeProject], with client: ClusterClient, likeOriginal: Bool) async throws {
         let counter = ByteCounter(console: console, mode: progress.progress)
         defer { counter.finish() }
-        return try await withClient(limit: nil) { client in
-            try await body(client) { counter.show("Uploading \($0)", $1, of: $2) }
-        }
-    }
-
-    /// Says what is deployed where, and asks before a change that is often a mistake.
-    private func confirm(_ spec: AppSpec) async throws {
-        let app = spec.app
-        let options = app.labels[DeployWarnings.optionsLabel] ?? ""
-        if !dry.dryRun { console.note("Deploying \(app.name) to \(try globals.endpoint()) with \(options)".singleLine) }
-        guard !yes else { return }
-        let warnings: [String] = try await withClient { client in
-            guard let old = try await client.deployedApp(app.name) else { return [] }
-            let removesService = old.services.contains { app.service(named: $0.name) == nil }
-            let volumes = removesService ? try await client.volumeSummaries(of: app.name).map(\.id) : []
-            return DeployWarnings.all(replacing: old, with: spec, volumes: volumes)
-        }
-        var prompts = DeployPrompts(for: self)
-        try prompts.confirm(warnings)
-        try prompts.finish()
-    }
-
-    private func create(_ request: ApplicationCreateRequest, with seeds: VolumeSeeds, printsResult: Bool) async throws {
-        if dry.dryRun { return try await showPlan(.with { $0.create = request }) }
-        if !seeds.isEmpty { try await uploading { try await seeds.upload(for: request, $0, progress: $1) } }
-        try await follow(progress.progress, creating: request.name, printsResult: printsResult) { client, report in
-            do {
-                try await client.application.create(request, progress: report)
-            } catch let error as RPCError where error.code == .unimplemented {
-                // The original Go daemon has no streaming create, and understands only its own request format.
-                try await client.application.create(ApplicationCreateRequest(inOriginalFormat: App(request: request)))
+        let report: ClusterClient.ProgressHandler = { [console] event in
+            switch event {
+            case .message(let text): console.note(text.singleLine)
+            case .warning(let text): console.warn(text)
+            case .upload(let source, let sent, let total): counter.show("Uploading \(source)", sent, of: total)
+            case .status, .pull: break
             }
         }
-        try await wait(waiting)
-        if !printsResult { try await reportApp(request.name) }
+        func run(_ deployment: Deployment) async throws {
+            guard !dry.dryRun else { return try await showPlan(of: deployment) }
+            var deployment = deployment
+            try await deployment.upload(progress: report)
+            counter.finish()
+            try await follow(progress.progress, creating: deployment.name, printsResult: !likeOriginal) {
+                [deployment] in
+                try await deployment.run(progress: $0)
+            }
+            try await wait(waiting)
+            if likeOriginal { try await reportApp(deployment.name) }
+        }
+        var deployments: [Deployment] = []
+        for project in projects {
+            if !dry.dryRun, !likeOriginal {
+                console.note(
+                    "Deploying \(project.app.name) to \(try globals.endpoint()) with \(project.recordedOptions)"
+                        .singleLine
+                )
+            }
+            var options = options(for: project.app.name)
+            options.isOriginalCreate = likeOriginal
+            if let fromDocker {
+                let deployment = try Deployment(
+                    of: project.spec,
+                    in: project,
+                    client: client,
+                    options: options,
+                    progress: report
+                )
+                return try await DockerMove.perform(
+                    deployment,
+                    from: fromDocker,
+                    by: self,
+                    progress: report,
+                    deploy: run
+                )
+            }
+            deployments.append(try await client.prepare(project, options: options, progress: report))
+        }
+        if let open = deployments.flatMap(\.questions).nonEmpty, !dry.dryRun { throw DeployRefusal(questions: open) }
+        for deployment in deployments { try await run(deployment) }
+    }
+
+    private func options(for app: String) -> DeployOptions {
+        var options = DeployOptions()
+        options.expectedVersion = ifVersion
+        options.builds =
+            noBuild ? .skip : .using { try await buildAndPush($0, platform: $1, app: app, progress: progress.progress) }
+        options.pull = Set((pull ?? "").split(separator: ",").map(String.init))
+        options.acceptedRisks = yes ? Set(DeployRisk.Kind.allCases) : []
+        options.allowsEmptyVolumes = volumes.allowEmptyVolumes
+        options.onConflict = onConflict
+        options.untracked = Dictionary(untracked) { $1 }
+        if console.isInteractive, !dry.dryRun { options.prompts = TerminalPrompts(console: console) }
+        let caches = environmentVariable("XDG_CACHE_HOME") ?? environmentVariable("HOME").map { "\($0)/.cache" }
+        options.cacheDirectory = caches.map { "\($0)/stellar/seeds" }
+        return options
+    }
+
+    private func showPlan(of deployment: Deployment) async throws {
+        if !deployment.builds.isEmpty {
+            console.note("A dry run does not build images. This plan uses the ones that were pushed last.")
+        }
+        if deployment.project?.secrets.isEmpty == false {
+            console.note("A dry run does not upload secrets, so it assumes that their values are unchanged.")
+        }
+        show(try await deployment.plan())
     }
 }

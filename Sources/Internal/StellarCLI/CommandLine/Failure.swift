@@ -1,4 +1,5 @@
 import StellarAPI
+import StellarClient
 import StellarCompose
 import StellarCore
 import StellarPlatform
@@ -36,6 +37,12 @@ struct Failure: Error, Equatable, JSONMessage {
         switch error {
         case let failure as Failure: self = failure
         case let error as ComposeError: self.init(error.diagnostics.map(\.description), status: .badAppFile)
+        case let refusal as DeployRefusal:
+            self.init(
+                refusal.questions.flatMap(\.details).map(\.singleLine),
+                status: .conflict,
+                notes: ["Nothing was deployed."] + refusal.questions.advice
+            )
         case let error as StellarError: self = .noEndpoint(error)
         case let error as RPCError where error.tls != nil: self = .insecure(error, endpoint)
         case let error as RPCError where error.isAboutTheConnection(to: endpoint):

@@ -25,17 +25,42 @@ extension Verb {
         limit: Duration? = Connection.answerLimit,
         _ body: (APIClient) async throws -> Result
     ) async throws -> Result {
+        try await withCluster(endpoint) { client in
+            try await client.connection.use(options: RPCCallOptions(timeout: limit)) { try await body($0) }
+        }
+    }
+
+    /// Like ``withClient(_:limit:_:)``, with the public client.
+    func withCluster<Result>(
+        _ endpoint: StellarEndpoint? = nil,
+        _ body: (ClusterClient) async throws -> Result
+    ) async throws -> Result {
+        if endpoint == nil, let client = Connection.current { return try await body(client) }
         var configuration = ClusterClient.connectionSettings
         configuration.userAgent = "sctl/\(BuildInformation.version)"
-        return try await APIClient.connected(
-            to: try endpoint ?? globals.endpoint(),
+        return try await ClusterConnection.with(
+            try endpoint ?? globals.endpoint(),
             configuration: configuration,
-            options: RPCCallOptions(timeout: limit),
             eventLoopGroup: Connection.eventLoop,
-            logger: globals.debug ? Connection.debugLogger : Connection.silentLogger,
-            body
-        )
+            logger: globals.debug ? Connection.debugLogger : Connection.silentLogger
+        ) { connection in
+            try await body(ClusterClient(connection, keepsRPCErrors: true))
+        }
     }
+
+    /// Runs `body` with a client, whose connection is shared by all calls inside it that name no endpoint.
+    func withOneConnection(_ body: (ClusterClient) async throws -> Void) async throws {
+        try await withCluster { client in try await Connection.$current.withValue(client) { try await body(client) } }
+    }
+}
+
+/// A command that changes an app through ``ClusterClient``, with one connection.
+protocol AppVerb: Verb {
+    func run(with client: ClusterClient) async throws
+}
+
+extension AppVerb {
+    func run() async throws { try await withOneConnection { try await run(with: $0) } }
 }
 
 extension CommandConfiguration {
@@ -70,6 +95,8 @@ extension CommandConfiguration {
 
 /// Settings and resources that all connections to daemons share.
 enum Connection {
+    @TaskLocal fileprivate static var current: ClusterClient?
+
     static let answerLimit = ClusterClient.queryTimeout
 
     /// The event loop of `MainThread`. If there is none, as in tests, a spare one that lasts until the process exits.

@@ -29,33 +29,48 @@ final class DockerMove {
     private(set) var localVolumes: Set<VolumeID> = []
     var volumeIDs: Set<VolumeID> { Set(data.map(\.volume)) }
 
-    /// Finds the data and prints where it will go. Changes nothing.
-    init(
-        _ compose: ComposeProject,
-        _ request: ApplicationCreateRequest,
+    /// Moves the data of a deployment that has not been prepared yet, and calls `deploy` once Docker has stopped.
+    static func perform(
+        _ deployment: Deployment,
         from address: String,
-        by verb: Deploy
+        by verb: Deploy,
+        progress: @escaping ClusterClient.ProgressHandler,
+        deploy: (Deployment) async throws -> Void
     ) async throws {
-        guard let name = compose.document.composeName else {
+        var deployment = deployment
+        var move: DockerMove?
+        try await deployment.prepare {
+            move = try await DockerMove($0, from: address, by: verb)
+            return move?.volumeIDs ?? []
+        }
+        guard let move, !verb.dry.dryRun else { return try await deploy(deployment) }
+        try await deployment.upload(progress: progress)
+        try await move.run {
+            try await deployment.finishImport(adopting: move.localVolumes)
+            try await deploy(deployment)
+        }
+    }
+
+    /// Finds the data and prints where it will go. Changes nothing.
+    private init(_ deployment: Deployment, from address: String, by verb: Deploy) async throws {
+        guard let compose = deployment.project, let name = compose.document.composeName else {
             throw Failure("--from-docker needs a compose file, not an app file")
         }
-        let app = try App(request: request)
+        let app = compose.app
         (self.verb, self.app, project) = (verb, app, name)
-        (existing, nodes) = try await verb.withClient { client in
-            guard try await client.deployedApp(app.name) == nil else {
+        existing = try await verb.withClient { client in
+            guard try await client.existingApp(app.name) == nil else {
                 let advice = "to update it, leave out --from-docker; to start over: sctl rm \(app.name)"
                 throw Failure("\(app.name) is already deployed; \(advice)", status: .conflict)
             }
-            return (
-                Set(try await client.volumeSummaries(of: app.name).map(\.id)),
-                try await client.plannedNodes(for: request)
-            )
+            return Set(try await client.volumeSummaries(of: app.name).map(\.id))
         }
+        nodes = try await deployment.plannedNodes()
         host = try DockerHost(address)
         try findData(of: compose)
         for container in containers where container.isRunning && container.service(in: app) == nil {
             let key = container[compose: "service"]
-            guard try AppSpec(request: request).inactiveServices.contains(ComposeNames(project: name).service(key))
+            guard deployment.spec.inactiveServices.contains(ComposeNames(project: name).service(key))
             else {
                 throw Failure(
                     "Docker runs the service \(key), which these files lack; add it, or stop it".singleLine,
@@ -169,15 +184,6 @@ final class DockerMove {
         return paths
     }
 
-    /// Keeps the first deploy from starting without its data.
-    func adjust(_ request: inout ApplicationCreateRequest) throws {
-        try request.changeApp { app in
-            for (number, service) in app.services.enumerated() {
-                for index in service.mounts.indices { app.services[number].mounts[index].createsSource = false }
-            }
-        }
-    }
-
     /// Copies the data, stops the Docker project, and calls `deploy`. If anything fails, Docker runs the project again.
     func run(_ deploy: () async throws -> Void) async throws {
         var isStopped = false
@@ -242,7 +248,7 @@ final class DockerMove {
         var notes: [String] = []
         do {
             try await verb.withClient(limit: .seconds(120)) { client in
-                if try await client.deployedApp(app.name) != nil {
+                if try await client.existingApp(app.name) != nil {
                     try await client.application.delete(app.name) { _ in }
                 }
                 for volume in Set(try await client.volumeSummaries(of: app.name).map(\.id)).subtracting(existing) {

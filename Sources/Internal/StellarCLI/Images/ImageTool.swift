@@ -1,4 +1,5 @@
 import StellarAPI
+import StellarClient
 import StellarCompose
 import StellarCore
 import StellarPlatform
@@ -43,7 +44,7 @@ struct ImageTool {
     }
 
     /// Builds an image. The tool's output goes to stderr.
-    func build(_ service: ServiceBuilds.Build, tags: [String], platform: String) throws {
+    func build(_ service: ServiceBuild, tags: [String], platform: String) throws {
         let build = service.settings
         var arguments = ["build", "--platform=\(platform)"] + tags.map { "--tag=\($0)" }
         // The OCI format, which is the default of Podman and Buildah, drops HEALTHCHECK.
@@ -82,7 +83,7 @@ struct ImageTool {
     }
 
     /// Selects the Dockerfile, and keeps the cache of Podman and Buildah from using old values of build arguments.
-    private func fileOptions(for build: ServiceBuilds.Build, in directory: String) throws -> [String] {
+    private func fileOptions(for build: ServiceBuild, in directory: String) throws -> [String] {
         func option(forText text: String) throws -> [String] {
             try text.write(toFile: "\(directory)/Dockerfile", atomically: false, encoding: .utf8)
             return ["--file=\(directory)/Dockerfile"]
@@ -136,5 +137,51 @@ struct ImageTool {
             guard try program.run(arguments) else { throw Failure("\(program.name) could not export \(image)") }
             return try ImageArchive.open(path)
         }
+    }
+}
+
+extension Verb {
+    /// Builds an app's images, and pushes them.
+    func buildAndPush(
+        _ builds: [ServiceBuild],
+        platform: String,
+        app: String,
+        progress: ProgressReporter.Mode
+    ) async throws -> [PushResult] {
+        let tool = try ImageTool.forBuilding()
+        // Services with the same settings share a build. Two builds could differ, and would count as different code.
+        var groups: [[ServiceBuild]] = []
+        for build in builds where !groups.contains(where: { $0[0].settings == build.settings }) {
+            groups.append(builds.filter { $0.settings == build.settings })
+        }
+        // A tag of its own identifies each result, even if another build moves the image's name meanwhile.
+        let tags = groups.map { _ in "stellar-build:\(UInt64.random(in: 0 ... .max))" }
+        defer { tool.untag(tags) }
+        for (group, tag) in zip(groups, tags) {
+            var build = group[0]
+            console.note("Building \(build.image) for \(platform)".singleLine)
+            // Pulling would replace the project's own base image with a registry's image of the same name.
+            if build.settings.pullsBaseImages, builds.contains(where: { !build.names(for: $0).isEmpty }) {
+                console.note("Not pulling its base images, because this project builds one of them")
+                build.settings.pullsBaseImages = false
+            }
+            // For Buildah and Podman, a short name and its full form are different names.
+            let names = Set(builds.flatMap { group.flatMap($0.names) }).flatMap {
+                [$0, ImageReference($0)?.description ?? $0]
+            }
+            // Only Docker's default builder sees local images.
+            if !names.isEmpty { unsetenv("BUILDX_BUILDER") }
+            try tool.build(build, tags: group.map(\.image) + [tag] + names, platform: platform)
+        }
+        var results: [PushResult] = []
+        for (group, tag) in zip(groups, tags) {
+            let archive = try tool.export(tag)
+            for build in group {
+                let result = try await push(archive, as: build.image, app: app, progress: progress)
+                console.note(result.summary)
+                results.append(result)
+            }
+        }
+        return results
     }
 }

@@ -1,9 +1,8 @@
 import ArgumentParser
 import StellarAPI
+import StellarClient
 import StellarCore
 import StellarPlatform
-import StellarRPC
-import SwiftProtobuf
 
 struct ImagesPush: Verb {
     static let configuration = CommandConfiguration.verb(
@@ -55,49 +54,43 @@ struct ImagesPush: Verb {
         guard let name = name ?? (isArchive ? archive.name : source) else {
             throw Failure("\(source) does not name its image; add --name NAME:TAG")
         }
-        let (image, summary) = try await push(archive, as: name, app: app, progress: progress.progress)
-        render(image) { summary + "\n" }
+        let result = try await push(archive, as: name, app: app, progress: progress.progress)
+        render(result) { result.summary + "\n" }
     }
 }
 
 extension Verb {
-    /// Sends an image to the cluster.
+    /// Sends an image to the cluster, and shows the progress.
     ///
     /// - Parameter app: empty for all apps.
-    /// - Returns: the image as the cluster has stored it, and a line for the user.
     func push(
         _ archive: ImageArchive,
         as name: String,
         app: String,
         progress: ProgressReporter.Mode
-    ) async throws -> (image: ImagesImage, summary: String) {
-        var start = ImagesPushStart()
-        start.name = name
-        start.app = app
-        start.mediaType = archive.mediaType
-        start.digest = archive.digest
-        start.size = archive.size
+    ) async throws -> PushResult {
         let reporter = ProgressReporter(console: console, mode: progress)
-        let (result, sent) = try await withClient(limit: nil) { [start] client in
-            try await reporter.run(outlivesUs: false) {
-                var sent: UInt64 = 0
-                let result = try await client.push(start) {
-                    try archive.blob($0.digest, size: $0.size)
-                } progress: { blob, offset, count in
-                    sent += UInt64(count)
-                    var event = ProgressEvent(layer: "layer " + blob.digest.drop { $0 != ":" }.dropFirst().prefix(12))
-                    event.total = blob.size
+        let result = try await withCluster { client in
+            try await connect()
+            return try await reporter.run(outlivesUs: false) {
+                try await client.push(archive, as: name, for: app.nonEmpty) { layer, offset, size in
+                    var event = ProgressEvent(layer: "layer " + layer.drop { $0 != ":" }.dropFirst().prefix(12))
+                    event.total = size
                     event.offset = offset
-                    event.layerStatus = offset < blob.size ? "uploading" : "done"
+                    event.layerStatus = offset < size ? "uploading" : "done"
                     // Manifests and other small blobs are not worth a line.
-                    if blob.size >= 64 << 10 { reporter.report(event) }
+                    if size >= 64 << 10 { reporter.report(event) }
                 }
-                return (result, sent)
             }
         }
-        if !result.warning.isEmpty { console.note("warning: \(result.warning)".singleLine) }
-        let image = result.image
-        let sizes = "size \(HumanSize.format(UInt64(max(0, image.size)))), transferred \(HumanSize.format(sent))"
-        return (image, "Pushed \(image.name) to \(image.nodes.joined(separator: " and ")) (\(sizes))".singleLine)
+        if let warning = result.warning { console.note("warning: \(warning)".singleLine) }
+        return result
+    }
+}
+
+extension PushResult {
+    var summary: String {
+        let sizes = "size \(HumanSize.format(totalBytes)), transferred \(HumanSize.format(sentBytes))"
+        return "Pushed \(name) to \(nodes.joined(separator: " and ")) (\(sizes))".singleLine
     }
 }

@@ -1,4 +1,5 @@
 import StellarAPI
+import StellarClient
 import StellarCore
 
 /// A progress update from the daemon for a deploy or an image pull.
@@ -23,19 +24,26 @@ struct ProgressEvent: Equatable, Sendable {
 }
 
 extension ProgressEvent {
-    init(_ progress: ApplicationCreateProgress) {
-        // A temporary id stands for a whole service, which is waiting for its dependencies or running a step.
-        let service = ContainerID(progress.slot).flatMap { $0.isTemporary ? "\($0.app).\($0.service)" : nil }
-        slot = service ?? progress.slot.singleLine
-        node = service == nil ? progress.node.singleLine : ""
-        state = progress.state.singleLine
-        image = progress.image.singleLine
-        layer = progress.layer.singleLine
-        layerStatus = progress.layerStatus.singleLine
-        offset = progress.offset
-        total = progress.total
-        message = progress.message.singleLine
-        log = progress.log.map(\.singleLine)
+    init(_ event: DeployEvent) {
+        switch event {
+        case .status(let status):
+            slot = status.replica?.description ?? status.service
+            node = status.node?.singleLine ?? ""
+            state = status.state.rawValue
+            message = status.reason?.singleLine ?? ""
+            log = status.log.map(\.singleLine)
+        case .pull(let pull):
+            slot = pull.replica?.description ?? ""
+            node = pull.node.singleLine
+            state = ReplicaState.pulling.rawValue
+            image = pull.image.singleLine
+            layer = pull.layer?.singleLine ?? ""
+            layerStatus = pull.state.rawValue
+            offset = pull.completedBytes
+            total = pull.totalBytes
+        case .message(let text), .warning(let text): message = text.singleLine
+        case .upload: break
+        }
     }
 
     init(_ progress: RuntimePullProgress) {

@@ -1,7 +1,8 @@
 import ArgumentParser
 import StellarAPI
+import StellarClient
 
-struct SecretsGenerate: Verb {
+struct SecretsGenerate: AppVerb {
     static let configuration = CommandConfiguration.verb(
         commandName: "generate",
         abstract: "Set a secret to a random value.",
@@ -23,13 +24,9 @@ struct SecretsGenerate: Verb {
     @Flag(name: .long, help: "Replace the value if the secret already has one.")
     var force = false
 
-    func run() async throws {
-        var request = SecretsSetRequest()
-        request.name = secret.name
-        request.generate = true
-        request.replace = force
-        try await follow(progress.progress) { [request] client, report in
-            try await client.secrets.set(request, report)
+    func run(with client: ClusterClient) async throws {
+        try await follow(progress.progress) {
+            try await client.generateSecret(secret.name, replacing: force, progress: $0)
         }
         report(secret.name, "generated")
     }

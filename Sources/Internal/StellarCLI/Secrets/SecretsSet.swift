@@ -1,9 +1,10 @@
 import ArgumentParser
 import StellarAPI
+import StellarClient
 import StellarCore
 import StellarPlatform
 
-struct SecretsSet: Verb {
+struct SecretsSet: AppVerb {
     static let configuration = CommandConfiguration.verb(
         commandName: "set",
         abstract: "Set a secret, and update the services that use it.",
@@ -30,22 +31,19 @@ struct SecretsSet: Verb {
     )
     var file = "-"
 
-    func run() async throws {
-        var request = SecretsSetRequest()
-        request.name = secret.name
+    func run(with client: ClusterClient) async throws {
+        let value: [UInt8]
         do {
-            request.value = Data(try value())
+            value = try readValue()
         } catch let error as FileBytes.ReadError {
             throw Failure("cannot read \(file == "-" ? "stdin" : file): \(error)")
         }
-        guard !request.value.isEmpty else { throw Failure("the value is empty; \(secret.name) was not changed") }
-        try await follow(progress.progress) { [request] client, report in
-            try await client.secrets.set(request, report)
-        }
+        guard !value.isEmpty else { throw Failure("the value is empty; \(secret.name) was not changed") }
+        try await follow(progress.progress) { try await client.setSecret(secret.name, to: value, progress: $0) }
         report(secret.name, "set")
     }
 
-    private func value() throws -> [UInt8] {
+    private func readValue() throws -> [UInt8] {
         guard file == "-" else { return try FileBytes.read(file, limit: Secret.maximumSize) }
         return try console.readSecret(prompt: "Value of \(secret.name)")
     }

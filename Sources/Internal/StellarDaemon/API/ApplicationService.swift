@@ -191,6 +191,7 @@ struct ApplicationService: Sendable {
             secrets: SecretInput(values: request.secrets.mapValues(Array.init), clusterKey: identity?.secretSeed),
             pulls: request.imagePulls,
             allowsEmptyVolumes: request.allowEmptyVolumes,
+            expectedVersion: request.requiredVersion,
             waitsUntilReady: waitsUntilReady,
             watchesStartup: request.watchStartup,
             progress

@@ -38,6 +38,7 @@ package struct AppsView: Sendable {
         // Volumes declared by an image are not part of the app file.
         for index in app.services.indices { app.services[index].volumes.removeAll(where: \.isOfImage) }
         message.definition = ApplicationCreateRequest(app)
+        message.version = UInt32(clamping: AppHistory(of: name, in: reconciler.store).current(in: desired)?.number ?? 0)
         return message
     }
 

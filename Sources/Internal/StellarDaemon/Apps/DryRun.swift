@@ -13,7 +13,9 @@ extension Orchestrator {
             files: request.create.uploadedFiles(),
             secrets: request.create.secrets.keys.sorted(),
             pulls: request.create.imagePulls,
-            allowsEmptyVolumes: request.create.allowEmptyVolumes
+            allowsEmptyVolumes: request.create.allowEmptyVolumes,
+            expectedVersion: request.create.requiredVersion,
+            isBeforeImport: request.beforeImport
         )
         let app = (preview.after ?? preview.before)?.app.name ?? ""
         var response = ApplicationPlanResponse()
@@ -21,6 +23,14 @@ extension Orchestrator {
             preview.preStartSteps + preview.replicaSteps(on: nodes, volumes: context.cache.volumeCatalog(of: app))
         response.warnings = preview.warnings
         response.changes = preview.changes
+        if let before = preview.before, let after = preview.after {
+            let privileges = [before, after].map {
+                Set($0.app.services.flatMap { Requester.current.policy.privileges(of: $0) })
+            }
+            response.newPrivileges = privileges[1].subtracting(privileges[0]).sorted()
+            response.unchanged =
+                before.rollout == nil && before.pinned == after.pinned && before.assignment == after.assignment
+        }
         response.downtime = preview.downtime.sorted { $0.key < $1.key }.map { service, reason in
             .with { downtime in
                 downtime.name = "\(app).\(service)"
@@ -121,6 +131,8 @@ extension ApplicationFieldChange {
 }
 
 extension ApplicationCreateRequest {
+    var requiredVersion: Int? { hasExpectedVersion ? Int(expectedVersion) : nil }
+
     var imagePulls: ImagePulls {
         ImagePulls(keepsDigests: keepDigests, services: Set(pull.filter { Name.problem(with: $0) == nil }))
     }

@@ -5,6 +5,39 @@ import StellarState
 struct CommandChecks {
     let context: OrchestratorContext
 
+    /// When a command is checked.
+    enum Stage {
+        /// The app is still running on Docker.
+        case beforeImport
+        /// The client has not created the seeded volumes yet.
+        case dryRun
+        case run
+    }
+
+    /// The checks that come before placement, in a dry run and in a real one.
+    func check(_ command: AppCommand, expecting version: Int?, at stage: Stage) async throws {
+        let current = context.cache.current.apps[command.app]
+        try checkAccess(for: command)
+        try checkVersion(of: command.app, in: current, is: version)
+        guard let spec = command.spec(given: current) else { return }
+        try await checkCanRun(spec)
+        if stage != .beforeImport { try checkVolumesExist(of: spec, isDryRun: stage == .dryRun) }
+        try await VolumeCommands(context: context).inspectSeededVolumes(of: spec)
+    }
+
+    /// - Parameter expected: a number from the app's history, 0 if the app must not exist, or nil for any state.
+    func checkVersion(of app: String, in current: DesiredApp?, is expected: Int?) throws {
+        guard let expected else { return }
+        let number = current.map { AppHistory(of: app, in: context.store).current(in: $0)?.number } ?? 0
+        guard number != expected else { return }
+        let state = current == nil ? "does not exist" : "is at \(number.map { "version \($0)" } ?? "another version")"
+        let wanted = expected == 0 ? "a new app" : "version \(expected)"
+        throw AppError(
+            .aborted,
+            "\(app) \(state), but this deploy expects \(wanted); look at the changes (sctl history \(app)), and try again"
+        )
+    }
+
     /// Throws if the user's role does not allow the app specs and volumes that the command touches. The API layer has
     /// already checked that the role may call the method.
     func checkAccess(for command: AppCommand) throws {
@@ -55,7 +88,7 @@ struct CommandChecks {
     /// Throws unless the volumes that a deploy may not create are there.
     ///
     /// - Parameter isDryRun: leaves out the seeded volumes, which the client creates after its dry run.
-    func checkVolumesExist(of app: App, isDryRun: Bool = false) throws {
+    private func checkVolumesExist(of app: App, isDryRun: Bool) throws {
         let catalog = context.cache.volumeCatalog(of: app.name)
         for volume in app.services.flatMap(\.volumes) where volume.isExternal || !volume.source.isEmpty && !isDryRun {
             let id = VolumeID(app: app.name, name: volume.name)

@@ -38,6 +38,7 @@ package struct CommandRunner: Sendable {
     ///   - secrets: the values of secrets that the deploy uploads.
     ///   - pulls: which image tags a deploy looks up again.
     ///   - allowsEmptyVolumes: lets a replica start on a new volume although an existing one is no longer used.
+    ///   - expectedVersion: refuses the command unless the app is at this version; 0 if it must not exist.
     ///   - waitsUntilReady: if false, a command that starts no rollout returns as soon as its processes run.
     ///   - watchesStartup: whether new replicas must keep running for a while, as in a rollout.
     /// - Returns: the write of the revision; nil for a delete that only cancelled a pending deploy.
@@ -49,6 +50,7 @@ package struct CommandRunner: Sendable {
         secrets: SecretInput = SecretInput(),
         pulls: ImagePulls = ImagePulls(),
         allowsEmptyVolumes: Bool = false,
+        expectedVersion: Int? = nil,
         waitsUntilReady: Bool = true,
         watchesStartup: Bool = false,
         _ progress: @escaping ProgressHandler
@@ -56,14 +58,16 @@ package struct CommandRunner: Sendable {
         // Check the user's permissions first, so that an unauthorized user cannot cancel another user's pending deploy. The
         // check is repeated below, once the per-app lock is held and the app's latest records are fetched.
         try checks.checkAccess(for: command)
-        let isCancelled = try await cancelEarlierCommand(for: command, pulls: pulls, progress)
+        let isCancelled =
+            expectedVersion == nil ? try await cancelEarlierCommand(for: command, pulls: pulls, progress) : false
         let requester = Requester.current
         let record = PendingCommand.Record(
             command: command,
             requester: requester.name,
             isRestricted: !requester.isAdmin,
             allowsEmptyVolumes: allowsEmptyVolumes,
-            pulls: pulls
+            pulls: pulls,
+            expectedVersion: expectedVersion
         )
         return try await context.witnesses.publishing(command.app) {
             var started: Started?
@@ -74,12 +78,7 @@ package struct CommandRunner: Sendable {
             ) {
                 try await rollouts.watching(command, progress) {
                     let result: (write: AppVersion.Write?, started: Started?) = try await context.withApp(command.app) {
-                        try checks.checkAccess(for: command)
-                        if let spec = command.spec(given: cache.apps[command.app]) {
-                            try await checks.checkCanRun(spec)
-                            try checks.checkVolumesExist(of: spec)
-                            try await VolumeCommands(context: context).inspectSeededVolumes(of: spec)
-                        }
+                        try await checks.check(command, expecting: expectedVersion, at: .run)
                         if let spec = command.newSpec {
                             try await AppFiles(app: spec.name, store: context.store)
                                 .save(for: spec, uploads: files, clock: context.clock)
@@ -118,28 +117,33 @@ package struct CommandRunner: Sendable {
         files: [String: [UInt8]] = [:],
         secrets: [String] = [],
         pulls: ImagePulls = ImagePulls(),
-        allowsEmptyVolumes: Bool = false
+        allowsEmptyVolumes: Bool = false,
+        expectedVersion: Int? = nil,
+        isBeforeImport: Bool = false
     ) async throws -> CommandPreview {
         let current = await latest(command.app)
-        try checks.checkAccess(for: command)
+        try await checks.check(command, expecting: expectedVersion, at: isBeforeImport ? .beforeImport : .dryRun)
         let command = try SecretCommands(context: context).preview(command, uploading: secrets)
         if let spec = command.newSpec {
             try AppFiles(app: spec.name, store: context.store).contents(of: spec, uploads: files)
-            try await checks.checkCanRun(spec)
-            try await VolumeCommands(context: context).inspectSeededVolumes(of: spec)
-            if !allowsEmptyVolumes { try checks.checkVolumesExist(of: spec, isDryRun: true) }
         }
-        let known = current?.images ?? [:]
-        // A dry run should work without the registry. If the lookup fails, fall back to the app's current image digests.
-        let digests = try? await images.digests(for: command, given: current, pulls: pulls) { _ in }
+        var digests = current?.images ?? [:]
+        do {
+            digests = try await images.digests(for: command, given: current, pulls: pulls) { _ in }
+        } catch let failure as SlotFailure where failure.code == .notFound {
+            throw AppError(of: failure)
+        } catch {
+            // A dry run works without the registry, and before the app's own images are built.
+        }
         let inputs = AppCommand.Inputs(
-            digests: digests ?? known,
+            digests: digests,
             placement: await context.scheduler.input(for: command.app, spec: command.spec(given: current)),
             now: context.clock.unixSeconds,
             isRestricted: false
         )
         let next = try command.apply(to: current, with: inputs)
         if let next { try checks.checkVolumes(of: next, replacing: current, allowsEmpty: allowsEmptyVolumes) }
+        if let next, !isBeforeImport { try await context.scheduler.checkPorts(of: next, since: current) }
         var preview = try CommandPreview(
             from: current,
             running: next.flatMap { running(current, before: $0, command) } ?? current,
@@ -325,6 +329,7 @@ package struct CommandRunner: Sendable {
         }
         for _ in 0..<AppWriter.maximumAttempts {
             let (previous, basis) = try cache.basis(name)
+            try checks.checkVersion(of: name, in: previous, is: record.expectedVersion)
             try pending.checkNotSuperseded(name, since: start)
             var desired = try await pending.unlessSuperseded(name, since: start) {
                 try await schedule(record, from: previous, digests: digests, progress)

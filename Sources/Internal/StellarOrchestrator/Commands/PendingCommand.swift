@@ -17,6 +17,7 @@ package struct PendingCommand: Sendable, Hashable {
         var isRestricted = false
         var allowsEmptyVolumes = false
         var pulls: ImagePulls?
+        var expectedVersion: Int?
     }
 
     var record: Record

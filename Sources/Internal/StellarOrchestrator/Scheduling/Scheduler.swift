@@ -191,7 +191,7 @@ struct Scheduler {
     }
 
     /// Checks the newly published ports for conflicts with other processes on the target nodes.
-    private func checkPorts(of desired: DesiredApp, since previous: DesiredApp?) async throws {
+    func checkPorts(of desired: DesiredApp, since previous: DesiredApp?) async throws {
         let before = previous.map { PortTable([$0]).entries } ?? []
         // Group the new ports by the set of nodes to check. Mesh-mode ports are open on every node, and use the key nil.
         var portsByNodes: [Set<String>?: [PublishedPort]] = [:]

@@ -70,5 +70,5 @@ struct BuildInputs {
         }
     }
 
-    private func failure(_ message: String) -> Failure { Failure("\(service): \(message)", status: .badAppFile) }
+    private func failure(_ message: String) -> ComposeError { ComposeError("\(service): \(message)") }
 }

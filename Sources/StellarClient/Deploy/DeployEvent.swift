@@ -1,17 +1,22 @@
 import StellarAPI
 public import StellarCore
+public import StellarPlatform
 
 /// A step of a deploy or another change to an app.
-public enum DeployEvent: Sendable, Hashable {
+public enum DeployEvent: Sendable, Hashable, Codable {
     /// A replica or a service has a new state.
     case status(Status)
     /// A node is pulling an image.
     case pull(Pull)
     /// A sentence for the user that is not about a state.
     case message(String)
+    /// A sentence that the user should see even if progress is hidden.
+    case warning(String)
+    /// The files of a mount are being sent, by the mount's path in the project.
+    case upload(source: String, sentBytes: UInt64, totalBytes: UInt64)
 
     /// The new state of a replica, or of a service that waits for a dependency or runs a step.
-    public struct Status: Sendable, Hashable {
+    public struct Status: Sendable, Hashable, Codable {
         /// The service, as `APP.SERVICE`.
         public var service: String
         /// The replica; nil if the event is about the whole service.
@@ -33,10 +38,29 @@ public enum DeployEvent: Sendable, Hashable {
             reason = progress.message.nonEmpty
             log = progress.log
         }
+
+        /// Creates a value, as for a test.
+        public init(
+            service: String,
+            replica: ContainerID? = nil,
+            node: String? = nil,
+            state: ReplicaState,
+            reason: String? = nil,
+            log: [String] = []
+        ) {
+            self.service = service
+            self.replica = replica
+            self.node = node
+            self.state = state
+            self.reason = reason
+            self.log = log
+        }
     }
 
     /// The progress of an image, or of one of its layers, on one node.
-    public struct Pull: Sendable, Hashable {
+    public struct Pull: Sendable, Hashable, Codable {
+        /// The replica that needs the image.
+        public var replica: ContainerID?
         /// The image's reference.
         public var image: String
         /// The node's name.
@@ -51,12 +75,32 @@ public enum DeployEvent: Sendable, Hashable {
         public var totalBytes: Int64
 
         fileprivate init(_ progress: ApplicationCreateProgress, state known: PullState) {
+            replica = ContainerID(progress.slot)
             image = progress.image
             node = progress.node
             layer = progress.layer.nonEmpty
             state = known
             completedBytes = progress.offset
             totalBytes = progress.total
+        }
+
+        /// Creates a value, as for a test.
+        public init(
+            replica: ContainerID? = nil,
+            image: String,
+            node: String,
+            layer: String? = nil,
+            state: PullState,
+            completedBytes: Int64,
+            totalBytes: Int64
+        ) {
+            self.replica = replica
+            self.image = image
+            self.node = node
+            self.layer = layer
+            self.state = state
+            self.completedBytes = completedBytes
+            self.totalBytes = totalBytes
         }
     }
 
@@ -72,18 +116,27 @@ public enum DeployEvent: Sendable, Hashable {
     }
 }
 
-/// The result of a successful deploy or rollback.
-public struct DeployResult: Sendable, Hashable {
+/// The result of a change to an app. Only a deploy and a rollback have more than warnings.
+public struct DeployResult: Sendable, Hashable, Codable {
     /// An address at which the proxy serves a service.
-    public struct ServiceURL: Sendable, Hashable {
+    public struct ServiceURL: Sendable, Hashable, Codable {
         /// The service, as `APP.SERVICE`.
         public var service: String
         /// The URL, such as `https://shop.example.com`.
         public var url: String
         /// The HTTP status of a GET request (RFC 9110, section 15); nil if there was no request or no response.
         public var status: Int?
+
+        /// Creates a value, as for a test.
+        public init(service: String, url: String, status: Int? = nil) {
+            self.service = service
+            self.url = url
+            self.status = status
+        }
     }
 
+    /// The app's name.
+    public var app: String
     /// The number of the app's current version in its history, counted from 1.
     public var version: Int
     /// The addresses at which the proxy serves the app.
@@ -92,48 +145,70 @@ public struct DeployResult: Sendable, Hashable {
     public var warnings: [String]
 
     init(_ result: ApplicationResult) {
+        app = result.app
         version = Int(result.version)
         urls = result.urls.map {
             ServiceURL(service: $0.service, url: $0.url, status: $0.status == 0 ? nil : Int($0.status))
         }
         warnings = result.warnings
     }
+
+    /// Creates a value, as for a test.
+    public init(app: String, version: Int, urls: [ServiceURL] = [], warnings: [String] = []) {
+        self.app = app
+        self.version = version
+        self.urls = urls
+        self.warnings = warnings
+    }
 }
 
 /// A change that the cluster accepted, but that did not succeed.
-public struct DeployError: Error, Sendable, Hashable, CustomStringConvertible {
+public struct DeployError: LocalizedError, Sendable, Hashable, Codable, CustomStringConvertible {
     /// The state in which a change has left its app.
-    public enum Outcome: String, Sendable {
+    public enum Outcome: String, Sendable, Codable {
         /// The change failed, and was not rolled back. A first deploy has nothing to roll back to.
         case failed
         /// The previous version was restored.
-        case rolledBack
+        case rolledBack = "rolled_back"
         /// The rolling update waits to be resumed or rolled back.
         case paused
         /// The change is saved, and continues when a node is back.
-        case waitingForNode
+        case waitingForNode = "waiting_for_node"
         /// A newer command replaced this one before it had finished.
         case superseded
     }
 
     /// A replica or service that failed.
-    public struct Failure: Sendable, Hashable {
+    public struct Failure: Sendable, Hashable, Codable {
         /// The replica's ID, or `APP.SERVICE` for a step or a URL.
         public var name: String
         /// The replica's node, if it is known.
         public var node: String?
         /// Why it failed.
         public var reason: String
+
+        /// Creates a value, as for a test.
+        public init(name: String, node: String? = nil, reason: String) {
+            self.name = name
+            self.node = node
+            self.reason = reason
+        }
     }
 
     /// The state in which the app was left.
     public var outcome: Outcome
     /// The replicas and services that failed; at most 100.
     public var failures: [Failure]
-    /// The error message, with the suggested next step.
-    public var description: String
+    /// The version that is now current, and the warnings.
+    public var result: DeployResult
+    /// The kind of the error, and its message with the suggested next step.
+    public var cause: StellarError
+    /// The message of the ``cause``.
+    public var description: String { cause.message }
+    /// The message of the ``cause``.
+    public var errorDescription: String? { description }
 
-    init(_ result: ApplicationResult, message: String) {
+    init(_ result: ApplicationResult, cause: StellarError) {
         outcome =
             switch result.outcome {
             case .rolledBack: .rolledBack
@@ -143,6 +218,15 @@ public struct DeployError: Error, Sendable, Hashable, CustomStringConvertible {
             default: .failed
             }
         failures = result.failures.map { Failure(name: $0.name, node: $0.node.nonEmpty, reason: $0.reason) }
-        description = message
+        self.result = DeployResult(result)
+        self.cause = cause
+    }
+
+    /// Creates a value, as for a test.
+    public init(outcome: Outcome, failures: [Failure] = [], result: DeployResult, cause: StellarError) {
+        self.outcome = outcome
+        self.failures = failures
+        self.result = result
+        self.cause = cause
     }
 }

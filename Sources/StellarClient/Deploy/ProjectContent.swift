@@ -1,5 +1,5 @@
-package import StellarAPI
-package import StellarCompose
+import StellarAPI
+import StellarCompose
 import StellarCore
 import StellarPlatform
 import StellarRPC
@@ -7,7 +7,7 @@ import StellarVolumeSync
 import SwiftProtobuf
 
 /// Deploys a project's read-only mounts. Small ones are part of the request, and large ones are pushed as images.
-package struct ProjectContent: Sendable {
+struct ProjectContent: Sendable {
     /// The app label that lists the directories of read-only mounts with files that Git ignores, separated by colons.
     private static let untrackedLabel = "stellar.untracked-content"
     private static let maximumLabelBytes = 2000
@@ -17,12 +17,12 @@ package struct ProjectContent: Sendable {
     /// The files that must be pushed, by the provisional name of their image.
     private var pending: [ImageReference: (source: String, files: LocalSeed)] = [:]
 
-    package init() {}
+    init() {}
 
-    package var isEmpty: Bool { pending.isEmpty }
+    var isEmpty: Bool { pending.isEmpty }
 
-    /// Whether ``init(preparing:_:fromDocker:cacheDirectory:prompts:)`` has anything to do.
-    package static func isNeeded(for project: ComposeProject) -> Bool {
+    /// Whether the project has read-only mounts.
+    static func isNeeded(for project: ComposeProject) -> Bool {
         !project.document.contentMounts.isEmpty
             || project.app.services.flatMap(\.mounts).contains { $0.contentPath != nil }
     }
@@ -30,15 +30,14 @@ package struct ProjectContent: Sendable {
     /// Reads the files, and names their images in the project's app. Changes nothing in the cluster.
     ///
     /// - Parameter fromDocker: Whether the project is moving from Docker, whose copies of large mounts then become volumes.
-    package init(
+    init(
         preparing project: inout ComposeProject,
+        over deployed: App?,
         _ api: APIClient,
-        fromDocker: Bool = false,
-        cacheDirectory: String? = nil,
-        prompts: inout some MountPrompts
+        fromDocker: Bool,
+        cacheDirectory: String?,
+        prompts: inout DeployQuestions
     ) async throws {
-        guard Self.isNeeded(for: project) else { return }
-        let deployed = try await api.deployedApp(project.app.name)
         // A login with the deploy role may have chosen the deployed files, which must not gain privileges unasked.
         let gainsPrivileges = !project.app.privileges.isSubset(of: deployed?.privileges ?? [])
         var sources: Set<String> = []
@@ -50,7 +49,9 @@ package struct ProjectContent: Sendable {
                 try await Self.hasOtherData(mount.volume, of: project, deployed: deployed, api) || isMoving
             {
                 if gainsPrivileges, !isMoving {
-                    try prompts.confirm(
+                    try await prompts.confirm(
+                        .newPrivileges,
+                        of: mount.volume.source,
                         "the app gains privileges, and the cluster's \(mount.volume.source) may differ from yours"
                     )
                 }
@@ -65,7 +66,13 @@ package struct ProjectContent: Sendable {
         let areas = try sources.sorted().flatMap {
             try Self.ignoredAreas(in: $0, of: project, cacheDirectory: cacheDirectory)
         }
-        try Self.checkCheckout(of: project, sources: sources, ignoredAreas: areas, against: deployed, prompts: &prompts)
+        try await Self.checkCheckout(
+            of: project,
+            sources: sources,
+            ignoredAreas: areas,
+            against: deployed,
+            prompts: &prompts
+        )
         var room = Self.maximumLabelBytes
         project.app.labels[Self.untrackedLabel] =
             areas.prefix { area in
@@ -78,7 +85,7 @@ package struct ProjectContent: Sendable {
             api,
             cacheDirectory: cacheDirectory
         )
-        for (source, files) in pending.values { try prompts.confirmUpload(of: files.manifest.size, from: source) }
+        for (source, files) in pending.values { try await prompts.confirmUpload(of: files.manifest.size, from: source) }
     }
 
     /// Whether the deployed app has a read-only volume for the mount, with files that the project cannot provide.
@@ -128,8 +135,8 @@ package struct ProjectContent: Sendable {
         sources: Set<String>,
         ignoredAreas: [String],
         against deployed: App?,
-        prompts: inout some MountPrompts
-    ) throws {
+        prompts: inout DeployQuestions
+    ) async throws {
         let recorded = (deployed?.labels[untrackedLabel] ?? "").split(separator: ":").map(String.init)
         var missing = Set(recorded).subtracting(ignoredAreas).filter { sources.contains(where: $0.isPath(atOrBelow:)) }
         for mount in project.document.contentMounts where sources.contains(mount.volume.source) {
@@ -143,7 +150,9 @@ package struct ProjectContent: Sendable {
         }
         guard !missing.isEmpty else { return }
         let paths = missing.sorted().joined(separator: ", ")
-        try prompts.confirm(
+        try await prompts.confirm(
+            .removedFiles,
+            of: project.app.name,
             "this deploy would remove files from \(paths) that this checkout lacks. If they are build output or submodules, build or fetch them first"
         )
     }
@@ -186,9 +195,9 @@ package struct ProjectContent: Sendable {
         }
     }
 
-    /// Pushes the images, and puts their digests into the request.
-    package func upload(
-        for request: inout ApplicationCreateRequest,
+    /// Pushes the images, and puts their digests into the app.
+    func upload(
+        for app: inout App,
         _ api: APIClient,
         progress: VolumeSeeds.Progress
     ) async throws {
@@ -201,11 +210,9 @@ package struct ProjectContent: Sendable {
             } progress: { blob, offset, _ in
                 if blob.size >= files.manifest.size { await progress(source, UInt64(offset), UInt64(blob.size)) }
             }
-            try request.changeApp { app in
-                for (number, service) in app.services.enumerated() {
-                    for (index, mount) in service.mounts.enumerated() where mount.contentImage == name {
-                        app.services[number].mounts[index].source = name.pinned(to: start.digest).description
-                    }
+            for (number, service) in app.services.enumerated() {
+                for (index, mount) in service.mounts.enumerated() where mount.contentImage == name {
+                    app.services[number].mounts[index].source = name.pinned(to: start.digest).description
                 }
             }
         }
@@ -225,7 +232,7 @@ extension SeedManifest {
 }
 
 extension App {
-    fileprivate var privileges: Set<String> {
+    var privileges: Set<String> {
         Set(
             services.flatMap { service in
                 var service = service

@@ -2,14 +2,13 @@ import StellarCompose
 import StellarCore
 import StellarPlatform
 import StellarRPC
-import SystemPackage
 
 /// One image in an OCI image layout (OCI image specification, "Image Layout"), or in the format of `docker save`.
-struct ImageArchive {
+public struct ImageArchive: Sendable {
     private static let maximumDocumentSize = 4 << 20
 
     /// The name that the archive gives the image, if any.
-    private(set) var name: String?
+    public private(set) var name: String?
     /// The descriptor of the image's manifest or index.
     private(set) var mediaType = ""
     private(set) var digest = ""
@@ -19,7 +18,7 @@ struct ImageArchive {
     /// Reads the archive's table of contents. The daemon parses and verifies everything else.
     ///
     /// - Parameter files: the content of the archive's regular files, by relative path.
-    init(files: [String: Data]) throws(Failure) {
+    init(files: [String: Data]) throws(StellarError) {
         for (path, content) in files {
             let parts = path.pathParts
             if parts.count == 3, parts[0] == "blobs" { blobs["\(parts[1]):\(parts[2])"] = content }
@@ -29,27 +28,35 @@ struct ImageArchive {
         } else if let manifest = files["manifest.json"] {
             try readDockerManifest(try Self.document(manifest), files: files)
         } else {
-            throw Failure("it is not an OCI or Docker image archive; create one with docker save or podman save")
+            throw StellarError(
+                .invalidArgument,
+                "it is not an OCI or Docker image archive; create one with docker save or podman save"
+            )
         }
     }
 
     /// The bytes of a manifest, a configuration or a layer.
-    func blob(_ digest: String, size: Int64) throws(Failure) -> Data {
-        guard let blob = blobs[digest] else { throw Failure("the image is incomplete: \(digest) is missing") }
+    func blob(_ digest: String, size: Int64) throws(StellarError) -> Data {
+        guard let blob = blobs[digest] else {
+            throw StellarError(.invalidArgument, "the image is incomplete: \(digest) is missing")
+        }
         guard blob.count == size else {
-            throw Failure("the image is corrupt: \(digest) has \(blob.count) bytes instead of \(size)")
+            throw StellarError(
+                .invalidArgument,
+                "the image is corrupt: \(digest) has \(blob.count) bytes instead of \(size)"
+            )
         }
         return blob
     }
 
-    private mutating func readIndex(_ index: JSONNode) throws(Failure) {
+    private mutating func readIndex(_ index: JSONNode) throws(StellarError) {
         let entries = index["manifests"]?.arrayElements ?? []
         // Docker lists an image once for each of its tags.
         try Self.requireOne(Set(entries.compactMap { $0["digest"]?.scalar }).count)
         let entry = entries[0]
         guard let mediaType = entry["mediaType"]?.scalar, let digest = entry["digest"]?.scalar,
             let size = entry["size"]?.scalar.flatMap({ Int64($0) })
-        else { throw Failure("its index.json is malformed") }
+        else { throw StellarError(.invalidArgument, "its index.json is malformed") }
         self.mediaType = mediaType
         self.digest = digest
         self.size = size
@@ -61,13 +68,13 @@ struct ImageArchive {
     }
 
     /// Reads Docker's older archive format, and generates the image manifest that it lacks.
-    private mutating func readDockerManifest(_ list: JSONNode, files: [String: Data]) throws(Failure) {
+    private mutating func readDockerManifest(_ list: JSONNode, files: [String: Data]) throws(StellarError) {
         let images = list.arrayElements ?? []
         try Self.requireOne(images.count)
         let image = images[0]
-        func file(_ path: JSONNode?) throws(Failure) -> Data {
+        func file(_ path: JSONNode?) throws(StellarError) -> Data {
             guard let path = path?.scalar, let content = files[path.pathParts.joined(separator: "/")] else {
-                throw Failure("a file that its manifest.json lists is missing")
+                throw StellarError(.invalidArgument, "a file that its manifest.json lists is missing")
             }
             return content
         }
@@ -104,41 +111,25 @@ struct ImageArchive {
         "sha256:" + content.withUnsafeBytes { Digest.sha256(buffer: $0) }.hexadecimal
     }
 
-    private static func requireOne(_ count: Int) throws(Failure) {
-        guard count == 1 else { throw Failure("it has \(count) images; save exactly one image in an archive") }
+    private static func requireOne(_ count: Int) throws(StellarError) {
+        guard count == 1 else {
+            throw StellarError(.invalidArgument, "it has \(count) images; save exactly one image in an archive")
+        }
     }
 
-    private static func document(_ content: Data) throws(Failure) -> JSONNode {
+    private static func document(_ content: Data) throws(StellarError) -> JSONNode {
         guard content.count <= maximumDocumentSize,
             let document = try? JSONReader.read(Array(content), maximumSize: maximumDocumentSize)
-        else { throw Failure("it has a JSON file that is malformed or larger than 4 MiB") }
+        else { throw StellarError(.invalidArgument, "it has a JSON file that is malformed or larger than 4 MiB") }
         return document
     }
 }
 
 extension ImageArchive {
-    /// Opens a directory with an image layout, or a tar archive, which may be compressed.
-    static func open(_ path: String) throws -> Self {
-        var status = stat()
-        guard stat(path, &status) == 0 else {
-            throw Failure("cannot read \(path): \(Errno(rawValue: errno))")
-        }
-        do {
-            guard status.st_mode & S_IFMT != S_IFDIR else { return try Self(files: files(in: path)) }
-            return try withTemporaryDirectory { directory in
-                // With a relative path, tar would take HOST:FILE for a remote file.
-                let arguments = [
-                    "-xf", path.realPath ?? path, "-C", directory, "--no-same-owner", "--no-same-permissions",
-                ]
-                guard try Program("tar").run(arguments) else {
-                    throw Failure("tar cannot unpack it; it may be truncated or not an archive")
-                }
-                return try Self(files: files(in: directory))
-            }
-        } catch let failure as Failure {
-            throw Failure("cannot read \(path): \(failure.messages.joined(separator: "; "))")
-        }
-    }
+    /// Opens a directory with an image layout, or with the unpacked output of `docker save`. You may then delete the directory.
+    ///
+    /// - Throws: `StellarError` unless it has exactly one image, or the error from reading it.
+    public init(directory: String) throws { try self.init(files: Self.files(in: directory)) }
 
     /// Maps a directory's regular files into memory, where they stay readable after the directory is deleted.
     private static func files(in directory: String) throws -> [String: Data] {
@@ -155,19 +146,4 @@ extension ImageArchive {
         }
         return files
     }
-}
-
-/// Runs `body` with a new private directory for large files, and then deletes the directory.
-func withTemporaryDirectory<Result>(_ body: (String) throws -> Result) throws -> Result {
-    // /tmp is often in memory.
-    var template = Array("\(environmentVariable("TMPDIR") ?? "/var/tmp")/sctl-XXXXXX".utf8CString)
-    guard
-        let path = template.withUnsafeMutableBufferPointer({
-            $0.baseAddress.flatMap { mkdtemp($0) }.map { String(cString: $0) }
-        })
-    else {
-        throw Failure("cannot create a temporary directory: \(Errno(rawValue: errno)); set TMPDIR")
-    }
-    defer { try? FileManager.default.removeItem(atPath: path) }
-    return try body(path)
 }

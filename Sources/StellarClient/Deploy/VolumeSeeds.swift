@@ -1,4 +1,4 @@
-package import StellarAPI
+import StellarAPI
 package import StellarCompose
 package import StellarCore
 import StellarPlatform
@@ -20,18 +20,6 @@ public enum ConflictResolution: String, Sendable, CaseIterable {
     case skip
 }
 
-/// Answers the questions about a project's mounted files, and gets the messages about them.
-package protocol MountPrompts {
-    mutating func note(_ text: String) async
-    mutating func warn(_ text: String) async
-    /// - Parameter conflicts: One sentence for each conflict.
-    mutating func resolve(conflicts: [String], in source: String) throws -> ConflictResolution
-    /// - Parameter situation: A sentence that describes the files.
-    mutating func chooseUntracked(in source: String, situation: String) throws -> UntrackedFiles
-    /// Throws unless the deploy may go on despite a risk.
-    mutating func confirm(_ risk: String) throws
-}
-
 extension UntrackedFiles {
     /// The option of `sctl deploy` that makes this choice for a mount.
     package func flag(for source: String) -> String {
@@ -40,18 +28,10 @@ extension UntrackedFiles {
     }
 }
 
-extension MountPrompts {
-    /// Asks before an upload of a gigabyte or more.
-    mutating func confirmUpload(of size: UInt64, from source: String) throws {
-        if size >= 1_000_000_000 { try confirm("this deploy would upload \(HumanSize.format(size)) from \(source)") }
-    }
-}
-
-/// Uploads the local files of a project's volumes. Create it, and call ``compare(_:fromDocker:adopting:prompts:)`` and then
-/// ``upload(for:_:progress:)``.
-package struct VolumeSeeds: Sendable {
+/// Uploads the local files of a project's volumes. Create it, and call `compare` and then `upload`.
+struct VolumeSeeds: Sendable {
     /// Gets a mount's source, and the bytes that have been sent of its total.
-    package typealias Progress = @Sendable (_ source: String, _ sent: UInt64, _ total: UInt64) async -> Void
+    typealias Progress = @Sendable (_ source: String, _ sent: UInt64, _ total: UInt64) async -> Void
 
     private struct Seed {
         var id: VolumeID
@@ -93,14 +73,14 @@ package struct VolumeSeeds: Sendable {
 
     private var seeds: [Seed] = []
 
-    package var isEmpty: Bool { seeds.isEmpty }
+    var isEmpty: Bool { seeds.isEmpty }
 
     /// Reads the files. Blocking.
     ///
     /// - Parameters:
     ///   - untracked: The user's choices, by the paths of their mounts. A path inside a mount can only be sent once.
     ///   - cacheDirectory: Where to remember the hashes of large directories.
-    package init(_ project: ComposeProject, untracked: [String: UntrackedFiles], cacheDirectory: String? = nil) throws {
+    init(_ project: ComposeProject, untracked: [String: UntrackedFiles], cacheDirectory: String? = nil) throws {
         func absolute(_ path: String) -> String { LexicalPath.absolute(path, in: project.directory) }
         // An exported app names seeds that the cluster has, and may be deployed from any directory.
         let volumes = project.app.seededVolumes.filter(\.value.seed.isEmpty)
@@ -150,7 +130,7 @@ package struct VolumeSeeds: Sendable {
     }
 
     /// Returns `app` with these seeds in its volumes.
-    package func applied(to app: App) -> App {
+    func applied(to app: App) -> App {
         var app = app
         for (number, service) in app.services.enumerated() {
             for (index, volume) in service.volumes.enumerated() where !volume.source.isEmpty {
@@ -166,15 +146,16 @@ package struct VolumeSeeds: Sendable {
     /// - Parameters:
     ///   - fromDocker: The volumes whose data comes from Docker. Their untracked local files are local data.
     ///   - adopting: Those of them that are copies of the local files, which therefore only become their base.
-    package mutating func compare(
+    mutating func compare(
         _ api: APIClient,
-        fromDocker: Set<VolumeID> = [],
-        adopting: Set<VolumeID> = [],
-        prompts: inout some MountPrompts
+        over deployed: App?,
+        fromDocker: Set<VolumeID>,
+        adopting: Set<VolumeID>,
+        prompts: inout DeployQuestions
     ) async throws {
         guard let app = seeds.first?.id.app else { return }
         let existing = try await api.volumeSummaries(of: app).map(\.id)
-        let deployed = try await api.deployedApp(app)?.seededVolumes ?? [:]
+        let deployed = deployed?.seededVolumes ?? [:]
         for index in seeds.indices {
             var seed = seeds[index]
             defer { seeds[index] = seed }
@@ -208,7 +189,7 @@ package struct VolumeSeeds: Sendable {
         _ seed: inout Seed,
         with base: SeedBase,
         _ api: APIClient,
-        prompts: inout some MountPrompts
+        prompts: inout DeployQuestions
     ) async throws {
         let current = seed.digest
         let selection = try await select(for: &seed, from: base, prompts: &prompts)
@@ -218,21 +199,21 @@ package struct VolumeSeeds: Sendable {
             throw StellarError(.invalidArgument, "\(seed.source) does not exist; create it, or remove the mount")
         }
         seed.plan(.upload, of: selection)
-        guard !seed.isNew else { return try prompts.confirmUpload(of: seed.manifest.size, from: seed.source) }
+        guard !seed.isNew else { return try await prompts.confirmUpload(of: seed.manifest.size, from: seed.source) }
         if let old = base.manifest, old.digest == seed.digest {
             let tracksSameFiles = old.entries.map(\.isTracked) == seed.manifest.entries.map(\.isTracked)
             if tracksSameFiles, seed.untracked == base.untracked { seed.action = nil }
             return
         }
         guard let changes = try await send(seed, .compare, api) else { return }
-        try prompts.confirmUpload(of: changes.size, from: seed.source)
+        try await prompts.confirmUpload(of: changes.size, from: seed.source)
         guard changes.conflicts > 0 else {
             guard changes.written > 0 || changes.deleted > 0 else { return }
             return await prompts.note(
                 "Files in \(seed.source): \(changes.written) changed or new, \(changes.deleted) deleted"
             )
         }
-        switch try prompts.resolve(conflicts: changes.sentences(naming: seed.name), in: seed.source) {
+        switch try await prompts.resolve(conflicts: changes.sentences(naming: seed.name), in: seed.source) {
         case .skip:
             seed.action = nil
             seed.digest = current
@@ -251,7 +232,7 @@ package struct VolumeSeeds: Sendable {
     private static func select(
         for seed: inout Seed,
         from base: SeedBase,
-        prompts: inout some MountPrompts
+        prompts: inout DeployQuestions
     ) async throws -> SeedSelection {
         // The remembered answer is about data. Without Git, it would apply to the source too.
         let lacksGit = seed.git == nil && base.manifest?.entries.contains(where: \.isTracked) == true
@@ -264,7 +245,7 @@ package struct VolumeSeeds: Sendable {
                 seed.local.isFile
                 ? "\(seed.source) is new or has changed, and it is not in Git"
                 : "\(subject) has new or changed files that \(reason): \(seed.list(selection.skipped))"
-            seed.untracked = try prompts.chooseUntracked(in: seed.source, situation: situation)
+            seed.untracked = try await prompts.chooseUntracked(in: seed.source, situation: situation)
             selection = seed.selection(from: base, seed.untracked)
         } else {
             let groups = Dictionary(grouping: selection.skipped) { seed.git?.ignores($0.path) == true }
@@ -309,14 +290,13 @@ package struct VolumeSeeds: Sendable {
         )
     }
 
-    /// Checks the deploy, creates the new volumes where it would place their services, and uploads the seeds.
-    package func upload(for request: ApplicationCreateRequest, _ api: APIClient, progress: Progress) async throws {
-        if seeds.contains(where: \.isNew) {
-            let (app, nodes) = (try App(request: request), try await api.plannedNodes(for: request))
-            for seed in seeds where seed.isNew {
-                let node = app.node(for: seed.id, among: nodes) ?? ""
-                _ = try await api.volumes.create(.with { ($0.name, $0.node) = ("\(seed.id)", node) })
-            }
+    var createsVolumes: Bool { seeds.contains(where: \.isNew) }
+
+    /// Creates the new volumes on the `nodes` of their replicas, and uploads the seeds.
+    func upload(for app: App, on nodes: [ContainerID: String], _ api: APIClient, progress: Progress) async throws {
+        for seed in seeds where seed.isNew {
+            let node = app.node(for: seed.id, among: nodes) ?? ""
+            _ = try await api.volumes.create(.with { ($0.name, $0.node) = ("\(seed.id)", node) })
         }
         for seed in seeds {
             if let action = seed.action { _ = try await Self.send(seed, action, api, progress: progress) }
@@ -484,23 +464,6 @@ extension APIClient {
             base.isWritten = state.written
             base.untracked = [.never, .always].first { $0.rawValue == state.untracked }
             return base
-        }
-    }
-
-    package func deployedApp(_ name: String) async throws -> App? {
-        do {
-            return try await application.get(name).definition.decodedSpec
-        } catch let error as RPCError where error.code == .notFound {
-            return nil
-        }
-    }
-
-    /// Checks a deploy, and returns the nodes that it would give the replicas.
-    package func plannedNodes(for request: ApplicationCreateRequest) async throws -> [ContainerID: String] {
-        var request = request
-        request.secrets = request.secrets.mapValues { _ in .init() }
-        return try await application.plan(.with { $0.create = request }).steps.reduce(into: [:]) { nodes, step in
-            if let replica = ContainerID(step.slot), step.action != "remove" { nodes[replica] = step.node }
         }
     }
 }

@@ -1,0 +1,138 @@
+package import Logging
+package import NIOCore
+package import NIOPosix
+import StellarCore
+package import StellarRPC
+
+/// One connection to a cluster. It opens at the first call, and again after its node has failed, to any node that responds.
+package actor ClusterConnection {
+    /// Closes when the last call has stopped using it.
+    private final class Session: Sendable {
+        let node: NodeConnection
+        let learning: Task<AccessAddressesResponse?, Never>?
+
+        init(_ node: NodeConnection, learning: Task<AccessAddressesResponse?, Never>?) {
+            self.node = node
+            self.learning = learning
+        }
+
+        deinit { node.tunnel?.close() }
+    }
+
+    /// After this long without a call, such as during a build, the connection is tested before it is trusted with a change.
+    private static let idleLimit = Duration.seconds(10)
+    private static let testTimeout = Duration.seconds(5)
+
+    /// Whether there may be other nodes to try.
+    package nonisolated let canMove: Bool
+    private let endpoint: StellarEndpoint
+    private let dialer: ClusterDialer
+    private var opening: Task<Session, any Error>?
+    private var current: Session?
+    private var lastUse = ContinuousClock.now
+    /// The node's list of addresses, from the last session that ended.
+    private var listing: Task<AccessAddressesResponse?, Never>?
+    private var isClosed = false
+
+    /// Runs `body` with a connection, and then closes it.
+    package nonisolated(nonsending) static func with<Result>(
+        _ endpoint: StellarEndpoint,
+        configuration: RPCClientConfiguration,
+        eventLoopGroup: any EventLoopGroup = MultiThreadedEventLoopGroup.singleton,
+        logger: Logger,
+        _ body: nonisolated(nonsending) (ClusterConnection) async throws -> Result
+    ) async throws -> Result {
+        let dialer = ClusterDialer(configuration: configuration, eventLoopGroup: eventLoopGroup, logger: logger)
+        let connection = ClusterConnection(to: endpoint, dialer: dialer)
+        do {
+            let result = try await body(connection)
+            await connection.close()
+            return result
+        } catch {
+            await connection.close()
+            throw error
+        }
+    }
+
+    private init(to endpoint: StellarEndpoint, dialer: ClusterDialer) {
+        self.endpoint = endpoint
+        self.dialer = dialer
+        canMove = !endpoint.isChosenNode
+    }
+
+    /// Runs `body` once, with a client of one node.
+    package nonisolated(nonsending) func use<Result>(
+        options: RPCCallOptions = .init(),
+        _ body: nonisolated(nonsending) (APIClient) async throws -> Result
+    ) async throws -> Result {
+        let session = try await session()
+        defer { withExtendedLifetime(session) {} }
+        do {
+            return try await body(APIClient(session.node.rpc, options: options))
+        } catch let error as RPCError where error.mayBeNodeFailure {
+            await abandon(session)
+            guard let tunnel = session.node.tunnel, error.message.contains(tunnel.socket) else { throw error }
+            throw StellarError(.unavailable, "no daemon responds at \(tunnel.host)")
+        }
+    }
+
+    private func session() async throws -> Session {
+        let idle = .now - exchange(&lastUse, with: .now)
+        if let session = current {
+            do {
+                let client = APIClient(session.node.rpc, options: .init(timeout: Self.testTimeout))
+                if idle > Self.idleLimit { _ = try await client.version() } else { try await client.rpc.connect() }
+            } catch let error as RPCError {
+                if error.mayBeNodeFailure { abandon(session) }
+            }
+        }
+        guard !isClosed else { throw StellarError(.failedPrecondition, "the client is closed") }
+        if let current { return current }
+        let task = opening ?? Task { try await open() }
+        opening = task
+        let result = await withTaskCancellationHandler {
+            await task.result
+        } onCancel: {
+            task.cancel()
+        }
+        // Another caller that was waiting for the same attempt may have cancelled it.
+        return task.isCancelled && !Task.isCancelled ? try await session() : try result.get()
+    }
+
+    private func open() async throws -> Session {
+        defer { opening = nil }
+        var endpoint = try await dialer.addingLogin(to: endpoint)
+        if let addresses = await listing?.value { endpoint.add(addresses) }
+        let node = try await dialer.connect(to: endpoint)
+        var learning: Task<AccessAddressesResponse?, Never>?
+        if canMove || endpoint.contextName != nil {
+            learning = Task { [endpoint] in
+                await node.exchangeAddresses(with: endpoint.contextName, isChosenNode: endpoint.isChosenNode)
+            }
+        }
+        let session = Session(node, learning: learning)
+        if !isClosed { current = session }
+        return session
+    }
+
+    private func abandon(_ session: Session) {
+        guard current === session else { return }
+        current = nil
+        session.learning?.cancel()
+        listing = Task { [learning = session.learning, listing] in
+            if let addresses = await learning?.value { addresses } else { await listing?.value }
+        }
+    }
+
+    private func close() async {
+        isClosed = true
+        guard let session = current.take() else { return }
+        if Task.isCancelled { session.learning?.cancel() }
+        _ = await session.learning?.value
+        await session.node.rpc.close()
+    }
+}
+
+extension RPCError {
+    package var mayBeNodeFailure: Bool { code == .unavailable || code == .deadlineExceeded }
+}

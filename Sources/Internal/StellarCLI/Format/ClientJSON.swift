@@ -1,0 +1,57 @@
+package import StellarAPI
+package import StellarClient
+
+// The JSON output for the results of StellarClient.
+
+extension DeployPlan: JSONMessage {
+    package var members: KeyValuePairs<String, any JSONValue> {
+        ["empty": isEmpty, "steps": steps, "changes": changes, "risks": risks, "warnings": warnings]
+    }
+}
+
+extension DeployPlan.Step: JSONMessage {
+    package var members: KeyValuePairs<String, any JSONValue> {
+        ["slot": name, "node": node ?? "", "action": action.rawValue, "note": note ?? ""]
+    }
+}
+
+extension DeployPlan.Change: JSONMessage {
+    package var members: KeyValuePairs<String, any JSONValue> {
+        ["name": name, "field": field, "old_value": oldValue ?? "", "new_value": newValue ?? ""]
+    }
+}
+
+extension DeployRisk: JSONMessage {
+    package var members: KeyValuePairs<String, any JSONValue> {
+        ["kind": kind.rawValue, "name": subject, "message": message]
+    }
+}
+
+extension PushResult: JSONMessage {
+    package var members: KeyValuePairs<String, any JSONValue> {
+        ["name": name, "digest": digest, "size": totalBytes, "transferred": sentBytes, "nodes": nodes]
+    }
+}
+
+extension DeployResult.ServiceURL: JSONMessage {
+    package var members: KeyValuePairs<String, any JSONValue> {
+        ["service": service, "url": url, "status": status ?? 0]
+    }
+}
+
+extension DeployError.Failure: JSONMessage {
+    package var members: KeyValuePairs<String, any JSONValue> { ["name": name, "node": node ?? "", "reason": reason] }
+}
+
+/// How a deploy or a rollback has ended.
+struct DeployReport: JSONMessage {
+    var result: DeployResult
+    var error: DeployError?
+
+    var members: KeyValuePairs<String, any JSONValue> {
+        [
+            "name": result.app, "outcome": error?.outcome.rawValue ?? "succeeded", "version": result.version,
+            "urls": result.urls, "warnings": result.warnings, "failures": error?.failures ?? [],
+        ]
+    }
+}

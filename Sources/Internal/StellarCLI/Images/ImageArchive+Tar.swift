@@ -1,0 +1,47 @@
+import StellarClient
+import StellarCompose
+import StellarCore
+import StellarPlatform
+import SystemPackage
+
+extension ImageArchive {
+    /// Opens a directory with an image layout, or a tar archive, which may be compressed.
+    static func open(_ path: String) throws -> Self {
+        var status = stat()
+        guard stat(path, &status) == 0 else {
+            throw Failure("cannot read \(path): \(Errno(rawValue: errno))")
+        }
+        do {
+            guard status.st_mode & S_IFMT != S_IFDIR else { return try Self(directory: path) }
+            return try withTemporaryDirectory { directory in
+                // With a relative path, tar would take HOST:FILE for a remote file.
+                let arguments = [
+                    "-xf", path.realPath ?? path, "-C", directory, "--no-same-owner", "--no-same-permissions",
+                ]
+                guard try Program("tar").run(arguments) else {
+                    throw Failure("tar cannot unpack it; it may be truncated or not an archive")
+                }
+                return try Self(directory: directory)
+            }
+        } catch let error as StellarError {
+            throw Failure("cannot read \(path): \(error)")
+        } catch let failure as Failure {
+            throw Failure("cannot read \(path): \(failure.messages.joined(separator: "; "))")
+        }
+    }
+}
+
+/// Runs `body` with a new private directory for large files, and then deletes the directory.
+func withTemporaryDirectory<Result>(_ body: (String) throws -> Result) throws -> Result {
+    // /tmp is often in memory.
+    var template = Array("\(environmentVariable("TMPDIR") ?? "/var/tmp")/sctl-XXXXXX".utf8CString)
+    guard
+        let path = template.withUnsafeMutableBufferPointer({
+            $0.baseAddress.flatMap { mkdtemp($0) }.map { String(cString: $0) }
+        })
+    else {
+        throw Failure("cannot create a temporary directory: \(Errno(rawValue: errno)); set TMPDIR")
+    }
+    defer { try? FileManager.default.removeItem(atPath: path) }
+    return try body(path)
+}

@@ -1,0 +1,130 @@
+public import StellarCore
+public import StellarPlatform
+
+/// The choices for a deploy. With the defaults, a deploy that raises a question is refused.
+public struct DeployOptions: Sendable {
+    /// What to do about the services that have `build`.
+    public enum Builds: Sendable {
+        /// Use the image that was pushed last, or pull it from its registry.
+        case skip
+        /// Call this function, which must build the images in order for a platform such as `linux/amd64`, and send each with
+        /// ``ClusterClient/push(_:as:for:progress:)``.
+        case using(@Sendable (_ builds: [ServiceBuild], _ platform: String) async throws -> [PushResult])
+    }
+
+    /// Refuses the deploy with the code `aborted` unless the app is at this version. 0 means that it must not exist.
+    ///
+    /// Two deploys can both pass this check if they reach different nodes at the same moment, or during a network partition.
+    public var expectedVersion: Int?
+    /// With nil, a project that needs a build is refused.
+    public var builds: Builds?
+    /// The services whose tags are looked up again, or `all`. The others keep their digests, except in an app file.
+    public var pull: Set<String> = []
+    /// The kinds of risk that need no question.
+    public var acceptedRisks: Set<DeployRisk.Kind> = []
+    /// Lets a replica start on a new volume although an existing one would no longer be used.
+    public var allowsEmptyVolumes = false
+    /// What to do if a mounted file has changed on both sides; nil asks.
+    public var onConflict: ConflictResolution?
+    /// Whether to send the files that Git does not track, by the path of their writable mount. The cluster remembers the choice.
+    public var untracked: [String: UntrackedFiles] = [:]
+    /// Answers the questions that these options leave open.
+    public var prompts: (any DeployPrompts)?
+    /// Where to remember the hashes of large mounted directories; nil reads them in every deploy.
+    public var cacheDirectory: String?
+    /// Behaves like the original `apps create`, which neither compares the app with its last version nor watches a new one.
+    package var isOriginalCreate = false
+
+    /// Creates the default options.
+    public init() {}
+}
+
+/// Asks the user the questions of a deploy. An error ends the deploy before anything has changed.
+public protocol DeployPrompts: Sendable {
+    /// Returns whether the deploy may go on.
+    func accepts(_ risks: [DeployRisk]) async throws -> Bool
+    /// Answers ``DeployQuestion/untrackedFiles(mount:details:)``; nil leaves it open.
+    func untrackedFiles(in mount: String, details: String) async throws -> UntrackedFiles?
+    /// Answers ``DeployQuestion/conflicts(mount:details:)``; nil leaves it open.
+    func resolution(in mount: String, conflicts: [String]) async throws -> ConflictResolution?
+}
+
+/// A choice that a deploy leaves to the user. A mount is named by its path in the project.
+public enum DeployQuestion: Sendable, Hashable, Codable {
+    /// May the deploy take this risk? See ``DeployOptions/acceptedRisks``.
+    case risk(DeployRisk)
+    /// Are the untracked files local data? See ``DeployOptions/untracked``.
+    case untrackedFiles(mount: String, details: String)
+    /// Which version of these files wins? See ``DeployOptions/onConflict``.
+    case conflicts(mount: String, details: [String])
+
+    /// The sentences that describe the situation.
+    public var details: [String] {
+        switch self {
+        case .risk(let risk): [risk.message]
+        case .untrackedFiles(_, let details): [details]
+        case .conflicts(_, let details): details
+        }
+    }
+}
+
+/// A deploy has changed nothing, because it has unanswered questions.
+public struct DeployRefusal: LocalizedError, Sendable, Hashable, Codable, CustomStringConvertible {
+    /// All of the questions.
+    public var questions: [DeployQuestion]
+    /// The questions, as text.
+    public var description: String {
+        questions.flatMap(\.details).joined(separator: "; ")
+            + ". To deploy, set acceptedRisks, untracked or onConflict in DeployOptions"
+    }
+    /// The questions, as text.
+    public var errorDescription: String? { description }
+
+    /// Creates a value, as for a test.
+    public init(questions: [DeployQuestion] = []) {
+        self.questions = questions
+    }
+}
+
+/// Gets the answers from the options or the user. It collects the open questions, so that one refusal can name them all.
+struct DeployQuestions: Sendable {
+    let options: DeployOptions
+    let progress: ClusterClient.ProgressHandler
+    private(set) var risks: [DeployRisk] = []
+    private(set) var unanswered: [DeployQuestion] = []
+
+    func note(_ text: String) async { await progress(.message(text)) }
+    func warn(_ text: String) async { await progress(.warning(text)) }
+
+    mutating func confirm(_ found: [DeployRisk]) async throws {
+        risks += found
+        for risk in found where options.acceptedRisks.contains(risk.kind) { await warn(risk.message) }
+        let open = found.filter { !options.acceptedRisks.contains($0.kind) }
+        if !open.isEmpty, try await options.prompts?.accepts(open) != true { unanswered += open.map { .risk($0) } }
+    }
+
+    mutating func confirm(_ kind: DeployRisk.Kind, of subject: String, _ message: String) async throws {
+        try await confirm([DeployRisk(kind: kind, subject: subject, message: message)])
+    }
+
+    mutating func confirmUpload(of size: UInt64, from source: String) async throws {
+        guard size >= 1_000_000_000 else { return }
+        try await confirm(.largeUpload, of: source, "this deploy would upload \(HumanSize.format(size)) from \(source)")
+    }
+
+    mutating func chooseUntracked(in source: String, situation: String) async throws -> UntrackedFiles {
+        if let choice = try await options.prompts?.untrackedFiles(in: source, details: situation) { return choice }
+        unanswered.append(.untrackedFiles(mount: source, details: situation))
+        return .never
+    }
+
+    mutating func resolve(conflicts: [String], in source: String) async throws -> ConflictResolution {
+        if let choice = options.onConflict {
+            for conflict in conflicts { await warn(conflict) }
+            return choice
+        }
+        if let choice = try await options.prompts?.resolution(in: source, conflicts: conflicts) { return choice }
+        unanswered.append(.conflicts(mount: source, details: conflicts))
+        return .skip
+    }
+}

@@ -1,0 +1,107 @@
+import StellarCore
+
+/// Something that a change would do, and that the user may not intend.
+public struct DeployRisk: Sendable, Hashable, Codable {
+    /// The kinds of risk. All but ``downtime`` must be accepted before a deploy.
+    public enum Kind: String, Sendable, Codable, CaseIterable {
+        /// A service has no running replica for a time.
+        case downtime
+        /// The app was deployed from other files or profiles, so these may be the development settings.
+        case otherFiles = "other_files"
+        /// The app is no longer served at a host name.
+        case removedHost = "removed_host"
+        /// A service with data, or every service, is removed.
+        case removedService = "removed_service"
+        /// Read-only files are removed that only another checkout has.
+        case removedFiles = "removed_files"
+        /// An existing app gains control of its node.
+        case newPrivileges = "new_privileges"
+        /// A gigabyte or more is uploaded.
+        case largeUpload = "large_upload"
+    }
+
+    /// What would happen.
+    public var kind: Kind
+    /// `APP`, `APP.SERVICE`, or the path of a mount.
+    public var subject: String
+    /// The details, for the user.
+    public var message: String
+
+    /// Creates a value, as for a test.
+    public init(kind: Kind, subject: String, message: String) {
+        self.kind = kind
+        self.subject = subject
+        self.message = message
+    }
+}
+
+// Finds the signs that a deploy uses the wrong files.
+extension DeployRisk {
+    /// The app label that records the files and profiles of a version, as options of `sctl deploy`.
+    static let optionsLabel = "stellar.deploy-options"
+
+    /// - Parameter volumes: The volumes that the app has, including those that its images declare.
+    static func all(replacing old: App, with spec: AppSpec, volumes: [VolumeID]) -> [Self] {
+        var new = spec.app
+        new.services += old.services.filter { spec.inactiveServices.contains($0.name) }
+        var risks: [Self] = []
+        if let before = old.labels[optionsLabel], let now = new.labels[optionsLabel] {
+            // The profiles follow the files. Leaving one out is harmless, because its services stay.
+            let oldParts = before.split(separator: " --profile ")
+            let newParts = now.split(separator: " --profile ")
+            let addsServices = new.services.contains { old.service(named: $0.name) == nil }
+            if oldParts.first != newParts.first || addsServices && !Set(newParts).isSubset(of: oldParts) {
+                risks.append(
+                    Self(
+                        kind: .otherFiles,
+                        subject: new.name,
+                        message: "\(new.name) was deployed with '\(before)', but this deploy uses '\(now)'"
+                    )
+                )
+            }
+        }
+        let lost = Set(old.domains).subtracting(new.domains).sorted()
+        if !lost.isEmpty {
+            risks.append(
+                Self(
+                    kind: .removedHost,
+                    subject: new.name,
+                    message: "\(new.name) would no longer be served at \(lost.joined(separator: ", "))"
+                )
+            )
+        }
+        return risks + removals(from: old, in: new, volumes: volumes)
+    }
+
+    private static func removals(from old: App, in new: App, volumes: [VolumeID]) -> [Self] {
+        let removed = old.services.filter { new.service(named: $0.name) == nil }
+        guard removed.count < old.services.count else {
+            let names = removed.map(\.name).joined(separator: ", ")
+            let advice = "If this is another project, give it its own name with -p or \"name\""
+            return [
+                Self(
+                    kind: .removedService,
+                    subject: old.name,
+                    message: "this deploy would remove every service of \(old.name): \(names). \(advice)"
+                )
+            ]
+        }
+        return removed.compactMap { service in
+            let own = volumes.filter {
+                $0.replica?.service == service.name || old.services(using: $0).contains(service)
+            }
+            let place =
+                own.first { id in !service.volumes.contains { $0.name == id.name && $0.readOnly } }.map {
+                    "volume \($0)"
+                } ?? service.writableFolders.min()
+            return place.map {
+                Self(
+                    kind: .removedService,
+                    subject: "\(old.name).\(service.name)",
+                    message:
+                        "this deploy would remove \(old.name).\(service.name), which has data in \($0). The data would be kept"
+                )
+            }
+        }
+    }
+}

@@ -1,0 +1,260 @@
+package import StellarAPI
+package import StellarCompose
+package import StellarCore
+import StellarPlatform
+import StellarRPC
+import SwiftProtobuf
+
+/// A deploy that has read its files and asked its questions, but has changed nothing yet.
+///
+/// Get one from ``ClusterClient/prepare(_:options:progress:)``, look at its ``plan()``, and call ``run(progress:)`` once.
+public struct Deployment: Sendable {
+    private let client: ClusterClient
+    /// nil for an app that was made in code.
+    package private(set) var project: ComposeProject?
+    package private(set) var spec: AppSpec
+    private var answers: DeployQuestions
+    private var pulls: [String] = []
+    private var content = ProjectContent()
+    private var seeds: VolumeSeeds?
+    /// The volumes whose data comes from Docker; nil for any other deploy.
+    private var imported: Set<VolumeID>?
+    private var isBeforeImport = false
+
+    /// The images that have yet to be built.
+    public private(set) var builds: [ServiceBuild] = []
+    /// The app's name.
+    public var name: String { spec.app.name }
+    /// The questions without an answer. If there are any, the deploy throws ``DeployRefusal`` and changes nothing.
+    public var questions: [DeployQuestion] { answers.unanswered }
+
+    private var options: DeployOptions { answers.options }
+
+    // MARK: Preparing
+
+    /// Makes the checks that need no cluster.
+    package init(
+        of spec: AppSpec,
+        in project: ComposeProject?,
+        client: ClusterClient,
+        options: DeployOptions,
+        progress: @escaping ClusterClient.ProgressHandler
+    ) throws {
+        self.client = client
+        self.project = project
+        self.spec = spec
+        answers = DeployQuestions(options: options, progress: progress)
+        guard UInt32(exactly: options.expectedVersion ?? 0) != nil else {
+            throw StellarError(.invalidArgument, "the expected version must be a number from the app's history, or 0")
+        }
+        if let service = spec.app.services.first(where: { $0.build != nil }), options.builds == nil || project == nil {
+            let advice = "deploy a project with the option builds, or set the service's image and set its build to nil"
+            throw StellarError(.failedPrecondition, "\(name).\(service.name) needs an image build; \(advice)")
+        }
+        pulls = try options.pull.sorted().flatMap(services(toPull:))
+        guard let project else { return }
+        let isEnabled = if case .using = options.builds { true } else { false }
+        builds = try ServiceBuilds(
+            resolving: &self.spec.app,
+            in: project.directory,
+            reader: project.document.reader,
+            variables: project.document.environment,
+            isEnabled: isEnabled
+        ).builds
+        try project.checkSecrets()
+        if !options.isOriginalCreate { self.spec.app.labels[DeployRisk.optionsLabel] = project.recordedOptions }
+    }
+
+    private func services(toPull word: String) throws -> [String] {
+        let all = spec.app.services.map(\.name)
+        let service = project?.document.composeName.map { ComposeNames(project: $0).service(word) } ?? word
+        if all.contains(service) { return [service] }
+        // Docker Compose spells it `--pull always`.
+        if ["all", "always"].contains(word) { return all }
+        throw StellarError(
+            .invalidArgument,
+            "\(name) has no service \(quoted(word)) to pull; use one of: \(all.joined(separator: ", "))"
+        )
+    }
+
+    /// Compares the app and its files with the cluster's, and asks the questions.
+    ///
+    /// - Parameter findImports: For a move from Docker: returns the volumes whose data comes from there.
+    package mutating func prepare(findImports: ((Deployment) async throws -> Set<VolumeID>)? = nil) async throws {
+        isBeforeImport = findImports != nil
+        imported = isBeforeImport ? [] : nil
+        let hasContent = project.map(ProjectContent.isNeeded) == true
+        let isCompared =
+            !options.isOriginalCreate || hasContent || !spec.app.seededVolumes.isEmpty || options.expectedVersion != nil
+        let current = isCompared ? try await client.query { [name] in try await $0.existingApp(name) } : nil
+        let deployed = current?.definition.decodedSpec
+        // A node of version 0.4.0 would ignore the condition.
+        if options.expectedVersion != nil, current?.version == 0 {
+            throw StellarError(
+                .aborted,
+                "the node cannot tell the version of \(name); try again, or run: sctl cluster upgrade"
+            )
+        }
+        if let deployed, !options.isOriginalCreate { try await confirmChanges(since: deployed) }
+        if var project, hasContent {
+            project.app = spec.app
+            content = try await client.call {
+                try await ProjectContent(
+                    preparing: &project,
+                    over: deployed,
+                    $0,
+                    fromDocker: isBeforeImport,
+                    cacheDirectory: options.cacheDirectory,
+                    prompts: &answers
+                )
+            }
+            spec.app = project.app
+        }
+        project?.app = spec.app
+        imported = try await findImports?(self)
+        try await compareSeeds(with: deployed, adopting: imported ?? [])
+        // Only the node knows which host directories it allows.
+        if let deployed, !options.isOriginalCreate, !spec.app.privileges.isSubset(of: deployed.privileges),
+            let gained = try await check().newPrivileges.nonEmpty
+        {
+            try await answers.confirm(
+                .newPrivileges,
+                of: name,
+                "\(name) could control its node through: \(gained.joined(separator: ", "))"
+            )
+        }
+    }
+
+    private mutating func confirmChanges(since old: App) async throws {
+        // An app that was made in code must not make the cluster forget which files the app comes from.
+        let label = DeployRisk.optionsLabel
+        if spec.app.labels[label] == nil { spec.app.labels[label] = old.labels[label] }
+        let removesService = old.services.contains { spec.app.service(named: $0.name) == nil }
+        let volumes = removesService ? try await client.volumes(of: name).map(\.id) : []
+        try await answers.confirm(DeployRisk.all(replacing: old, with: spec, volumes: volumes))
+    }
+
+    private mutating func compareSeeds(with deployed: App?, adopting: Set<VolumeID>) async throws {
+        guard let project else { return }
+        var local = try VolumeSeeds(project, untracked: options.untracked, cacheDirectory: options.cacheDirectory)
+        guard !local.isEmpty else { return }
+        try await client.call {
+            try await local.compare(
+                $0,
+                over: deployed,
+                fromDocker: imported ?? [],
+                adopting: adopting,
+                prompts: &answers
+            )
+        }
+        spec.app = local.applied(to: spec.app)
+        seeds = local
+    }
+
+    /// Continues after Docker's containers have stopped, which may have written to the project's directories until then.
+    ///
+    /// - Parameter adopting: The volumes that are copies of those directories.
+    package mutating func finishImport(adopting: Set<VolumeID>) async throws {
+        isBeforeImport = false
+        // The app must not start without the data in its host directories.
+        for (number, service) in spec.app.services.enumerated() {
+            for index in service.mounts.indices { spec.app.services[number].mounts[index].createsSource = false }
+        }
+        try await compareSeeds(with: nil, adopting: adopting)
+    }
+
+    // MARK: Planning
+
+    /// Has the cluster check the deploy, and returns what it would do. This uses the images that were pushed last.
+    ///
+    /// - Throws: `StellarError` if the cluster would refuse the deploy.
+    public func plan() async throws -> DeployPlan {
+        var plan = DeployPlan(try await check())
+        plan.risks += answers.risks
+        plan.questions = questions
+        return plan
+    }
+
+    /// The nodes that the replicas would get.
+    package func plannedNodes() async throws -> [ContainerID: String] {
+        try await plan().steps.reduce(into: [:]) { nodes, step in
+            if let replica = ContainerID(step.name), step.action != .remove { nodes[replica] = step.node }
+        }
+    }
+
+    private func check() async throws -> ApplicationPlanResponse {
+        var plan = ApplicationPlanRequest()
+        plan.create = request
+        plan.create.secrets = plan.create.secrets.mapValues { _ in .init() }
+        plan.beforeImport = isBeforeImport
+        return try await client.query { try await $0.application.plan(plan) }
+    }
+
+    private var request: ApplicationCreateRequest {
+        var request = ApplicationCreateRequest(spec)
+        request.files = project?.files ?? []
+        request.secrets = project?.secrets ?? [:]
+        request.keepDigests = project.map { $0.document.composeName != nil } ?? true
+        request.pull = pulls
+        // A move checks the volumes itself. Those that images declare look unused before the images are pulled.
+        request.allowEmptyVolumes = options.allowsEmptyVolumes || imported != nil
+        request.watchStartup = !options.isOriginalCreate
+        if let version = options.expectedVersion { request.expectedVersion = UInt32(version) }
+        return request
+    }
+
+    // MARK: Running
+
+    /// Builds and sends the images and files, which leaves the running app as it is. ``run(progress:)`` does this if you don't.
+    public mutating func upload(progress: @escaping ClusterClient.ProgressHandler = { _ in }) async throws {
+        guard questions.isEmpty else { throw DeployRefusal(questions: questions) }
+        let report: VolumeSeeds.Progress = { await progress(.upload(source: $0, sentBytes: $1, totalBytes: $2)) }
+        // A build can take minutes, so find missing secrets and other mistakes first.
+        if case .using(let build) = options.builds, !builds.isEmpty {
+            _ = try await check()
+            let platform = try await client.query { try await $0.images.platforms().platforms.first } ?? ""
+            let pushed = try await build(builds, platform)
+            if let missing = builds.first(where: { build in !pushed.contains { $0.name == build.image } }) {
+                throw StellarError(
+                    .failedPrecondition,
+                    "the builder has not pushed \(missing.image); nothing was deployed"
+                )
+            }
+            builds = []
+        }
+        if !content.isEmpty { try await client.call { try await content.upload(for: &spec.app, $0, progress: report) } }
+        content = ProjectContent()
+        guard let pending = seeds, !isBeforeImport else { return }
+        let nodes = pending.createsVolumes || options.expectedVersion != nil ? try await plannedNodes() : [:]
+        try await client.call { try await pending.upload(for: spec.app, on: nodes, $0, progress: report) }
+        seeds = nil
+    }
+
+    /// Deploys the app as a rolling update, and waits until it is serving. Cancelling the task does not cancel the update.
+    ///
+    /// - Throws: ``DeployError`` if the deploy was accepted but did not succeed, ``DeployRefusal`` if there are ``questions``,
+    ///   and `StellarError` if the cluster refused it or the connection was lost.
+    @discardableResult
+    public func run(progress: @escaping ClusterClient.ProgressHandler = { _ in }) async throws -> DeployResult {
+        var deployment = self
+        try await deployment.upload(progress: progress)
+        return try await client.follow(progress) { try await $0.application.create(deployment.request, progress: $1) }
+    }
+}
+
+extension ComposeProject {
+    /// The options of `sctl deploy` that select the project's files. An exported app has those of the version that it came from.
+    package var recordedOptions: String {
+        app.labels[DeployRisk.optionsLabel]
+            ?? document.options.map { $0.contains(where: \.isWhitespace) ? $0.shellQuoted : $0 }.joined(separator: " ")
+    }
+}
+
+extension APIClient {
+    /// nil if the app does not exist.
+    package func existingApp(_ name: String) async throws -> ApplicationApp? {
+        do { return try await application.get(name) } catch let error as RPCError where error.code == .notFound {
+            return nil
+        }
+    }
+}
