@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # overlay.sh [ROUNDS [SECONDS]]: measures TCP throughput from a container on one host to a container on another (5 rounds of 5
-# seconds), through the overlays `routes`, `vxlan` and `wireguard`, each compared with the same network set up by hand: static
-# routes, or a VXLAN or WireGuard device between the two hosts.
+# seconds), through the overlays `routes` and `wireguard`, each compared with the same network set up by hand: static
+# routes, or a WireGuard device between the two hosts.
 #
 # Hosts and containers are network namespaces on one bridge. The daemons run without containerd: the script creates all
 # containers in the same way, so that only the route between the hosts differs.
@@ -54,18 +54,13 @@ by_hand() {
     in_ns "$host" iptables -t nat -A POSTROUTING -s "$2" ! -d 172.16.0.0/12 -j MASQUERADE
     if [ "$5" = routes ]; then
         ip -n "$host" route add "$4" via "10.79.0.$3"
-    elif [ "$5" = wireguard ]; then
+    else
         local device=wgb$1
         in_ns "$host" ip link add "$device" type wireguard 2> /dev/null || in_ns "$host" wireguard-go "$device" > /dev/null 2>&1
         in_ns "$host" wg set "$device" private-key "$work/key$1" listen-port 51820 \
             peer "$(wg pubkey < "$work/key$3")" endpoint "10.79.0.$3:51820" allowed-ips "$4"
         ip -n "$host" link set "$device" mtu 1420 up
         ip -n "$host" route add "$4" dev "$device" src "${2%.*}.1"
-    else
-        ip -n "$host" link add vx type vxlan id 42 dstport 4789 local "10.79.0.$1" remote "10.79.0.$3" dev eth0
-        ip -n "$host" address add "192.168.42.$1/24" dev vx
-        ip -n "$host" link set vx up
-        ip -n "$host" route add "$4" via "192.168.42.$3"
     fi
 }
 
@@ -103,11 +98,10 @@ throughput() {
 }
 
 next=1
-for kind in routes vxlan wireguard; do
+for kind in routes wireguard; do
     a=$next b=$((next + 1)) c=$((next + 2)) d=$((next + 3))
     next=$((next + 4))
     mtu=1500
-    [ $kind = routes ] || mtu=1450
     [ $kind != wireguard ] || mtu=1440
     for number in $a $b $c $d; do add_host "$number"; done
     for number in $c $d; do (umask 077 && wg genkey > "$work/key$number"); done

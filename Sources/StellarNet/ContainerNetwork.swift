@@ -270,7 +270,7 @@ public final class ContainerNetwork: Sendable {
     }
 
     private func routeLoopback(_ isOn: Bool, _ firewall: Firewall) async throws {
-        let devices = [configuration.bridge] + Overlay(bridge: configuration.bridge).deviceNames
+        let devices = [configuration.bridge, Overlay(bridge: configuration.bridge).wireguardName]
         let (remote, file) = (firewall.rules.remoteSubnets, "\(configuration.stateDirectory)/loopback-links")
         try await BlockingThreads.run {
             // The file lists every link enabled since boot, because a departed node's link can't be found from routes.

@@ -31,10 +31,10 @@ import Testing
     @Test func flagsAndKeysSetTheSameValues() throws {
         var configuration = try apply(#"{"NodeLabels": {"a": "1"}, "EventsAddress": "x"}"#)
         try configuration.apply([
-            "registry-hosts-dir": ["/a", "/b"], "label": ["b=2"], "metadata-access": [], "vxlan-id": ["7"],
+            "registry-hosts-dir": ["/a", "/b"], "label": ["b=2"], "metadata-access": [], "wireguard-port": ["7"],
         ])
         let file =
-            #"{"RegistryHostsDirs": ["/a", "/b"], "NodeLabels": {"a": "1", "b": "2"}, "MetadataAccess": true, "VXLANID": 7}"#
+            #"{"RegistryHostsDirs": ["/a", "/b"], "NodeLabels": {"a": "1", "b": "2"}, "MetadataAccess": true, "WireGuardPort": 7}"#
         try expectEqual(ConfigurationFile.text(configuration), ConfigurationFile.text(apply(file)))
         let error = #expect(throws: ConfigurationError.self) {
             try configuration.apply([
@@ -43,6 +43,19 @@ import Testing
         }
         #expect(error?.problems.count == 4)
         #expect(ServerFlag.all.count(where: \.isVisible) <= 20)
+    }
+
+    @Test func vxlanIsRefusedWithAdvice() {
+        var configuration = defaults()
+        let fromFile = #expect(throws: ConfigurationError.self) { try apply(#"{"overlay": "vxlan"}"#) }
+        let fromFlag = #expect(throws: ConfigurationError.self) { try configuration.apply(["overlay": ["vxlan"]]) }
+        for error in [fromFile, fromFlag] { #expect(error?.description.contains("sctl network encrypt") == true) }
+    }
+
+    /// In version 0.4.0, `stellar config` printed these keys for every overlay.
+    @Test func unusedVXLANKeysAreIgnored() throws {
+        let configuration = try apply(#"{"Overlay": "routes", "VXLANPort": 4789, "VXLANID": 5461068}"#)
+        #expect(ConfigurationFile.text(configuration) == ConfigurationFile.text(defaults()))
     }
 
     @Test func membersAreInTheOrderOfTheOriginalWithItsDefaults() {

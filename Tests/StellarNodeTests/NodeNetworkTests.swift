@@ -265,13 +265,11 @@ struct NodeNetworkTests {
 
     @Test func overlayMismatchIsReported() {
         let address = IPv4Address(10, 0, 0, 2)
-        let own = NetworkStatus(address: address, mode: .vxlan(networkID: 5, port: 4789), mtu: 1500)
-        let alike = NetworkStatus(address: IPv4Address(10, 0, 0, 3), mode: .vxlan(networkID: 5, port: 4789), mtu: 9000)
+        let own = NetworkStatus(address: address, mode: .wireguard(port: 51820), mtu: 1500)
+        let alike = NetworkStatus(address: IPv4Address(10, 0, 0, 3), mode: .wireguard(port: 51820), mtu: 9000)
         #expect(own.mismatch(with: alike, of: "a") == nil)
-        for mode in [OverlayMode.routes, .vxlan(networkID: 6, port: 4789), .vxlan(networkID: 5, port: 4790)] {
-            let problem = own.mismatch(with: NetworkStatus(address: address, mode: mode), of: "a")
-            #expect(problem?.contains("node a ") == true && problem?.contains("VXLANPort") == true)
-        }
+        let problem = own.mismatch(with: NetworkStatus(address: address, mode: .routes), of: "a")
+        #expect(problem?.hasPrefix("node a uses routes, this node uses wireguard") == true)
     }
 
     /// Nodes acknowledge writes by datagrams, which may be lost.

@@ -88,7 +88,6 @@ delete_network() {
         done
     done
     for table in ip inet bridge; do nft delete table "$table" "stellar-$bridge" 2> /dev/null; done
-    ip link delete "vx-$bridge" 2> /dev/null
     [ ! -e "$demo/host/bridge" ] || ! ip link show "$bridge" > /dev/null 2>&1 || ip link delete "$bridge"
     # iptables never deletes a table, even an empty one. Delete the empty tables that did not exist before the demo.
     for table in nat filter mangle; do

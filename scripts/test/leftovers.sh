@@ -2,7 +2,7 @@
 # leftovers.sh SOCKET NAMESPACE DATA_DIR STATE_DIR [BRIDGE]: prints a sorted list of the host resources that a daemon
 # could leak. Run it before and after an operation; `diff before after` is empty if nothing leaked.
 # Cached images, the bridge, the nameserver, its ports and service addresses are not listed. Unfinished downloads and leases are.
-# So are routes, tunnels and firewall rules, which stay the same while the cluster has the same nodes.
+# So are routes and firewall rules, which stay the same while the cluster has the same nodes.
 set -uo pipefail
 source "$(dirname "$0")/../lib.sh"
 help_if_requested "$@"
@@ -39,13 +39,6 @@ each() { awk -v what="$1" 'NF {print what ": " $0}'; }
     # The daemon's routes have protocol 83 and the gateway as their source; the kernel removes them with that address.
     gateway=$(ip -o -4 address show dev "$bridge" 2> /dev/null | awk '{sub("/.*", "", $4); print $4; exit}')
     ip -4 route show proto 83 2> /dev/null | grep -F " src ${gateway:-none} " | each route
-    # The tunnel is named after the bridge; an interface name has at most 15 bytes.
-    tunnel=vx-${bridge:0:12}
-    if ip link show "$tunnel" > /dev/null 2>&1; then
-        echo "$tunnel" | each tunnel
-        bridge fdb show dev "$tunnel" | grep -F " dst " | each forwarding
-        ip -4 neighbour show dev "$tunnel" nud permanent | each neighbour
-    fi
 
     if [ -f "$data/stellar.db" ] && command -v sqlite3 > /dev/null; then
         sqlite3 "$data/stellar.db" "select bucket || '/' || key from buckets where bucket = 'stellar.v1.services.network' and key like 'ips.%' and key not like '%.service:%'" 2> /dev/null | each ip

@@ -126,7 +126,6 @@ private func fuzzForwarding(
         _ = HostConnections.socket(in: message.payload)
         _ = try? Link(message)
         _ = try? InterfaceAddress(message)
-        _ = try? Neighbour(message)
         _ = try? Route(message)
     }
 }

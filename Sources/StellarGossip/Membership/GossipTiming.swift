@@ -78,7 +78,7 @@ public struct GossipTiming: Sendable, Hashable {
     // MARK: Limits
 
     /// The maximum UDP payload in bytes, including all gossip framing. It should fit every path without fragmentation.
-    /// The default leaves room for IPv6, tunnels and VXLAN within a 1500-byte MTU.
+    /// The default leaves room for IPv6 and tunnels within a 1500-byte MTU.
     package var datagramBytes = 1400
     /// The maximum size of the membership update queue, in bytes. The default holds about 30,000 messages. When the
     /// queue is full, the most-sent messages are dropped.

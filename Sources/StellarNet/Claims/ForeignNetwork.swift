@@ -51,7 +51,7 @@ extension ContainerNetwork {
     /// The parts of the cluster's network that the host uses itself.
     package func foreignNetworks() async throws -> [ForeignNetwork] {
         guard let network = configuration.network else { return [] }
-        let own = Set([configuration.bridge] + Overlay(bridge: configuration.bridge).deviceNames)
+        let own = Set([configuration.bridge, Overlay(bridge: configuration.bridge).wireguardName])
         return try await RouteSession.open { session in
             ForeignNetwork.all(
                 in: network,

@@ -30,8 +30,6 @@ package struct NodeGuards: Sendable, Hashable {
     package var foreign: [ForeignNetwork]
     /// Whether traffic from containers on other nodes must arrive through WireGuard.
     package var isEncrypted: Bool
-    /// The UDP port of the VXLAN overlay. A container that reached it could send packets with any source address.
-    package var vxlanPort: UInt16?
     /// The UDP port of the WireGuard overlay.
     package var wireguardPort: UInt16?
     /// Whether containers are denied access to link-local addresses, where clouds serve instance metadata and credentials.
@@ -62,27 +60,19 @@ extension NodeFirewall {
 
     /// Masquerading keeps the source port if it can. From the overlay's port, a container would get the overlay's packets.
     var overlayPortRemapping: [String] {
-        (guards.vxlanPort ?? guards.wireguardPort).map {
+        guards.wireguardPort.map {
             ["-p udp -m udp --sport \($0) -j MASQUERADE --to-ports 61000-65535"]
         } ?? []
     }
 
     var portGuards: [FirewallChain] {
-        // For any destination: the VXLAN port is open on all addresses of a node, not only on the advertised one.
-        let vxlan =
-            guards.vxlanPort.map { ["-p udp -m udp --dport \($0) -j REJECT --reject-with icmp-port-unreachable"] } ?? []
-        // Replies count too: a container can call its own published port from the VXLAN port, and answer after its node has
-        // forgotten the connection. The answer then arrives at the node's VXLAN socket.
-        let toVXLAN = guards.vxlanPort.map { "-p udp -m udp --dport \($0)" }.map {
-            ["-i \(bridge) \($0)", "\($0) -m conntrack --ctstate DNAT --ctdir REPLY"]
-        }
-        let forwarded = ["-i \(bridge) -m conntrack --ctstate NEW"] + (toVXLAN ?? [])
+        let forwarded = "-i \(bridge) -m conntrack --ctstate NEW"
         let metadata =
             guards.blocksMetadata ? ["-d \(Self.linkLocal) -j REJECT --reject-with icmp-admin-prohibited"] : []
         let wireguard = guards.others.compactMap { node in
             guards.wireguardPort.map { "-d \(node.address)/32 -p udp -m udp --dport \($0) -j DROP" }
         }
-        let own = (guards.own?.rules("") ?? []) + vxlan
+        let own = guards.own?.rules("") ?? []
         let sources = ["-i \(bridge)"] + IPv4Subnet.merged(guards.otherSubnets).map { "-s \($0)" }
         return [
             FirewallChain(
@@ -92,8 +82,8 @@ extension NodeFirewall {
             ),
             FirewallChain(
                 name: "\(chain)-api",
-                rules: guards.others.flatMap { $0.rules("-d \($0.address)/32 ") } + vxlan + wireguard + metadata,
-                jumps: forwarded.map { .init(builtin: "FORWARD", condition: $0, position: 1) }
+                rules: guards.others.flatMap { $0.rules("-d \($0.address)/32 ") } + wireguard + metadata,
+                jumps: [.init(builtin: "FORWARD", condition: forwarded, position: 1)]
             ),
         ]
     }

@@ -58,13 +58,16 @@ struct IPv6Routes {
     }
 
     private static func neighbour(_ address: IPv6Address, at mac: [UInt8], link: Link) -> NetlinkMessageBuilder {
-        var message = NeighbourRequest.message(
-            Int(RTM_NEWNEIGH),
-            family: UInt8(AF_INET6),
-            link: link.index,
-            state: Neighbour.permanent,
-            flags: NLM_F_CREATE | NLM_F_REPLACE
-        )
+        // `NUD_PERMANENT` and `struct ndmsg` of linux/neighbour.h.
+        let permanent: UInt16 = 0x80
+        var message = NetlinkMessageBuilder(type: Int(RTM_NEWNEIGH), flags: NLM_F_CREATE | NLM_F_REPLACE)
+        message.append(UInt8(AF_INET6))  // ndm_family
+        message.append(UInt8(0))  // padding
+        message.append(UInt16(0))  // padding
+        message.append(link.index)  // ndm_ifindex
+        message.append(permanent)  // ndm_state
+        message.append(UInt8(0))  // ndm_flags
+        message.append(UInt8(0))  // ndm_type
         message.attribute(Int(NDA_DST), address.octets)
         message.attribute(Int(NDA_LLADDR), mac)
         return message

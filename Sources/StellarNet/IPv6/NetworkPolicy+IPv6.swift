@@ -54,7 +54,7 @@ extension NetworkPolicy {
     /// A port that is guarded on one node is guarded on all.
     private static func nodePortRules(_ guards: NodeGuards) -> [String] {
         var tcp: Set<UInt16> = []
-        var udp = Set([guards.vxlanPort, guards.wireguardPort].compactMap(\.self))
+        var udp = Set([guards.wireguardPort].compactMap(\.self))
         if let own = guards.own {
             tcp.formUnion(guards.apiPorts.values)
             for host in guards.others + [own] {

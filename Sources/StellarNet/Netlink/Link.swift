@@ -5,7 +5,7 @@ package struct Link: Sendable, Hashable {
     /// The interface's number, above 0; each namespace has its own numbers.
     package var index: Int32
     package var name: String
-    /// `bridge`, `veth`, `vxlan`, …; nil for hardware and loopback (`IFLA_INFO_KIND`).
+    /// `bridge`, `veth`, `wireguard`, …; nil for hardware and loopback (`IFLA_INFO_KIND`).
     package var kind: String?
     /// The index of the bridge that the interface is attached to (`IFLA_MASTER`).
     package var master: Int32?
@@ -17,8 +17,6 @@ package struct Link: Sendable, Hashable {
     package var isRunning: Bool
     /// The link-layer address, six bytes on Ethernet.
     package var hardwareAddress: [UInt8]
-    /// The tunnel of a VXLAN device.
-    package var vxlan: VXLANTunnel?
 
     /// `IFF_UP` of `enum net_device_flags`, linux/if.h.
     static let upFlag: UInt32 = 1
@@ -46,11 +44,10 @@ package struct Link: Sendable, Hashable {
         mtu = NetlinkParser.number(attributes[Int(IFLA_MTU)]) ?? 0
         master = NetlinkParser.number(attributes[Int(IFLA_MASTER)])
         hardwareAddress = attributes[Int(IFLA_ADDRESS)].map(Array.init) ?? []
-        (kind, vxlan) = (nil, nil)
+        kind = nil
         if let information = attributes[Int(IFLA_LINKINFO)] {
             let parts = try NetlinkParser.attributes(in: information)
             kind = parts[Int(IFLA_INFO_KIND)].map(NetlinkParser.string)
-            if kind == "vxlan", let data = parts[Int(IFLA_INFO_DATA)] { vxlan = try VXLANTunnel(data) }
         }
     }
 }
@@ -93,26 +90,6 @@ enum LinkRequest {
                     end.attribute(Int(IFLA_IFNAME), string: peer)
                 }
             }
-        }
-        return message
-    }
-
-    /// `ip link add NAME address HARDWARE mtu MTU type vxlan id ID dstport PORT local LOCAL nolearning`
-    static func createVXLAN(
-        _ name: String,
-        _ tunnel: VXLANTunnel,
-        hardwareAddress: [UInt8],
-        mtu: UInt32
-    )
-        -> NetlinkMessageBuilder
-    {
-        var message = information(Int(RTM_NEWLINK), index: 0, flags: NLM_F_CREATE | NLM_F_EXCL)
-        message.attribute(Int(IFLA_IFNAME), string: name)
-        message.attribute(Int(IFLA_ADDRESS), hardwareAddress)
-        message.attribute(Int(IFLA_MTU), number: mtu)
-        message.nested(Int(IFLA_LINKINFO)) { information in
-            information.attribute(Int(IFLA_INFO_KIND), string: "vxlan")
-            information.nested(Int(IFLA_INFO_DATA), tunnel.write)
         }
         return message
     }

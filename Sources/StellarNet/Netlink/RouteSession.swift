@@ -58,19 +58,6 @@ package struct RouteSession {
         try session.execute(LinkRequest.createVeth(name, peer: peer), "create veth pair \(name), \(peer)")
     }
 
-    /// Creates and returns a VXLAN device, which starts down.
-    package mutating func createVXLAN(
-        _ name: String,
-        _ tunnel: VXLANTunnel,
-        hardwareAddress: [UInt8],
-        mtu: UInt32
-    ) throws -> Link {
-        try Self.checkName(name)
-        let request = LinkRequest.createVXLAN(name, tunnel, hardwareAddress: hardwareAddress, mtu: mtu)
-        try session.execute(request, "create VXLAN device \(name)")
-        return try existing(name)
-    }
-
     /// Creates a WireGuard device, which starts down.
     mutating func createWireGuard(_ name: String) throws {
         try Self.checkName(name)
@@ -182,44 +169,6 @@ package struct RouteSession {
         }
     }
 
-    // MARK: Neighbours
-
-    /// The IPv4 neighbour table.
-    package mutating func neighbours() throws -> [Neighbour] {
-        try session.dump(Neighbour.list(), "list neighbours").compactMap { try Neighbour($0) }
-    }
-
-    /// Adds or replaces a permanent neighbour entry.
-    package mutating func setNeighbour(_ neighbour: Neighbour) throws {
-        try session.execute(NeighbourRequest.set(neighbour), "set neighbour \(neighbour.address)")
-    }
-
-    /// Deletes the neighbour entry if it exists.
-    package mutating func deleteNeighbour(_ neighbour: Neighbour) throws {
-        try Self.missingIsFine {
-            try session.execute(NeighbourRequest.delete(neighbour), "delete neighbour \(neighbour.address)")
-        }
-    }
-
-    /// The forwarding tables of all VXLAN devices.
-    package mutating func forwardingTable() throws -> [ForwardingEntry] {
-        try session.dump(NeighbourRequest.forwardingTable(), "list forwarding tables").compactMap {
-            try ForwardingEntry($0)
-        }
-    }
-
-    /// Adds or replaces a permanent forwarding entry.
-    package mutating func setForwarding(_ entry: ForwardingEntry) throws {
-        try session.execute(NeighbourRequest.set(entry), "set the forwarding entry for \(entry.remote)")
-    }
-
-    /// Deletes the forwarding entry if it exists.
-    package mutating func deleteForwarding(_ entry: ForwardingEntry) throws {
-        try Self.missingIsFine {
-            try session.execute(NeighbourRequest.delete(entry), "delete the forwarding entry for \(entry.remote)")
-        }
-    }
-
     // MARK: Names
 
     private mutating func existing(_ name: String) throws -> Link {
@@ -246,14 +195,6 @@ package struct RouteSession {
             return try body()
         } catch let error as SystemCallError where error.number == ENODEV || error.number == ENOENT {
             return nil
-        }
-    }
-
-    private static func missingIsFine(_ body: () throws -> Void) throws {
-        do {
-            try body()
-        } catch let error as SystemCallError where error.number == ENOENT || error.number == ENODEV {
-            return
         }
     }
 }

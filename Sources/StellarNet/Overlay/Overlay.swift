@@ -2,11 +2,11 @@ import Glibc
 package import StellarCore
 import SystemPackage
 
-/// Applies an ``OverlayPlan`` to the kernel: routes, and for tunnels a device with its neighbours or peers.
+/// Applies an ``OverlayPlan`` to the kernel: routes, and for WireGuard a device with its peers.
 ///
 /// Changes only what differs from the plan, and never touches routes, devices or entries that other software created.
 package struct Overlay: Sendable, Hashable {
-    /// The node's bridge, which the devices are named after.
+    /// The node's bridge, which the device is named after.
     package var bridge: String
     /// The path of this host's WireGuard private key, which is created on demand.
     package var keyPath: String
@@ -16,14 +16,9 @@ package struct Overlay: Sendable, Hashable {
         self.keyPath = keyPath
     }
 
-    /// The names that the overlay's devices can have.
-    package var deviceNames: [String] { [vxlanName, wireguardName] }
-    var vxlanName: String { deviceName("vx-") }
-    var wireguardName: String { deviceName("wg-") }
-
-    /// The prefix, and as much of the bridge's name as fits.
-    private func deviceName(_ prefix: String) -> String {
-        prefix + String(decoding: bridge.utf8.prefix(Link.maximumNameBytes - prefix.utf8.count), as: UTF8.self)
+    /// The name of the WireGuard device: a prefix, and as much of the bridge's name as fits.
+    package var wireguardName: String {
+        String(decoding: "wg-\(bridge)".utf8.prefix(Link.maximumNameBytes), as: UTF8.self)
     }
 
     /// The result for one route of a plan.
@@ -62,13 +57,13 @@ package struct Overlay: Sendable, Hashable {
         }
     }
 
-    /// Removes the routes with this source, and the devices.
+    /// Removes the routes with this source, and the device.
     package func remove(source: IPv4Address) async throws {
         try await RouteSession.open { session in
             for route in try session.routes() where route.origin == OverlayState.origin && route.source == source {
                 try session.deleteRoute(route)
             }
-            for name in deviceNames { _ = try removeDevice(name, in: &session) }
+            _ = try removeDevice(in: &session)
         }
     }
 
@@ -86,10 +81,6 @@ package struct Overlay: Sendable, Hashable {
         (state.device, outcome.mtu, outcome.hasChanged) = try ensureDevice(plan, in: &session)
         outcome.hadTunnel = outcome.hasChanged && state.device == nil
         state.routes = try session.routes()
-        if let device = state.device {
-            state.neighbours = try session.neighbours().filter { $0.link == device.index }
-            state.forwarding = try session.forwardingTable().filter { $0.link == device.index }
-        }
         let (steps, blocked) = state.steps(to: plan)
         var problems: [IPv4Subnet: String] = [:]
         for (wanted, route) in blocked { problems[wanted.destination] = Self.describe(route, wanted) }
@@ -116,10 +107,6 @@ package struct Overlay: Sendable, Hashable {
     private func perform(_ step: OverlayState.Step, in session: inout RouteSession) throws {
         switch step {
         case .deleteRoute(let route): try session.deleteRoute(route)
-        case .deleteNeighbour(let entry): try session.deleteNeighbour(entry)
-        case .deleteForwarding(let entry): try session.deleteForwarding(entry)
-        case .setForwarding(let entry): try session.setForwarding(entry)
-        case .setNeighbour(let entry): try session.setNeighbour(entry)
         case .setRoute(let route, let isChange): try session.addRoute(route, replacing: isChange)
         }
     }
@@ -140,6 +127,6 @@ package struct Overlay: Sendable, Hashable {
         else { return error.description }
         return
             "\(gateway) is not on the same link as this host (\(Errno(rawValue: error.number))); "
-            + "the overlay `routes` needs all nodes on one link; use `vxlan` instead"
+            + "the overlay `routes` needs all nodes on one link; use `wireguard` instead"
     }
 }

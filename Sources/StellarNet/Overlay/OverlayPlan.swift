@@ -5,8 +5,6 @@ package enum OverlayMode: Sendable, Hashable {
     /// A static route to each other node's subnet, via that node's address. Nothing is added to packets. The nodes must share a
     /// link, or the routers between them must know the subnets.
     case routes
-    /// VXLAN encapsulates packets in UDP, which works over any IP network.
-    case vxlan(networkID: UInt32, port: UInt16)
     /// WireGuard encapsulates and encrypts packets (https://www.wireguard.com/papers/wireguard.pdf).
     ///
     /// - Parameter port: This node's UDP port. Other nodes may use a different one.
@@ -18,7 +16,6 @@ package enum OverlayMode: Sendable, Hashable {
     package var name: String {
         switch self {
         case .routes: "routes"
-        case .vxlan: "vxlan"
         case .wireguard: "wireguard"
         }
     }
@@ -61,22 +58,7 @@ package struct AddedRoute: Sendable, Hashable {
 /// ## Design
 /// The plan does not depend on whether nodes are up. A short outage or a restart changes nothing, so nothing has to be
 /// relearned afterwards. A node's entries are removed only when the node is forgotten.
-///
-/// VXLAN acts as a link between routers. Each node has one device, plus one route, neighbour entry and forwarding entry
-/// per peer, regardless of the number of containers. The next hop is the peer's gateway, whose MAC address is derived
-/// from its subnet. The entries are permanent, so there is no broadcast or multicast. Containers on different nodes do
-/// not share a layer 2 segment, which would require per-container entries or flooding.
 package struct OverlayPlan: Sendable, Hashable {
-    /// A VXLAN device's neighbour: another node's gateway.
-    package struct Hop: Sendable, Hashable {
-        package var gateway: IPv4Address
-        package var hardwareAddress: [UInt8]
-        /// The address of the peer's host.
-        package var remote: IPv4Address
-        /// The MTU of the peer's interface, in bytes.
-        package var mtu: UInt32?
-    }
-
     /// A route, on the overlay's device or on the interface that leads to its gateway.
     package struct Wanted: Sendable, Hashable {
         package var destination: IPv4Subnet
@@ -90,7 +72,6 @@ package struct OverlayPlan: Sendable, Hashable {
 
     /// This host's end of all tunnels.
     package enum Device: Sendable, Hashable {
-        case vxlan(VXLANTunnel, hardwareAddress: [UInt8])
         /// The MTU is the smallest that a node reports. ``TunnelMesh`` decides the device's peers.
         case wireguard(carrierMTU: UInt32?)
     }
@@ -98,8 +79,6 @@ package struct OverlayPlan: Sendable, Hashable {
     /// Ordered by destination. Routes to nodes do not overlap.
     package var routes: [Wanted] = []
     package var device: Device?
-    /// The neighbours of the VXLAN device.
-    package var hops: [Hop] = []
     /// The subnets of all other nodes, if encryption is required. They are unreachable except through the tunnel.
     package var closed: [IPv4Subnet] = []
     /// The source address for the host's own traffic to remote containers. It is the gateway, so that replies are
@@ -140,16 +119,6 @@ package struct OverlayPlan: Sendable, Hashable {
                     mtu: peer.mtu.flatMap { $0 < mtu ?? .max ? $0 : nil }
                 )
                 routes.append(route)
-            case .vxlan:
-                routes.append(Wanted(destination: peer.subnet, gateway: gateway, isOnDevice: true, node: peer.node))
-                let hardwareAddress = Self.hardwareAddress(of: peer.subnet)
-                let hop = Hop(
-                    gateway: gateway,
-                    hardwareAddress: hardwareAddress,
-                    remote: peer.address,
-                    mtu: peer.mtu
-                )
-                hops.append(hop)
             case .wireguard:
                 routes.append(Wanted(destination: peer.subnet, gateway: gateway, isOnDevice: true, node: peer.node))
             }
@@ -161,19 +130,9 @@ package struct OverlayPlan: Sendable, Hashable {
         routes.sort { $0.destination < $1.destination }
         switch mode {
         case .routes: device = nil
-        case .vxlan(let networkID, let port):
-            device = .vxlan(
-                VXLANTunnel(networkID: networkID, port: port, local: address),
-                hardwareAddress: Self.hardwareAddress(of: subnet)
-            )
         case .wireguard:
             device = .wireguard(carrierMTU: (peers.map(\.mtu) + [mtu]).compactMap(\.self).min())
             closed = claimed.filter { !$0.overlaps(subnet) }.sorted()
         }
-    }
-
-    /// Returns a locally administered MAC address (IEEE 802) that is unique to the subnet.
-    static func hardwareAddress(of subnet: IPv4Subnet) -> [UInt8] {
-        [0x0a, 0x73] + subnet.network.octets
     }
 }

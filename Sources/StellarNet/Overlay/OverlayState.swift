@@ -14,17 +14,10 @@ struct OverlayState: Hashable {
     var routes: [Route] = []
     /// The overlay's device.
     var device: Link?
-    /// The neighbours on the device.
-    var neighbours: [Neighbour] = []
-    var forwarding: [ForwardingEntry] = []
 
     /// One change of the kernel's state.
     enum Step: Hashable {
         case deleteRoute(Route)
-        case deleteNeighbour(Neighbour)
-        case deleteForwarding(ForwardingEntry)
-        case setForwarding(ForwardingEntry)
-        case setNeighbour(Neighbour)
         /// Adds a route, or replaces Stellar's route to the same destination.
         case setRoute(Route, isChange: Bool)
     }
@@ -58,7 +51,6 @@ struct OverlayState: Hashable {
         where isOurs(route, plan) && !route.isUnreachable && !destinations.contains(route.destination) {
             steps.append(.deleteRoute(route))
         }
-        steps += deviceSteps(to: plan)
         for (item, route) in zip(plan.routes, wanted) {
             let present = routes.filter { $0.destination == route.destination && $0.metric == route.metric }
             if let ours = present.first(where: { isOurs($0, plan) }) {
@@ -94,35 +86,6 @@ struct OverlayState: Hashable {
             )
             return .setRoute(route, isChange: false)
         }
-    }
-
-    private func deviceSteps(to plan: OverlayPlan) -> [Step] {
-        guard let device else { return [] }
-        var steps: [Step] = []
-        let gateways = Set(plan.hops.map(\.gateway))
-        let hardware = Set(plan.hops.map(\.hardwareAddress))
-        // Entries that the kernel made by itself, such as its own multicast groups, are not permanent.
-        for entry in neighbours where entry.state == Neighbour.permanent && !gateways.contains(entry.address) {
-            steps.append(.deleteNeighbour(entry))
-        }
-        for entry in forwarding where !hardware.contains(entry.hardwareAddress) {
-            steps.append(.deleteForwarding(entry))
-        }
-        for hop in plan.hops {
-            let entry = ForwardingEntry(link: device.index, hardwareAddress: hop.hardwareAddress, remote: hop.remote)
-            if !forwarding.contains(entry) { steps.append(.setForwarding(entry)) }
-            let isPresent = neighbours.contains {
-                $0.address == hop.gateway && $0.hardwareAddress == hop.hardwareAddress
-                    && $0.state == Neighbour.permanent
-            }
-            if !isPresent {
-                let address = hop.hardwareAddress
-                steps.append(
-                    .setNeighbour(Neighbour(link: device.index, address: hop.gateway, hardwareAddress: address))
-                )
-            }
-        }
-        return steps
     }
 
     /// Whether two routes match. A wanted route without an interface matches any, because the kernel fills it in.

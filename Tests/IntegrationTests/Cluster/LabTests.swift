@@ -79,7 +79,7 @@ struct LabTests {
     }
 
     /// `--help` also works after flags that are passed through to the server.
-    @Test(arguments: [[], ["--nodes", "2"], ["--overlay", "vxlan"]])
+    @Test(arguments: [[], ["--nodes", "2"], ["--overlay", "wireguard"]])
     func helpDoesNotStartLab(_ flags: [String]) async throws {
         let directory = try TemporaryDirectory.make()
         TemporaryDirectory.remove(directory)

@@ -87,7 +87,7 @@ struct ClusterNetworkTests {
     }
 
     /// A container that could reach the API or the gossip port could run anything on any node.
-    @Test(arguments: [[], ["--insecure"], ["--overlay", "vxlan"], ["--insecure", "--overlay", "vxlan"]])
+    @Test(arguments: [[], ["--insecure"], ["--overlay", "wireguard"]])
     func containersCannotReachTheDaemons(flags: [String]) async throws {
         try await StellarCluster.with(2, containerd: .shared) { cluster in
             let image = try await cluster.push("busybox", .busybox())
@@ -118,11 +118,13 @@ struct ClusterNetworkTests {
             try await eventually("the daemons are out of reach") {
                 try await reached() == ["10.77.0.254 5000"]
             }
-            if flags.contains("vxlan") {
+            if flags.contains("wireguard") {
                 // An app cannot publish the overlay's port.
-                let thief = shellApp("thief", image, "sleep 600", #", "ports": ["4789:4789/udp"]"#)
+                let thief = shellApp("thief", image, "sleep 600", #", "ports": ["51820:51820/udp"]"#)
                 let refused = try await own.run("apps", "create", "-f", own.file("thief.json", thief))
                 #expect(refused.errors.contains("in use by stellar"), "\(refused)")
+                // The remaining checks need a gossip port outside the tunnels.
+                return
             }
             // The container has no access to the host's Unix sockets: the daemon's, Caddy's or containerd's.
             let find =

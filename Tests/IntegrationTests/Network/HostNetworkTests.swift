@@ -44,14 +44,14 @@ struct HostNetworkTests {
     }
 
     /// The periodic repair runs every 30 seconds, so it cannot restore the routes this many times within the limit.
-    @Test(arguments: ["routes", "vxlan"])
+    @Test(arguments: ["routes", "wireguard"])
     func deletedRoutesAreRestoredWithoutWaitingForTheRepair(overlay: String) async throws {
         try await StellarCluster.with(2) { cluster in
             try await cluster.form(["--overlay", overlay])
             try await cluster.haveRoutes()
             let node = cluster.nodes[0]
             let remote = try #require(try await cluster.nodes[1].gateway()).prefix { $0 != "/" }
-            let device = overlay == "vxlan" ? "vx-stellar0" : "eth0"
+            let device = overlay == "wireguard" ? "wg-stellar0" : "eth0"
             // The kernel does not report the routes that the second command removes.
             let faults = ["ip route flush proto 83", "ip link set \(device) down; ip link set \(device) up"]
             var remaining = faults.flatMap { Array(repeating: $0, count: 4) }
@@ -91,11 +91,11 @@ struct HostNetworkTests {
             try await node.connect(to: inner, interface: "lan0", network: "192.168.9")
             try await inner.shell("ip link delete eth0; ip route add default via 192.168.9.1")
             try await neighbour.shell("ip route add default via \(node.address)")
-            node.flags = ["--overlay", "vxlan"]
+            node.flags = ["--overlay", "wireguard"]
             try await node.start()
             let image = try await cluster.push("busybox", .busybox())
             let servers = "httpd -p 81 -h /etc; httpd -f -p 80 -h /etc"
-            let app = shellApp("web", image, servers, #", "ports": ["8080:80", "7000:7000/udp"]"#)
+            let app = shellApp("web", image, servers, #", "ports": ["8080:80"]"#)
             try await node.sctl("apps", "create", "-f", node.file("web.json", app))
             let address = try await node.address(of: "web.main.0")
 
@@ -108,23 +108,6 @@ struct HostNetworkTests {
             try await expectStatus(node.ping("192.168.9.2", from: "web.main.0"), 0)
             guard !isRouter else { return }
 
-            for host in [node, neighbour] {
-                #expect(try await host.receivesUDP(port: 4790, from: "web.main.0", on: node))
-                #expect(try await !host.receivesUDP(port: 4789, from: "web.main.0", on: node))
-            }
-            // Nor may a reply go to that port.
-            let socket = "import socket; s = socket.socket(type=socket.SOCK_DGRAM); s.bind(('', PORT))\n"
-            let echo = socket.replacing("PORT", with: "7000") + "while True: s.sendto(*s.recvfrom(9))"
-            let arguments = ["--net=\(node.stateDirectory)/ns/web.main.0/net", "python3", "-c", echo]
-            let server = try BackgroundProcess("nsenter", arguments, log: "\(node.directory)/echo.log")
-            defer { _ = server.kill() }
-            func getsReply(at port: String) async throws -> Bool {
-                let call = "s.settimeout(2); s.sendto(b'x', ('\(node.address)', 7000)); s.recv(9)"
-                return try await neighbour.inside("python3", "-c", socket.replacing("PORT", with: port) + call).status
-                    == 0
-            }
-            try await eventually("the container replies") { try await getsReply(at: "4790") }
-            #expect(try await !getsReply(at: "4789"))
             try await inner.shell("ip address add 169.254.169.254/32 dev lan0")
             try await node.shell("ip route add 169.254.169.254 dev lan0")
             try await expectValue(node.ping("169.254.169.254", from: "web.main.0")) { $0.status != 0 }
@@ -242,14 +225,6 @@ extension StellarCluster.Node {
         for (host, number) in [(self, 1), (other, 2)] {
             try await host.shell("ip address add \(network).\(number)/24 dev \(interface); ip link set \(interface) up")
         }
-    }
-
-    /// Whether a datagram from a container passes this host's firewall.
-    fileprivate func receivesUDP(port: Int, from container: String, on node: StellarCluster.Node) async throws -> Bool {
-        let rule = "INPUT -p udp -m udp --dport \(port)"
-        try await shell("iptables -A \(rule)")
-        _ = try await node.inNetwork(of: container, ["dig", "+tries=1", "+time=1", "-p", "\(port)", "@\(address)"])
-        return try await !inside("iptables-save", "-c").output.contains("[0:0] -A \(rule)\n")
     }
 
     fileprivate func resolves(_ app: String, count: Int) async throws {

@@ -4,7 +4,7 @@ import Testing
 /// Published ports on nodes with a network namespace each; a third host is the client.
 @Suite(.tags(.full), .requires(.root, .netns, .containerd, .cni, .registry, .busybox), .timeLimit(.minutes(15)))
 struct PortTests {
-    @Test(arguments: ["vxlan", "routes"])
+    @Test(arguments: ["wireguard", "routes"])
     func publishedPortsReachReplicas(_ overlay: String) async throws {
         try await StellarCluster.with(3, containerd: .shared) { cluster in
             let image = try await cluster.push("busybox", .busybox())
@@ -16,7 +16,7 @@ struct PortTests {
             try await first.sees([(first, "alive"), (second, "alive")])
             try await eventually("both reach each other's containers") {
                 let routes = try await [first.routes(), second.routes()]
-                return routes.allSatisfy { $0.count == 1 }
+                return routes.allSatisfy { table in table.count(where: { !$0.hasPrefix("unreachable") }) == 1 }
             }
             let before = try await [first.steadyLeftovers(), second.steadyLeftovers()]
 

@@ -112,7 +112,7 @@ extension StellarCluster {
                 within: .seconds(180),
                 every: .milliseconds(200)
             ) {
-                try await node.routes().count == nodes.count - 1
+                try await node.routes().count(where: { !$0.hasPrefix("unreachable") }) == nodes.count - 1
             }
         }
     }

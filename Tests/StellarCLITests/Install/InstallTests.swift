@@ -83,11 +83,20 @@ struct InstallTests {
         try host("hostname=web-1\ncluster=old\ncluster=new").checkIsNode("web-1", of: authority)
     }
 
+    @Test func upgradeRefusesVXLAN() throws {
+        for overlay in [nil, "", "routes", "wireguard"] { try ClusterUpgrade.checkOverlay(overlay, of: "a") }
+        let failure = #expect(throws: Failure.self) { try ClusterUpgrade.checkOverlay("vxlan", of: "a") }
+        #expect(failure?.messages == ["cannot upgrade a: the VXLAN overlay is no longer supported"])
+        #expect(failure?.notes.last?.contains("sctl network encrypt") == true)
+    }
+
     @Test func newNodeInheritsOnlyClusterWideSettings() throws {
         var new = try #require(NodeConfiguration(#"{"nodeid": "b", "overlay": "routes", "Debug": true}"#))
-        let peer = #"{"NodeID": "a", "Overlay": "vxlan", "VXLANID": 7, "joinToken": "t", "DataDir": "/a"}"#
+        let peer = #"{"NodeID": "a", "Overlay": "wireguard", "WireGuardPort": 7, "joinToken": "t", "DataDir": "/a"}"#
         new.inherit(from: try #require(NodeConfiguration(peer)))
-        #expect(new == NodeConfiguration(#"{"nodeid": "b", "Overlay": "vxlan", "Debug": true, "VXLANID": 7}"#))
+        #expect(
+            new == NodeConfiguration(#"{"nodeid": "b", "Overlay": "wireguard", "Debug": true, "WireGuardPort": 7}"#)
+        )
     }
 
     @Test(.requires(.root)) func ignoresAnSctlThatAnotherUserPutNextToTheBinary() async throws {

@@ -7,16 +7,16 @@ import Testing
 @Suite("network")
 struct NetworkVerbTests {
     private static let overview = NetworkOverviewResponse.with {
-        ($0.node, $0.network, $0.overlay) = ("a", "172.16.0.0/12", "vxlan")
-        ($0.vxlanID, $0.vxlanPort, $0.mtu) = (5_461_068, 4789, 1450)
+        ($0.node, $0.network, $0.overlay) = ("a", "172.16.0.0/12", "wireguard")
+        $0.mtu = 1450
         $0.claims = [
             .with {
                 ($0.node, $0.cidr, $0.gateway, $0.state) = ("a", "172.16.0.0/22", "172.16.0.1", "held")
-                ($0.address, $0.overlay, $0.claimed.seconds) = ("10.0.0.1", "vxlan", 400)
+                ($0.address, $0.overlay, $0.claimed.seconds) = ("10.0.0.1", "wireguard", 400)
             },
             .with {
                 ($0.node, $0.cidr, $0.gateway, $0.state) = ("b", "172.16.4.0/22", "172.16.4.1", "held")
-                ($0.address, $0.overlay, $0.claimed.seconds) = ("10.0.0.2", "vxlan", 940)
+                ($0.address, $0.overlay, $0.claimed.seconds) = ("10.0.0.2", "wireguard", 940)
                 $0.route = .with { ($0.cidr, $0.gateway) = ("172.16.4.0/22", "172.16.4.1") }
             },
             .with {
@@ -52,9 +52,9 @@ struct NetworkVerbTests {
     func inspect() {
         let lines = lines(NetworkList.text(Self.overview, now: 1000))
         for line in [
-            "network 172.16.0.0/12", "overlay vxlan, id 5461068, UDP port 4789, MTU 1450",
+            "network 172.16.0.0/12", "overlay wireguard, MTU 1450",
             "waiting try again in a moment", "172.16.4.0/22 b", "state held, claimed 1 minute ago",
-            "host 10.0.0.2, overlay vxlan", "route via 172.16.4.1, installed",
+            "host 10.0.0.2, overlay wireguard", "route via 172.16.4.1, installed",
             "route via 10.0.0.3, not installed: it is taken", "state disputed (held by b)",
             "192.168.9.0/24 added", "route via 10.0.0.200, installed",
         ] {
@@ -66,7 +66,7 @@ struct NetworkVerbTests {
     func json() {
         let text = Self.overview.jsonText()
         for part in [
-            #""vxlan_id": 5461068"#, #""claimed": "1970-01-01T00:06:40Z""#, #""holder": "b""#,
+            #""mtu": 1450"#, #""claimed": "1970-01-01T00:06:40Z""#, #""holder": "b""#,
             #""problem": "it is taken""#,
         ] {
             #expect(text.contains(part), "\(text)")

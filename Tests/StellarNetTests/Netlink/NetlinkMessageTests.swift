@@ -160,7 +160,6 @@ struct NetlinkMessageTests {
                 _ = try? Link(message)
                 _ = try? InterfaceAddress(message)
                 _ = try? Route(message)
-                _ = try? Neighbour(message)
                 _ = try? NetlinkAcknowledgement(message)
             }
         }

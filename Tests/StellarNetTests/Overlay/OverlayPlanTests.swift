@@ -45,7 +45,7 @@ struct OverlayPlanTests {
 
     @Test func staticRoutesUseHostAddresses() throws {
         let plan = try plan(.routes)
-        #expect(plan.source == IPv4Address(172, 16, 0, 1) && plan.device == nil && plan.hops == [])
+        #expect(plan.source == IPv4Address(172, 16, 0, 1) && plan.device == nil)
         #expect(
             plan.routes.map { "\($0.destination) \($0.gateway) \($0.node ?? "")" } == [
                 "172.16.4.0/22 10.0.0.2 b", "172.16.8.0/22 10.0.0.3 c",
@@ -55,17 +55,13 @@ struct OverlayPlanTests {
     }
 
     @Test func tunnelRoutesUsePeerGateways() throws {
-        let plan = try plan(.vxlan(networkID: 77, port: 4789))
+        let plan = try plan(.wireguard(port: 51820))
         #expect(
             plan.routes.map { "\($0.destination) \($0.gateway)" } == [
                 "172.16.4.0/22 172.16.4.1", "172.16.8.0/22 172.16.8.1",
             ]
         )
-        #expect(plan.hops.map(\.remote) == [IPv4Address(10, 0, 0, 2), IPv4Address(10, 0, 0, 3)])
-        #expect(plan.hops[0].hardwareAddress == [0x0a, 0x73, 172, 16, 4, 0])
-        let tunnel = VXLANTunnel(networkID: 77, port: 4789, local: Self.own)
-        // The address that the other nodes have in their entries.
-        #expect(plan.device == .vxlan(tunnel, hardwareAddress: [0x0a, 0x73, 172, 16, 0, 0]))
+        #expect(plan.routes.allSatisfy { $0.isOnDevice })
     }
 
     /// A route has the MTU of a host that takes smaller packets than this one; a tunnel makes all packets fit.
@@ -77,8 +73,8 @@ struct OverlayPlanTests {
         }
         let routes = try #require(try plan(.routes))
         #expect(routes.routes.map(\.mtu) == [nil, 1400])
-        let tunnel = try #require(try plan(.vxlan(networkID: 1, port: 1)))
-        #expect(tunnel.routes.map(\.mtu) == [nil, nil] && tunnel.hops.map(\.mtu) == [9000, 1400])
+        let tunnel = try #require(try plan(.wireguard(port: 51820)))
+        #expect(tunnel.routes.map(\.mtu) == [nil, nil] && tunnel.device == .wireguard(carrierMTU: 1400))
         // A route whose MTU differs is changed.
         var present = try route("172.16.8.0/22", via: IPv4Address(10, 0, 0, 3))
         let other = try route("172.16.4.0/22", via: IPv4Address(10, 0, 0, 2))
@@ -99,10 +95,9 @@ struct OverlayPlanTests {
             AddedRoute(destination: try subnet("172.16.5.0/24"), target: IPv4Address(10, 0, 0, 201)),
             AddedRoute(destination: try subnet("0.0.0.0/0"), target: IPv4Address(10, 0, 0, 202)),
         ]
-        let plan = try plan(.vxlan(networkID: 1, port: 1), peers: try peers() + odd, added: added)
+        let plan = try plan(.routes, peers: try peers() + odd, added: added)
         #expect(plan.routes.map(\.destination.description) == ["172.16.4.0/22", "172.16.8.0/22", "192.168.9.0/24"])
-        #expect(plan.routes.map(\.isOnDevice) == [true, true, false])
-        #expect(plan.hops.count == 2)
+        #expect(plan.routes.map(\.node) == ["b", "c", nil])
     }
 
     @Test func stepsContainOnlyDifferences() throws {
@@ -168,7 +163,7 @@ struct OverlayPlanTests {
         }
         var state = OverlayState(device: device)
         for _ in 0..<30 {
-            let modes = [OverlayMode.vxlan(networkID: 1, port: 4789), .routes, .wireguard(port: 51820)]
+            let modes = [OverlayMode.routes, .wireguard(port: 51820)]
             let plan = try plan(modes.randomElement(using: &generator) ?? .routes, peers: somePeers())
             let before = state
             for step in state.steps(to: plan).steps { state.perform(step) }
@@ -176,12 +171,11 @@ struct OverlayPlanTests {
             let open = state.routes.filter { !$0.isUnreachable }
             #expect(Set(open.map(\.destination)) == Set(plan.routes.map(\.destination)))
             #expect(Set(plan.closed).isSubset(of: state.routes.filter(\.isUnreachable).map(\.destination)))
-            #expect(Set(state.forwarding.map(\.remote)) == Set(plan.hops.map(\.remote)))
         }
     }
 
     private static func device() throws -> Link? {
-        let message = LinkRequest.createBridge("vx").finished(sequence: 1)
+        let message = LinkRequest.createBridge("wg").finished(sequence: 1)
         return try NetlinkParser.messages(in: message[...]).first.flatMap { try Link($0) }
     }
 }
@@ -191,14 +185,6 @@ extension OverlayState {
     fileprivate mutating func perform(_ step: Step) {
         switch step {
         case .deleteRoute(let route): routes.removeAll { $0 == route }
-        case .deleteNeighbour(let entry): neighbours.removeAll { $0.address == entry.address }
-        case .deleteForwarding(let entry): forwarding.removeAll { $0.hardwareAddress == entry.hardwareAddress }
-        case .setForwarding(let entry):
-            forwarding.removeAll { $0.hardwareAddress == entry.hardwareAddress }
-            forwarding.append(entry)
-        case .setNeighbour(let entry):
-            neighbours.removeAll { $0.address == entry.address }
-            neighbours.append(entry)
         case .setRoute(let route, _):
             routes.removeAll { $0.destination == route.destination && $0.metric == route.metric }
             routes.append(route)

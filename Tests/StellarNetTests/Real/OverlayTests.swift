@@ -209,159 +209,73 @@ struct OverlayTests {
     }
 
     /// One host's link carries smaller packets than the others. All packets of its containers arrive, in fragments if needed.
-    @Test(arguments: [OverlayMode.routes, .vxlan(networkID: 4243, port: 4789)])
-    func packetsTooLargeForALinkArrive(_ mode: OverlayMode) async throws {
+    @Test func packetsTooLargeForALinkArrive() async throws {
         try await with(2) { hosts in
-            var mtus: [UInt32] = [1500, 1400]
+            let mtus: [UInt32] = [1500, 1400]
             try await hosts.setLink(1, mtu: 1400)
             for index in 0..<2 {
-                let outcome = try await hosts.apply(try hosts.plan(mode, index, mtus: mtus), index)
+                let outcome = try await hosts.apply(try hosts.plan(.routes, index, mtus: mtus), index)
                 #expect(outcome.routes.allSatisfy { $0.problem == nil }, "\(outcome)")
-                #expect(try await !hosts.apply(try hosts.plan(mode, index, mtus: mtus), index).hasChanged)
-                if mode == .routes {
-                    #expect(outcome.mtu == nil)
-                    let table = try await hosts.inside(hosts.host(index), "ip", "route", "show", "proto", "83").output
-                    let narrow = table.split(separator: "\n").filter { $0.contains("mtu 1400") }
-                    // The host with the small link needs no MTU in its routes.
-                    #expect(narrow.count == (index == 1 ? 0 : 1), "\(table)")
-                } else {
-                    #expect(outcome.mtu == 1350)
-                    for (host, link) in [(hosts.host(index), "c"), (hosts.container(index), "eth0")] {
-                        try await hosts.ip(host, "link", "set", link, "mtu", "1350")
-                    }
-                }
+                #expect(try await !hosts.apply(try hosts.plan(.routes, index, mtus: mtus), index).hasChanged)
+                #expect(outcome.mtu == nil)
+                let table = try await hosts.inside(hosts.host(index), "ip", "route", "show", "proto", "83").output
+                let narrow = table.split(separator: "\n").filter { $0.contains("mtu 1400") }
+                // The host with the small link needs no MTU in its routes.
+                #expect(narrow.count == (index == 1 ? 0 : 1), "\(table)")
             }
             for (from, to) in [(0, 1), (1, 0)] {
                 for bytes in [1300, 1450, 4000] { #expect(try await hosts.pings(from, to, bytes: bytes)) }
                 try await expectEqual(hosts.transfer(from, to, bytes: 2_000_000), 2_000_000)
             }
-            guard mode != .routes else { return }
-            // Each call reads this host's link, and the MTUs that the others report.
-            try await hosts.setLink(0, mtu: 1300)
-            mtus[0] = 1300
-            try await expectEqual(hosts.apply(hosts.plan(mode, 0, mtus: mtus), 0).mtu, 1250)
-            try await expectEqual(hosts.apply(hosts.plan(mode, 1, mtus: mtus), 1).mtu, 1250)
-            try await hosts.setLink(0, mtu: 1500)
-            try await expectEqual(hosts.apply(hosts.plan(mode, 0, without: [1]), 0).mtu, 1450)
         }
     }
 
-    /// The host's own device and the others' entries follow its new address, and none has the former.
-    @Test(arguments: [OverlayMode.routes, .vxlan(networkID: 4244, port: 4789)])
-    func theOverlayFollowsAHostsNewAddress(_ mode: OverlayMode) async throws {
+    /// The other hosts' routes follow a host's new address.
+    @Test func theOverlayFollowsAHostsNewAddress() async throws {
         try await with(2) { hosts in
             for index in 0..<2 {
-                try await hosts.apply(try hosts.plan(mode, index), index)
-                guard mode != .routes else { continue }
-                try await hosts.ip(hosts.container(index), "link", "set", "eth0", "mtu", "1450")
+                try await hosts.apply(try hosts.plan(.routes, index), index)
             }
             #expect(try await hosts.pings(0, 1))
             try await hosts.ip(hosts.host(1), "address", "flush", "dev", "eth0")
             try await hosts.ip(hosts.host(1), "address", "add", "10.78.0.99/24", "dev", "eth0")
             let moved = [1: IPv4Address(10, 78, 0, 99)]
-            for index in 0..<2 { try await hosts.apply(try hosts.plan(mode, index, moved: moved), index) }
+            for index in 0..<2 { try await hosts.apply(try hosts.plan(.routes, index, moved: moved), index) }
             for (from, to) in [(0, 1), (1, 0)] { #expect(try await hosts.pings(from, to)) }
             let table = try await hosts.inside(hosts.host(0), "ip", "route").output
-            let entries = try await hosts.inside(hosts.host(0), "bridge", "fdb", "show").output
-            #expect(!(table + entries).contains("\(hosts.address(1))"), "\(table)\(entries)")
+            #expect(!table.contains("\(hosts.address(1))"), "\(table)")
         }
     }
 
-    /// Between networks `routes` fails with the reason; `vxlan` works, up to the size that fits.
-    @Test func vxlanConnectsNetworksAcrossARouter() async throws {
+    @Test func routesAcrossARouterFailWithAdvice() async throws {
         try await with(3, isRouted: true) { hosts in
             let refused = try await hosts.apply(try hosts.plan(.routes, 0), 0)
-            #expect(refused.routes.allSatisfy { $0.problem?.contains("use `vxlan` instead") == true }, "\(refused)")
+            #expect(refused.routes.allSatisfy { $0.problem?.contains("use `wireguard` instead") == true }, "\(refused)")
+        }
+    }
 
-            let mode = OverlayMode.vxlan(networkID: 4242, port: 4789)
-            for index in 0..<3 {
-                let outcome = try await hosts.apply(try hosts.plan(mode, index), index)
-                #expect(outcome.mtu == 1450 && outcome.routes.allSatisfy { $0.problem == nil }, "\(outcome)")
-                let again = try await hosts.apply(try hosts.plan(mode, index), index)
-                #expect(!again.hasChanged, "\(again)")
-                for (host, link) in [(hosts.host(index), "c"), (hosts.container(index), "eth0")] {
-                    try await hosts.ip(host, "link", "set", link, "mtu", "1450")
-                }
+    @Test func aForeignInterfaceWithTheDevicesNameIsReported() async throws {
+        try await with(2) { hosts in
+            try await hosts.ip(hosts.host(0), "link", "add", "wg-stellar0", "type", "bridge")
+            let error = await #expect(throws: StellarError.self) {
+                try await hosts.apply(try hosts.plan(.wireguard(port: 51820), 0), 0)
             }
-            for (from, to) in [(0, 1), (1, 2), (2, 0)] {
-                #expect(try await hosts.pings(from, to))
-                // 1422 and 28 of headers: whole packets, no fragments.
-                #expect(try await hosts.pings(from, to, bytes: 1422))
+            #expect(error?.message.contains("wg-stellar0 exists but is not a WireGuard device") == true)
+        }
+    }
+
+    /// A TUN device stands in for the device of wireguard-go.
+    @Test func theDeviceFollowsThePlan() async throws {
+        try await with(2) { hosts in
+            try await hosts.ip(hosts.host(0), "tuntap", "add", "wg-stellar0", "mode", "tun")
+            for mtu: UInt32 in [1400, 1500] {
+                let plan = try hosts.plan(.wireguard(port: 51820), 0, mtus: [1500, mtu])
+                let outcome = try await hosts.apply(plan, 0)
+                #expect(outcome.mtu == mtu - 80 && outcome.hasChanged)
+                #expect(try await !hosts.apply(plan, 0).hasChanged)
             }
-            // A forgotten node leaves no entry; mode `routes` has no device.
-            try await hosts.apply(try hosts.plan(mode, 0, without: [2]), 0)
-            let entries = try await hosts.inside(hosts.host(0), "bridge", "fdb", "show", "dev", "vx-stellar0").output
-            #expect(entries.contains("dst 10.78.1.2") && !entries.contains("dst 10.78.2.2"), "\(entries)")
-            #expect(try await !hosts.pings(0, 2))
             #expect(try await hosts.apply(try hosts.plan(.routes, 0), 0).hadTunnel)
-            try await expectValue(hosts.inside(hosts.host(0), "ip", "link").output) { !$0.contains("vx-stellar0") }
-        }
-    }
-
-    @Test func overlayConflictErrorsSuggestFix() async throws {
-        try await with(2) { hosts in
-            let mode = OverlayMode.vxlan(networkID: 5, port: 4790)
-            func refusal() async throws -> String {
-                let error = await #expect(throws: (any Error).self) {
-                    try await hosts.apply(try hosts.plan(mode, 0), 0)
-                }
-                return "\(error.map { "\($0)" } ?? "")"
-            }
-            // A device that accepts every VNI needs the port to itself.
-            let other = ["link", "add", "other", "type", "vxlan", "external", "dstport", "4790"]
-            try await ChildProcess.check("ip", ["-n", hosts.host(0)] + other)
-            try await hosts.ip(hosts.host(0), "link", "set", "other", "up")
-            let taken = try await refusal()
-            #expect(taken.contains("UDP port 4790") && taken.contains("VXLANPort"), "\(taken)")
-            try await hosts.ip(hosts.host(0), "link", "delete", "other")
-            try await expectValue(hosts.apply(hosts.plan(mode, 0), 0).routes) { $0.allSatisfy { $0.problem == nil } }
-            // Another interface has the device's name.
-            try await hosts.ip(hosts.host(0), "link", "delete", "vx-stellar0")
-            try await hosts.ip(hosts.host(0), "link", "add", "vx-stellar0", "type", "bridge")
-            let named = try await refusal()
-            #expect(named.contains("interface vx-stellar0") && named.contains("bridge"), "\(named)")
-            try await hosts.ip(hosts.host(0), "link", "delete", "vx-stellar0")
-            // No interface has the host's address.
-            try await hosts.ip(hosts.host(0), "address", "flush", "dev", "eth0")
-            let nowhere = try await refusal()
-            #expect(nowhere.contains("10.78.0.2 is not assigned to any interface"), "\(nowhere)")
-        }
-    }
-
-    /// Changing the VNI replaces the device, but bringing it up does not. A foreign device with that VNI is reported.
-    @Test func theDeviceIsReplacedWhenItsSettingsChange() async throws {
-        try await with(2) { hosts in
-            func index() async throws -> Int32 {
-                try await RouteSession.open(namespace: hosts.path(hosts.host(0))) { session in
-                    try #require(try session.link(named: "vx-stellar0")).index
-                }
-            }
-            try await hosts.apply(try hosts.plan(.vxlan(networkID: 1, port: 4789), 0), 0)
-            let first = try await index()
-            try await hosts.ip(hosts.host(0), "link", "set", "vx-stellar0", "down")
-            try await hosts.apply(try hosts.plan(.vxlan(networkID: 1, port: 4789), 0), 0)
-            try await expectEqual(index(), first)
-            try await hosts.apply(try hosts.plan(.vxlan(networkID: 2, port: 4789), 0), 0)
-            try await expectNotEqual(index(), first)
-            try await hosts.ip(
-                hosts.host(0),
-                "link",
-                "add",
-                "other",
-                "type",
-                "vxlan",
-                "id",
-                "3",
-                "dstport",
-                "4789",
-                "local",
-                "10.78.0.2"
-            )
-            let error = await #expect(throws: (any Error).self) {
-                try await hosts.apply(try hosts.plan(.vxlan(networkID: 3, port: 4789), 0), 0)
-            }
-            let text = "\(error.map { "\($0)" } ?? "")"
-            #expect(text.contains("another VXLAN device (other)") && text.contains("VXLANID"), "\(text)")
+            try await expectValue(hosts.inside(hosts.host(0), "ip", "link").output) { !$0.contains("wg-stellar0") }
         }
     }
 }

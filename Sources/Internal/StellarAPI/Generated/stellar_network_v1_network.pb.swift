@@ -386,13 +386,13 @@ public nonisolated struct NetworkOverviewResponse: Sendable {
   /// The network that is divided into one subnet per node.
   public var network: String = String()
 
-  /// How the called node reaches containers on other nodes: routes, vxlan or wireguard.
+  /// How the called node reaches containers on other nodes: routes or wireguard.
   public var overlay: String = String()
 
-  /// The VXLAN network identifier; 0 unless the overlay is vxlan.
+  /// Obsolete. Only version 0.4.0 sets this field.
   public var vxlanID: UInt32 = 0
 
-  /// The UDP port for VXLAN traffic; 0 unless the overlay is vxlan.
+  /// Obsolete. Only version 0.4.0 sets this field.
   public var vxlanPort: UInt32 = 0
 
   /// The MTU between nodes, in bytes; 0 if only the network interface limits it.
@@ -450,7 +450,7 @@ public nonisolated struct NetworkClaim: Sendable {
   /// The host's IPv4 address; empty if the node has not reported it yet.
   public var address: String = String()
 
-  /// The node's overlay: routes, vxlan or wireguard. Empty if the node has not reported it yet.
+  /// The node's overlay: routes or wireguard. Empty if the node has not reported it yet.
   public var overlay: String = String()
 
   /// The route from the called node to this subnet. Unset for its own subnet, and while the address is unknown.

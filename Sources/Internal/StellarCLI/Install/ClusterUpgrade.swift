@@ -35,6 +35,8 @@ struct ClusterUpgrade: Verb {
         if let unknown = nodes.first(where: { name in !members.contains { $0.id == name } }) {
             throw Failure("there is no node \(unknown); see: sctl cluster nodes", status: .notFound)
         }
+        // The reported overlay also covers nodes that are offline or not named, and those that set it with a flag.
+        for node in members { try Self.checkOverlay(hosts.claim(of: node.id)?.overlay, of: node.id) }
         let chosen = members.filter { nodes.isEmpty || nodes.contains($0.id) }.sorted { $0.id < $1.id }
         // Upgrade nodes that are down first, because the new version may fix them.
         let ordered = chosen.filter { $0.nodeStatus != .alive } + chosen.filter { $0.nodeStatus == .alive }
@@ -102,6 +104,16 @@ struct ClusterUpgrade: Verb {
         }
     }
 
+    /// Refuses an overlay with which the new daemon would not start.
+    static func checkOverlay(_ overlay: String?, of node: String) throws {
+        guard overlay == RemovedOverlay.name else { return }
+        throw Failure(
+            "cannot upgrade \(node): \(RemovedOverlay.problem)",
+            status: .conflict,
+            notes: ["No node was changed.", RemovedOverlay.advice]
+        )
+    }
+
     /// Checks a host, so that a problem stops the upgrade before it changes the first node.
     ///
     /// - Returns: nil if the host is up to date.
@@ -117,6 +129,7 @@ struct ClusterUpgrade: Verb {
                 status: .conflict
             )
         }
+        try Self.checkOverlay(facts.configuration["Overlay"], of: node.id)
         let binary = try binaries.binary(for: facts)
         guard facts.checksum != binary.checksum else { return nil }
         guard !facts.isPackaged else {

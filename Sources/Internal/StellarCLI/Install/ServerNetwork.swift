@@ -11,7 +11,7 @@ struct ServerNetwork {
     /// - Parameter lines: Lines such as `10.0.0.2/24 eth0`, in the kernel's order.
     init(links lines: [String], source: IPv4Address?) {
         self.source = source
-        let ignored = ContainerInterfaces.namePrefixes + ["wg-stellar", "vx-stellar"]
+        let ignored = ContainerInterfaces.namePrefixes + ["wg-stellar"]
         for words in lines.map({ $0.split(separator: " ") }) where words.count == 2 {
             guard !ignored.contains(where: { words[1].hasPrefix($0) }) else { continue }
             if words[0].contains(":") {

@@ -42,9 +42,8 @@ struct NetworkList: Verb {
     /// Formats the network overview. `now` is in seconds since 1970.
     static func text(_ overview: NetworkOverviewResponse, now: Int64) -> String {
         var lines = ["network    \(overview.network)", "contacted  \(overview.node)"]
-        let tunnel = overview.vxlanID > 0 ? ", id \(overview.vxlanID), UDP port \(overview.vxlanPort)" : ""
         let size = overview.mtu > 0 ? ", MTU \(overview.mtu)" : ""
-        lines.append("overlay    \(overview.overlay)\(tunnel)\(size)")
+        lines.append("overlay    \(overview.overlay)\(size)")
         if !overview.waiting.isEmpty { lines.append("waiting    \(overview.waiting)") }
         for claim in overview.claims {
             lines += ["", "\(claim.cidr)  \(claim.node)"]

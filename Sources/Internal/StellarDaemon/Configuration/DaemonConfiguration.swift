@@ -47,9 +47,7 @@ package struct DaemonConfiguration: Sendable {
     package enum OverlayKind: String, CaseIterable, SettingValue {
         /// Static routes, for nodes on the same link.
         case routes
-        /// UDP encapsulation, for nodes on any network.
-        case vxlan
-        /// Encrypted UDP encapsulation.
+        /// Encrypted UDP encapsulation, for nodes on any network.
         case wireguard
     }
 

@@ -7,8 +7,8 @@ package struct DaemonSettings: Sendable {
     static let shared = DaemonSettings()
     /// All settings, in the order in which `stellar config` prints them.
     static let all = Mirror(reflecting: shared).children.compactMap { $0.value as? any AnySetting }
-    /// Keys that the original Stellar's files contain, and that have no effect.
-    static let ignoredKeys = ["eventsaddress", "eventsclusteraddress", "eventshttpaddress"]
+    /// Keys that the files of the original Stellar or of version 0.4.0 contain, and that have no effect.
+    static let ignoredKeys = ["eventsaddress", "eventsclusteraddress", "eventshttpaddress", "vxlanport", "vxlanid"]
     static let ports = 1...65_535
 
     let nodeID: Setting<String> = Setting(
@@ -379,27 +379,8 @@ package struct DaemonSettings: Sendable {
         default: DaemonConfiguration.OverlayKind.routes,
         flag: .visible("overlay", value: "overlay"),
         help: """
-            How containers on different nodes reach each other: `routes` for hosts on the same link, `vxlan` for \
-            hosts on any network, or `wireguard`, which also encrypts the traffic. Use the same value on all nodes.
-            """
-    )
-    let vxlanPort = Setting(
-        "VXLANPort",
-        default: 4789,
-        range: ports,
-        flag: .hidden("vxlan-port"),
-        help: """
-            The UDP port of the `vxlan` overlay (RFC 7348). It must be the same on all nodes, and open between them.
-            """
-    )
-    let vxlanID = Setting(
-        "VXLANID",
-        default: 0x53544c,
-        range: 1...0xff_ffff,
-        flag: .hidden("vxlan-id"),
-        help: """
-            The VXLAN network identifier, from 1 to 16777215. Use the same value on all nodes. The default is "STL" \
-            in ASCII, which is unlikely to conflict with other software.
+            How containers on different nodes reach each other: `routes` for hosts on the same link, or `wireguard`, \
+            which works on any network and encrypts the traffic. Use the same value on all nodes.
             """
     )
     let wireguardPort = Setting(

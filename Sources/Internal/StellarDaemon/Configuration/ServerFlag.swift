@@ -25,7 +25,7 @@ package struct ServerFlag: Sendable {
     }
 
     package static let all =
-        shorthands
+        shorthands + ignored
         + DaemonSettings.all.compactMap { setting in
             guard var flag = setting.flag else { return nil }
             flag.kind = setting.kind
@@ -33,6 +33,11 @@ package struct ServerFlag: Sendable {
             flag.help = "\(setting.help ?? "")\(repeats) (default: \(setting.defaultText))".filter { $0 != "`" }
             return flag
         }
+
+    /// Flags of version 0.4.0 that a node may still have after its switch to WireGuard.
+    private static let ignored: [ServerFlag] = [
+        .hidden("vxlan-port", help: "Has no effect."), .hidden("vxlan-id", help: "Has no effect."),
+    ]
 
     /// The flags that set only part of a setting, or several settings.
     private static let shorthands: [ServerFlag] = [

@@ -75,9 +75,6 @@ struct HostExaminer: Sendable {
                 "apt-get install nftables; if it is already installed, \(kernel)"
             ),
         ]
-        if configuration.overlay == .vxlan {
-            commands.append(("VXLAN", link + ["vxlan", "id", "1", "dstport", "4789"], kernel))
-        }
         if configuration.overlay == .wireguard {
             let script = """
                 command -v wg || { echo 'wg is not installed' >&2; exit 1; }
@@ -209,7 +206,6 @@ struct HostExaminer: Sendable {
         let overlay: String? =
             switch configuration.overlay {
             case .routes: nil
-            case .vxlan: "\(configuration.vxlanPort)/udp (VXLAN)"
             case .wireguard: "\(configuration.wireguardPort)/udp (WireGuard)"
             }
         // With WireGuard, gossip runs inside the tunnels.

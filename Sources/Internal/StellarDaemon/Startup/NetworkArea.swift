@@ -87,7 +87,6 @@ struct NetworkArea: Sendable {
         let overlay: Int? =
             switch configuration.overlay {
             case .routes: nil
-            case .vxlan: configuration.vxlanPort
             case .wireguard: configuration.wireguardPort
             }
         let ports: [(PublishedPort.Transport, Int?)] = [
@@ -111,11 +110,6 @@ struct NetworkArea: Sendable {
     private static func overlay(_ configuration: DaemonConfiguration) -> OverlayMode {
         switch configuration.overlay {
         case .routes: .routes
-        case .vxlan:
-            .vxlan(
-                networkID: UInt32(truncatingIfNeeded: configuration.vxlanID),
-                port: UInt16(truncatingIfNeeded: configuration.vxlanPort)
-            )
         case .wireguard: .wireguard(port: UInt16(truncatingIfNeeded: configuration.wireguardPort))
         }
     }

@@ -28,9 +28,6 @@ package struct NetworkOverview: Sendable {
         message.node = node
         message.network = network.description
         message.overlay = mode.name
-        if case .vxlan(let networkID, let port) = mode {
-            (message.vxlanID, message.vxlanPort) = (networkID, UInt32(port))
-        }
         message.mtu = outcome.mtu ?? 0
         message.waiting = waiting
         message.foreign = foreign.map(\.description)

@@ -12,7 +12,6 @@ extension NodeNetwork {
             guards.isEncrypted = true
             guards.wireguardPort = port
         }
-        if case .vxlan(_, let port) = settings.overlay { guards.vxlanPort = port }
         guards.blocksMetadata = !settings.allowsMetadata
         for node in (claims.map(\.node) + [settings.node]).compactMap({ store.addresses(of: $0) }) {
             for address in node.local + node.public { guards.apiPorts[address] = node.apiPort }

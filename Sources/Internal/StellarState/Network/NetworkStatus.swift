@@ -9,10 +9,6 @@ package struct NetworkStatus: StoredValue {
     package var address: IPv4Address
     /// The ``OverlayMode/name`` of the node's overlay.
     package var overlay: String
-    /// The VXLAN network identifier.
-    var networkID: UInt32?
-    /// The UDP port for VXLAN.
-    package var port: UInt16?
     /// The MTU of the host's interface, in bytes.
     package var mtu: UInt32?
 
@@ -20,22 +16,12 @@ package struct NetworkStatus: StoredValue {
         self.address = address
         self.mtu = mtu
         overlay = mode.name
-        switch mode {
-        case .routes, .wireguard: break
-        case .vxlan(let networkID, let port): (self.networkID, self.port) = (networkID, port)
-        }
     }
 
     /// An error message if `other`, the overlay settings of `node`, are incompatible with these settings; otherwise nil.
     package func mismatch(with other: NetworkStatus, of node: String) -> String? {
-        guard overlay != other.overlay || networkID != other.networkID || port != other.port else { return nil }
-        return "node \(node) uses \(other.overlayText), this node uses \(overlayText); "
-            + "use the same Overlay, VXLANID and VXLANPort on all nodes"
-    }
-
-    private var overlayText: String {
-        guard let networkID, let port else { return overlay }
-        return "\(overlay) (id \(networkID), port \(port))"
+        guard overlay != other.overlay else { return nil }
+        return "node \(node) uses \(other.overlay), this node uses \(overlay); use the same Overlay on all nodes"
     }
 }
 
