@@ -9,14 +9,13 @@ endif
 export STELLAR_COMMIT
 
 .DEFAULT_GOAL := release
-.PHONY: help build release docker-build package dist simulator test-vm demo demo-clean lab lab-clean test-unit test test-asan fuzz soak format lint docs reference bench bench-quick generate sim sim-report
+.PHONY: help build release docker-build package dist test-vm demo demo-clean lab lab-clean test-unit test test-asan fuzz soak format lint docs reference bench bench-quick generate sim sim-report
 
 help:
 	@echo 'make             builds release binaries in bin/ (also: make release)'
 	@echo 'make docker-build  does the same in a container; DOCKER=podman or DOCKER=buildah selects another builder'
 	@echo 'make package     builds a .deb and tarballs in dist/'
 	@echo 'make dist        builds a signed release in dist/release; needs STELLAR_RELEASE_URL and STELLAR_SIGNING_KEY'
-	@echo 'make simulator   builds bin/stellar-simulator, for sctl simulate'
 	@echo 'make build       builds debug binaries in .build/debug'
 	@echo 'make demo        sets up one node on this machine and deploys an example app (root)'
 	@echo 'make demo-clean  removes the demo'
@@ -58,9 +57,6 @@ package: release
 dist: release
 	@rm -rf dist/release
 	@scripts/build/dist.sh dist/release bin $(PLATFORMS)
-
-simulator:
-	@scripts/build/release.sh stellar-simulator
 
 demo:
 	@scripts/demo/demo.sh

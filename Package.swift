@@ -479,7 +479,7 @@ let testTargets = [
 let programsOfTests = [
     "GossipPeerTests": ["gossip-node", "WatchMembers"],
     "IntegrationTests": ["sctl", "stellar", "stellar-lab", "stellar-log", "DeployProject", "LoadCompose"],
-    "SimulationTests": ["gossip-sim", "sctl", "stellar-simulator"],
+    "SimulationTests": ["gossip-sim", "stellar-simulator"],
     "StellarCLITests": ["sctl"],
     "StellarGossipTests": ["gossip-node"],
     "StellarLogsTests": ["stellar-log"],

@@ -20,8 +20,6 @@ final class ClusterSimulation: @unchecked Sendable {  // why: one thread runs a 
     let scheduler: JobScheduler
     var timers = EventHeap<() -> Void>()
     private var nodes: [Node] = []
-    /// Called for each event that `sctl events` would show, with the index of the node that reports it.
-    var onEvent: (_ node: Int, _ text: String) -> Void = { _, _ in }
     var hosts: [SimulatedHost] = []
     /// Each node's daemon process, or nil if it is down.
     var lives: [SimulatedLife?] = []

@@ -114,7 +114,7 @@ extension SimulatedDaemon {
             ),
             cluster: SimulatedClusterPort(environment: environment, store: store),
             environment: environment,
-            eventLog: EventLog { cluster.onEvent(life.index, $0) },
+            eventLog: EventLog { _ in },
             random: RandomSource { cluster.draw() },
             clock: clock
         )

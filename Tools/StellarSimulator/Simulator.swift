@@ -3,23 +3,9 @@ import StellarCore
 import StellarDaemon
 import StellarOrchestrator
 import StellarState
-import StellarSystem
 
 /// Runs clusters of Stellar daemons in simulated time. It needs no root, no network and no containerd.
 package enum Simulator {
-    /// Runs the scenario file at `path` and returns its timeline as text.
-    ///
-    /// If `picture` is not nil, the timeline is also written to that path as SVG.
-    package static func play(_ path: String, picture: String?) async throws -> String {
-        func read(_ path: String) -> [UInt8]? { ProcFile.bytes(path, limit: AppFile.maximumSize + 1) }
-        guard let bytes = read(path) else { throw Disk.failure("read", path) }
-        let folder = path.lastIndex(of: "/").map { String(path[...$0]) } ?? ""
-        let script = try ScriptDecoder.decode(bytes) { read($0.hasPrefix("/") ? $0 : folder + $0) }
-        let timeline = try await ScriptRun.play(script)
-        if let picture { try Disk.replace(picture, with: TimelinePicture(timeline).svg) }
-        return timeline.text
-    }
-
     /// Runs a randomized scenario for each seed and checks all invariants.
     ///
     /// - Parameters:

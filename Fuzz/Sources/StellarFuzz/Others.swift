@@ -3,18 +3,12 @@ import FoundationEssentials
 @testable import StellarCore
 @testable import StellarDaemon
 @testable import StellarRuntime
-@testable import StellarSimulator
 
 @Sendable func fuzzAppFile(_ input: [UInt8]) {
     guard let app = try? AppFile.parse(input) else { return }
     let written = AppFile.encode(app)
     guard let again = try? AppFile.parse(written) else { return require(false, "a written app file can be parsed") }
     require(AppFile.encode(again) == written, "an app file is written in one form")
-}
-
-@Sendable func fuzzScenario(_ input: [UInt8]) {
-    guard let script = try? ScriptDecoder.decode(input, file: { _ in nil }) else { return }
-    require(!script.nodes.isEmpty && script.steps.allSatisfy { $0.time <= script.duration }, "a scenario can be played")
 }
 
 /// Fuzzes values from an app file or command line. The first byte selects the type. A parsed value must round-trip

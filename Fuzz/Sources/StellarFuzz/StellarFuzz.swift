@@ -31,7 +31,6 @@ let targets: [String: @Sendable ([UInt8]) -> Void] = [
     "registry": fuzzRegistry,
     "response": fuzzResponse,
     "request": fuzzRequest,
-    "scenario": fuzzScenario,
     "secrets": fuzzSecrets,
     "spec": fuzzSpec,
     "storage": fuzzStorageURL,

@@ -49,7 +49,7 @@ struct Sctl: AsyncParsableCommand {
             ),
             CommandGroup(
                 name: "Cluster",
-                subcommands: [ClusterGroup.self, NodeGroup.self, Doctor.self, Simulate.self]
+                subcommands: [ClusterGroup.self, NodeGroup.self, Doctor.self]
             ),
             CommandGroup(
                 name: "Client",
