@@ -2,7 +2,7 @@ import FoundationEssentials
 import StellarTestKit
 import Testing
 
-/// `stellar doctor` and `sctl doctor` on this host, with and without a daemon.
+/// `stellar doctor` on this host, with and without a daemon.
 @Suite(.tags(.full), .requires(.root, .containerd, .cni, .registry), .timeLimit(.minutes(10)))
 struct DoctorOnHostTests {
     @Test func doctorChecksKernelContainerdAndDaemon() async throws {
@@ -10,7 +10,7 @@ struct DoctorOnHostTests {
             let settings = ["ContainerdAddr": host.containerd.address, "StateDir": host.stateDirectory]
             let text = String(decoding: try JSONEncoder().encode(settings), as: UTF8.self)
             let file = try host.file("stellar.json", text)
-            let running = try await ChildProcess.run(BuiltProduct.path("sctl"), ["doctor"])
+            let running = try await ChildProcess.run(BuiltProduct.path("stellar"), ["doctor"])
             let all = [
                 "the kernel supports overlayfs, bridges", "installed: runc, iptables", "responds",
                 "the daemon is running",

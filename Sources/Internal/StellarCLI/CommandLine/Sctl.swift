@@ -49,7 +49,7 @@ struct Sctl: AsyncParsableCommand {
             ),
             CommandGroup(
                 name: "Cluster",
-                subcommands: [ClusterGroup.self, NodeGroup.self, Doctor.self]
+                subcommands: [ClusterGroup.self, NodeGroup.self]
             ),
             CommandGroup(
                 name: "Client",
