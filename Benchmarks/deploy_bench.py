@@ -1,4 +1,4 @@
-"""deploy_bench.py PORT VERSION COMMAND...: times a deploy, for deploy.sh.
+"""deploy_bench.py PORT VERSION COMMAND...: times a deploy, for compare.sh.
 
 Runs the command, and polls http://web.test on a local port until the page is VERSION. Prints the milliseconds until that
 response, and until the command exits.

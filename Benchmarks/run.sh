@@ -7,7 +7,7 @@ cd "$root"
 [ "$(id -u)" = 0 ] || fail "needs root for containers and network namespaces; run: sudo make bench"
 scripts/build/packages.sh build run bench
 quietly scripts/build/release.sh || fail "cannot build the release"
-for script in create deploy compare convert cluster pull images rpc gossip sim overlay nat names proxy ports services networks changes healing streams volumes import dashboard idle access backups stalls; do
+for script in create compare cluster pull images rpc gossip overlay nat names proxy healing volumes idle backups stalls; do
     [ -x "Benchmarks/$script.sh" ] || continue
     printf '\n== %s\n' "$script"
     "Benchmarks/$script.sh"

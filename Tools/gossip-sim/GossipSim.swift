@@ -1,13 +1,13 @@
 import ArgumentParser
 import SimulatedGossip
 
-/// Runs simulated clusters: for `make sim`, `make sim-report`, and the figures of Benchmarks/sim.sh.
+/// Runs simulated clusters: for `make sim`, `make sim-report`, and the figures in Docs/Scale.md.
 @main
 struct GossipSim: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "gossip-sim",
         abstract: "Runs clusters of the membership machine on a simulated network, decided by seeds.",
-        subcommands: [RunSeeds.self, Trace.self, Membership.self, Store.self, Speed.self, Decode.self, Report.self]
+        subcommands: [RunSeeds.self, Trace.self, Membership.self, Store.self, Report.self]
     )
 }
 
