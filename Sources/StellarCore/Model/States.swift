@@ -57,3 +57,13 @@ public enum NodeStatus: String, Sendable, Codable {
     /// It is not a gossip member.
     case unknown
 }
+
+/// Why a replica in the state `stopped` is not running.
+package enum RestingState: String, Sendable {
+    /// It is a job that waits for its next scheduled run.
+    case scheduled
+    /// It is a job that has never run, and has no run scheduled.
+    case idle
+    /// It has finished.
+    case completed
+}

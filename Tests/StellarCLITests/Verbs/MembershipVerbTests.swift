@@ -93,6 +93,9 @@ struct MembershipVerbTests {
         #expect(NodeRemove.stranded(without: nodes[1], among: nodes).isEmpty)
         nodes[2].connection = "via hub"
         #expect(NodeRemove.stranded(without: nodes[1], among: nodes) == ["shop"])
+        nodes[2].connection = "relayed"
+        nodes[2].relay = "hub"
+        #expect(NodeRemove.stranded(without: nodes[1], among: nodes) == ["shop"])
         nodes[0].publicAddresses = ["203.0.113.2"]
         #expect(NodeRemove.stranded(without: nodes[1], among: nodes).isEmpty)
     }

@@ -122,6 +122,15 @@ struct TopLevelVerbTests {
         #expect(ApplicationApp.with { $0.services = [job] }.statusSummary == expected)
     }
 
+    @Test(arguments: [("idle", ""), ("", "waiting for a proxy to serve at a public address")])
+    func aJobThatNeverRanIsIdle(restingState: String, reason: String) {
+        var status = RuntimeReplicaStatus()
+        status.state = "stopped"
+        status.restingState = restingState
+        status.reason = reason
+        #expect(status.displayState == "idle")
+    }
+
     @Test(arguments: [["-n2"], ["-n", "2"], ["--tail", "2"]])
     func limitsPastEventsAcrossNodes(_ option: [String]) async throws {
         try await withDaemon { address, _ in

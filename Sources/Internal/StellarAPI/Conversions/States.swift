@@ -23,15 +23,22 @@ package enum VolumeStep: String, Sendable {
 }
 
 extension ReplicaState {
-    /// The word that tables show. The API reports both a finished replica and a job between runs as `stopped`.
+    /// The word to show if a message has no resting state: a progress event, or a status from version 0.4.0.
     package func displayName(reason: String) -> String {
         guard self == .stopped else { return rawValue }
-        return reason.hasPrefix("next run") ? "scheduled" : reason.hasPrefix("not run yet") ? "idle" : "completed"
+        let isIdle = reason.hasPrefix("not run yet") || reason.hasPrefix("waiting for a proxy")
+        let state: RestingState = reason.hasPrefix("next run") ? .scheduled : isIdle ? .idle : .completed
+        return state.rawValue
     }
 }
 
 extension RuntimeReplicaStatus {
-    package var displayState: String { replicaState?.displayName(reason: reason) ?? state }
+    /// The word that tables show. The API reports both a finished replica and a job between runs as `stopped`.
+    package var displayState: String {
+        if replicaState == .stopped, !restingState.isEmpty { return restingState }
+        return replicaState?.displayName(reason: reason) ?? state
+    }
+
     package var replicaState: ReplicaState? { ReplicaState(rawValue: state) }
     package var replicaHealth: Health? { Health(rawValue: health) }
 
@@ -50,6 +57,9 @@ extension ClusterNode {
     /// The node's status. The original Stellar lists only live nodes and sends no status, so an empty status means
     /// alive.
     package var nodeStatus: NodeStatus? { status.isEmpty ? .alive : NodeStatus(rawValue: status) }
+
+    /// Whether the answering node reaches this one through `node`. Version 0.4.0 reports that only as text.
+    package func isRelayed(by node: String) -> Bool { relay.isEmpty ? connection == "via \(node)" : relay == node }
 }
 
 extension ClusterConvergence {

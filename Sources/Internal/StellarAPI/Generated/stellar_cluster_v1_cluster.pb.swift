@@ -194,6 +194,9 @@ public nonisolated struct ClusterNode: Sendable {
   /// How the answering node reaches this one: "direct" or "via NODE". Empty for itself and for a node that is down.
   public var connection: String = String()
 
+  /// The node through which the answering node reaches this one, if any. Version 0.4.0 leaves it empty.
+  public var relay: String = String()
+
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
   public init() {}
@@ -1339,7 +1342,7 @@ nonisolated extension ClusterImagesResponse: SwiftProtobuf.Message, SwiftProtobu
 
 nonisolated extension ClusterNode: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".Node"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}id\0\u{1}address\0\u{1}labels\0\u{2}a\u{1}status\0\u{3}last_seen\0\u{1}conflict\0\u{1}reason\0\u{3}gossip_address\0\u{1}scheduling\0\u{3}public_addresses\0\u{3}local_addresses\0\u{3}api_port\0\u{1}connection\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}id\0\u{1}address\0\u{1}labels\0\u{2}a\u{1}status\0\u{3}last_seen\0\u{1}conflict\0\u{1}reason\0\u{3}gossip_address\0\u{1}scheduling\0\u{3}public_addresses\0\u{3}local_addresses\0\u{3}api_port\0\u{1}connection\0\u{1}relay\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -1360,6 +1363,7 @@ nonisolated extension ClusterNode: SwiftProtobuf.Message, SwiftProtobuf._Message
       case 107: try { try decoder.decodeRepeatedStringField(value: &self.localAddresses) }()
       case 108: try { try decoder.decodeSingularUInt32Field(value: &self.apiPort) }()
       case 109: try { try decoder.decodeSingularStringField(value: &self.connection) }()
+      case 110: try { try decoder.decodeSingularStringField(value: &self.relay) }()
       default: break
       }
     }
@@ -1409,6 +1413,9 @@ nonisolated extension ClusterNode: SwiftProtobuf.Message, SwiftProtobuf._Message
     if !self.connection.isEmpty {
       try visitor.visitSingularStringField(value: self.connection, fieldNumber: 109)
     }
+    if !self.relay.isEmpty {
+      try visitor.visitSingularStringField(value: self.relay, fieldNumber: 110)
+    }
     try unknownFields.traverse(visitor: &visitor)
   }
 
@@ -1426,6 +1433,7 @@ nonisolated extension ClusterNode: SwiftProtobuf.Message, SwiftProtobuf._Message
     if lhs.localAddresses != rhs.localAddresses {return false}
     if lhs.apiPort != rhs.apiPort {return false}
     if lhs.connection != rhs.connection {return false}
+    if lhs.relay != rhs.relay {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }

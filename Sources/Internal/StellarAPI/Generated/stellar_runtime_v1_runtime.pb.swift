@@ -616,6 +616,12 @@ public nonisolated struct RuntimeReplicaStatus: @unchecked Sendable {
     set {_uniqueStorage()._volumeProblems = newValue}
   }
 
+  /// For a job between runs: scheduled, idle (it has never run) or completed. Version 0.4.0 leaves it empty.
+  public var restingState: String {
+    get {_storage._restingState}
+    set {_uniqueStorage()._restingState = newValue}
+  }
+
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
   public init() {}
@@ -1591,7 +1597,7 @@ nonisolated extension RuntimePlacementPreference: SwiftProtobuf.Message, SwiftPr
 
 nonisolated extension RuntimeReplicaStatus: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".ReplicaStatus"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}state\0\u{1}address\0\u{1}pid\0\u{3}started_at\0\u{1}restarts\0\u{1}reason\0\u{3}node_status\0\u{3}node_last_seen\0\u{1}health\0\u{3}health_reason\0\u{1}former\0\u{3}moved_from\0\u{3}moved_because\0\u{3}moved_at\0\u{3}volume_problems\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}state\0\u{1}address\0\u{1}pid\0\u{3}started_at\0\u{1}restarts\0\u{1}reason\0\u{3}node_status\0\u{3}node_last_seen\0\u{1}health\0\u{3}health_reason\0\u{1}former\0\u{3}moved_from\0\u{3}moved_because\0\u{3}moved_at\0\u{3}volume_problems\0\u{3}resting_state\0")
 
   fileprivate class _StorageClass {
     var _state: String = String()
@@ -1609,6 +1615,7 @@ nonisolated extension RuntimeReplicaStatus: SwiftProtobuf.Message, SwiftProtobuf
     var _movedBecause: String = String()
     var _movedAt: SwiftProtobuf.Google_Protobuf_Timestamp? = nil
     var _volumeProblems: [String] = []
+    var _restingState: String = String()
 
       // This property is used as the initial default value for new instances of the type.
       // The type itself is protecting the reference to its storage via CoW semantics.
@@ -1634,6 +1641,7 @@ nonisolated extension RuntimeReplicaStatus: SwiftProtobuf.Message, SwiftProtobuf
       _movedBecause = source._movedBecause
       _movedAt = source._movedAt
       _volumeProblems = source._volumeProblems
+      _restingState = source._restingState
     }
   }
 
@@ -1667,6 +1675,7 @@ nonisolated extension RuntimeReplicaStatus: SwiftProtobuf.Message, SwiftProtobuf
         case 13: try { try decoder.decodeSingularStringField(value: &_storage._movedBecause) }()
         case 14: try { try decoder.decodeSingularMessageField(value: &_storage._movedAt) }()
         case 15: try { try decoder.decodeRepeatedStringField(value: &_storage._volumeProblems) }()
+        case 16: try { try decoder.decodeSingularStringField(value: &_storage._restingState) }()
         default: break
         }
       }
@@ -1724,6 +1733,9 @@ nonisolated extension RuntimeReplicaStatus: SwiftProtobuf.Message, SwiftProtobuf
       if !_storage._volumeProblems.isEmpty {
         try visitor.visitRepeatedStringField(value: _storage._volumeProblems, fieldNumber: 15)
       }
+      if !_storage._restingState.isEmpty {
+        try visitor.visitSingularStringField(value: _storage._restingState, fieldNumber: 16)
+      }
     }
     try unknownFields.traverse(visitor: &visitor)
   }
@@ -1748,6 +1760,7 @@ nonisolated extension RuntimeReplicaStatus: SwiftProtobuf.Message, SwiftProtobuf
         if _storage._movedBecause != rhs_storage._movedBecause {return false}
         if _storage._movedAt != rhs_storage._movedAt {return false}
         if _storage._volumeProblems != rhs_storage._volumeProblems {return false}
+        if _storage._restingState != rhs_storage._restingState {return false}
         return true
       }
       if !storagesAreEqual {return false}

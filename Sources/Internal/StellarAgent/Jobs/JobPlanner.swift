@@ -90,7 +90,9 @@ struct JobPlanner {
             let reason =
                 next.map { "next run at \(WallClock.rfc3339($0))" }
                 ?? last.map { "run \($0.number) \($0.state.rawValue)" } ?? idle
-            return SlotStatus(state: .stopped, isOver: true, reason: reason)
+            var status = SlotStatus(state: .stopped, isOver: true, reason: reason)
+            status.restingState = next != nil ? .scheduled : last == nil ? .idle : .completed
+            return status
         } catch {
             return SlotStatus(state: .failed, reason: StellarError(of: error).message)
         }

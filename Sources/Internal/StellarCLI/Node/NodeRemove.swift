@@ -317,7 +317,7 @@ struct NodeRemove: Verb {
         let isLast = !hasPublicNode(besides: relay, among: nodes)
         let isPublicRelay = relay.hasTunnelAddress && !relay.publicAddresses.isEmpty
         return nodes.filter { other in
-            if isLast, other.connection == "via \(relay.id)" { return true }
+            if isLast, other.isRelayed(by: relay.id) { return true }
             guard isPublicRelay, other.publicAddresses.isEmpty else { return false }
             // A node that is offline may not have heard of the other public nodes.
             return isLast || other.nodeStatus != .alive

@@ -83,7 +83,10 @@ struct ClusterService: Sendable {
 
     private func message(_ node: NodeView, relay: String?) -> ClusterNode {
         var message = node.message(now: WallClock.now())
-        if node.isReachable { message.connection = relay.map { "via \($0)" } ?? "direct" }
+        if node.isReachable {
+            message.connection = relay.map { "via \($0)" } ?? "direct"
+            message.relay = relay ?? ""
+        }
         message.scheduling = cluster.store.schedule(of: node.id)?.rawValue ?? ""
         if let addresses = cluster.store.addresses(of: node.id) {
             message.publicAddresses = addresses.public

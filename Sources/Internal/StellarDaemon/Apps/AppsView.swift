@@ -221,6 +221,7 @@ struct AppsSnapshot: Sendable {
         message.state = status.isRestartInProgress ? SlotState.restarting.rawValue : status.state.rawValue
         message.pid = status.pid
         message.reason = status.reason
+        message.restingState = status.restingState?.rawValue ?? ""
         message.health = status.health?.rawValue ?? ""
         message.healthReason = status.healthReason ?? ""
         return message

@@ -50,6 +50,8 @@ package struct SlotStatus: Sendable, Hashable {
     package var hasUnusableCheck = false
     /// Whether the process was serving when its check changed, and has not passed the new one yet. It stays in service.
     package var isTryingNewCheck = false
+    /// Set only for a job that is between runs.
+    package var restingState: RestingState?
 
     package init(
         state: SlotState = .waiting,

@@ -41,6 +41,8 @@ package struct ReplicaStatus: StoredValue {
     package var hasUnusableCheck: Bool?
     /// The result so far of a check that a deploy has given to a serving container. ``health`` stays healthy meanwhile.
     package var newCheck: Reported<Health>?
+    /// Set only for a job that is between runs. Version 0.4.0 does not report it.
+    package var restingState: Reported<RestingState>?
     package var endpoints: [Port] = []
     /// The hash of the spec that the replica is running or about to run.
     package var specification: SpecificationHash?
@@ -59,6 +61,7 @@ package struct ReplicaStatus: StoredValue {
         if status.isTryingNewCheck { newCheck = exchange(&health, with: .known(.healthy)) }
         if health == .known(.unhealthy), !status.hasBeenHealthy { wasNeverHealthy = true }
         if status.health == .unhealthy, status.hasUnusableCheck { hasUnusableCheck = true }
+        restingState = status.restingState.map { .known($0) }
         self.endpoints = endpoints.map(Port.init)
         self.specification = specification
     }
