@@ -31,13 +31,9 @@ actor AlertSender {
     /// A node that has left or was removed must stay silent, or it would report all others as down and keep the heartbeat alive.
     static func isSender(among members: [NodeView], store: any StorePort) -> Bool {
         guard !store.isRehearsal else { return false }
-        let candidates = members.filter { $0.status != .left && !store.contains($0.id, in: Tables.removedNodes) }.map {
-            // A node does not see this flag on itself, so the nodes would disagree about the sender.
-            var node = $0
-            node.isUnfit = false
-            return node
-        }
-        return candidates.contains(where: \.isSelf) && candidates.ranked(for: "alerts").first?.isSelf == true
+        let candidates = members.filter { $0.status != .left && !store.contains($0.id, in: Tables.removedNodes) }
+        // Sending needs no disk. If a full node stepped back, a 0.4.0 node would not take over, and alerts would be lost.
+        return candidates.filter(\.isAvailable).ranked(for: "alerts", by: \.id).first?.isSelf == true
     }
 
     /// Forgets how long each alert has lasted, because this node is not watching them.

@@ -47,7 +47,10 @@ package struct NodeView: Sendable, Hashable {
     package var gossipAddress: String
     package var isSelf: Bool
     /// Whether the node announces that it cannot run containers because it cannot write to its disk.
+    /// Always false for this node, which still attempts the commands that it receives.
     package var isUnfit = false
+    /// Like ``isUnfit``, but also set for this node, so that all nodes agree on the leaders.
+    fileprivate var declinesToLead = false
     package var distance = NodeDistance()
     /// Whether the node joined or came back so recently that it may have records that the others lack.
     package var hasJustJoined = false
@@ -92,6 +95,7 @@ package struct NodeView: Sendable, Hashable {
         (address, labels, isUnfit) = (announced.address, announced.labels, announced.isUnfit)
         (lastSeen, conflict, gossipAddress) = (member.lastSeen, member.conflict, member.address)
         isSelf = member.isSelf
+        declinesToLead = member.isSelf ? NodeAnnouncement(metadata: member.metadata).isUnfit : announced.isUnfit
         distance = member.distance
         hasJustJoined = member.state == .alive && member.stateAge < Self.syncTime
         switch member.state {
@@ -180,8 +184,11 @@ extension [NodeView] {
     /// The ids of the nodes that commands can be sent to; see ``NodeView/isAvailable``.
     package var availableIDs: Set<String> { Set(filter(\.isAvailable).map(\.id)) }
 
-    /// The healthy nodes, in their rendezvous order for `key`.
+    /// The candidates to lead or store `key`, in their rendezvous order. Nodes that cannot write to their disks are
+    /// candidates only if no other node is available.
     package func ranked(for key: String) -> [NodeView] {
-        filter { $0.isAvailable && !$0.isUnfit }.ranked(for: key, by: \.id)
+        let fit = filter { $0.isAvailable && !$0.declinesToLead }
+        let candidates: [NodeView] = fit.isEmpty ? filter(\.isAvailable) : fit
+        return candidates.ranked(for: key, by: \.id)
     }
 }
