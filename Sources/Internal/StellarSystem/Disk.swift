@@ -114,7 +114,12 @@ package enum Disk {
     }
 
     package static func failure(_ verb: String, _ path: String, _ number: Int32 = errno) -> StellarError {
+        systemError("cannot \(verb) \(path)", errno: number)
+    }
+
+    /// The error for a failed file operation: `resourceExhausted` if the disk is full, otherwise `failedPrecondition`.
+    package static func systemError(_ message: String, errno number: Int32) -> StellarError {
         let code: StellarError.Code = number == ENOSPC || number == EDQUOT ? .resourceExhausted : .failedPrecondition
-        return StellarError(code, "cannot \(verb) \(path): \(Errno(rawValue: number))")
+        return StellarError(code, "\(message): \(Errno(rawValue: number))")
     }
 }

@@ -1,6 +1,5 @@
 import Glibc
 package import StellarCore
-import SystemPackage
 
 /// A container's private copy of a file or directory, which is written on the node and bind-mounted.
 package struct ContainerFile: Sendable, Hashable {
@@ -79,8 +78,7 @@ package struct ContainerFile: Sendable, Hashable {
     }
 
     private func failure(_ path: String) -> SpecError {
-        let reason = Errno(rawValue: errno).description
-        return SpecError(description: "file \(settings.destination): cannot write \(path): \(reason)")
+        SpecError(errno: errno, "file \(settings.destination): cannot write \(path)")
     }
 }
 

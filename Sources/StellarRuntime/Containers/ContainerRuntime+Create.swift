@@ -16,6 +16,7 @@ extension ContainerRuntime {
     ///   - `notFound` if the image is missing.
     ///   - `failedPrecondition` if the image is not unpacked, the user or a mount's source does not exist, there is no
     ///     command to run, or the host lacks a capability.
+    ///   - `resourceExhausted` if the disk has no room for the container's files.
     ///   - `alreadyExists` if a container has this ID.
     public func create(_ specification: ContainerSpecification) async throws {
         if specification.isReplica { return try await createIfMissing(specification) }
@@ -261,7 +262,7 @@ extension ContainerRuntime {
         do {
             return try body()
         } catch {
-            throw StellarError(.failedPrecondition, "container \"\(specification.id)\": \(error)")
+            throw StellarError(error.code, "container \"\(specification.id)\": \(error)")
         }
     }
 

@@ -5,7 +5,6 @@ import NIOPosix
 package import StellarCore
 import StellarSystem
 import Synchronization
-import SystemPackage
 
 /// Gives containers their secrets through a tmpfs, so that no value reaches containerd's database or the disk.
 ///
@@ -161,6 +160,6 @@ package struct ContainerSecrets: Sendable {
     }
 
     private static func failure(_ action: String, _ path: String, code: Int32 = errno) -> SpecError {
-        SpecError(description: "cannot \(action) \(path): \(Errno(rawValue: code))")
+        SpecError(errno: code, "cannot \(action) \(path)")
     }
 }

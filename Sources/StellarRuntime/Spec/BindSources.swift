@@ -2,7 +2,6 @@ import Glibc
 import NIOPosix
 package import StellarCore
 import StellarSystem
-import SystemPackage
 
 /// The sources of bind mounts on the node.
 package enum BindSources {
@@ -72,7 +71,6 @@ package enum BindSources {
     }
 
     private static func failure(_ action: String, _ path: String, _ mount: StellarCore.Mount) -> SpecError {
-        let reason = Errno(rawValue: errno).description
-        return SpecError(description: "mount \(mount.destination): cannot \(action) \(path): \(reason)")
+        SpecError(errno: errno, "mount \(mount.destination): cannot \(action) \(path)")
     }
 }

@@ -1,4 +1,5 @@
 package import StellarCore
+import StellarSystem
 
 /// The complete input for building an OCI spec. Equal inputs always produce equal specs.
 package struct SpecInput: Sendable {
@@ -57,4 +58,13 @@ package struct SpecInput: Sendable {
 package struct SpecError: Error, Hashable, CustomStringConvertible {
     /// The message, which names the service's field and the fix.
     package var description: String
+    package var code = StellarError.Code.failedPrecondition
+}
+
+extension SpecError {
+    /// The error for a failed file operation. The system's reason is appended to `message`.
+    init(errno number: Int32, _ message: String) {
+        let error = Disk.systemError(message, errno: number)
+        self.init(description: error.message, code: error.code)
+    }
 }

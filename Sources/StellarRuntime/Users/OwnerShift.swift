@@ -89,6 +89,6 @@ struct OwnerShift {
     }
 
     private func failure(_ path: String, _ number: Int32 = errno) -> SpecError {
-        SpecError(description: "userns: cannot change the owner of \(path): \(Errno(rawValue: number))")
+        SpecError(errno: number, "userns: cannot change the owner of \(path)")
     }
 }

@@ -1,6 +1,5 @@
 import CStellarLinux
 import Glibc
-import SystemPackage
 
 extension LayeredRoot {
     /// Copies a directory tree, preserving owners, modes, times, extended attributes and symlinks. Skips devices and
@@ -95,6 +94,6 @@ extension LayeredRoot {
     }
 
     private static func failure(_ path: String) -> SpecError {
-        SpecError(description: "cannot copy the image's files to \(path): \(Errno(rawValue: errno))")
+        SpecError(errno: errno, "cannot copy the image's files to \(path)")
     }
 }

@@ -95,7 +95,7 @@ extension VolumeFolders {
             guard rename(new, data(id)) == 0 else { throw Self.failure("replace", data(id)) }
             try Self.flush(directory)
         } catch {
-            throw SpecError(description: "volume \(id): \(error)")
+            throw SpecError(description: "volume \(id): \(error)", code: error.code)
         }
     }
 

@@ -33,9 +33,10 @@ extension VolumeFolders {
             group.addTask {
                 do {
                     return try await body()
-                } catch  where "\(error)".lowercased().contains("no space left on device") {
-                    throw Self.noRoom(for: name, because: "no space left on device")
+                } catch let error as SpecError where error.code == .resourceExhausted {
+                    throw Self.noRoom(for: name, because: error.description)
                 } catch {
+                    // Programs such as tar and rsync report no error number, so measure the disk.
                     try await checkRoom(for: 0, describedAs: name)
                     throw error
                 }

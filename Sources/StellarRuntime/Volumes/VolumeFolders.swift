@@ -3,7 +3,6 @@ import FoundationEssentials
 import Glibc
 import NIOPosix
 package import StellarCore
-import SystemPackage
 
 /// The directory with a node's volumes.
 ///
@@ -104,7 +103,7 @@ package struct VolumeFolders: Sendable {
 
     /// The error for the system call that has just failed.
     package static func failure(_ action: String, _ path: String) -> SpecError {
-        SpecError(description: "cannot \(action) \(path): \(Errno(rawValue: errno))")
+        SpecError(errno: errno, "cannot \(action) \(path)")
     }
 
     // MARK: Whole trees

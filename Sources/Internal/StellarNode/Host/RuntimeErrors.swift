@@ -3,7 +3,7 @@ import StellarRuntime
 import StellarState
 
 extension SpecError: StellarErrorConvertible {
-    package var stellarError: StellarError { StellarError(.failedPrecondition, description) }
+    package var stellarError: StellarError { StellarError(code, description) }
 }
 
 extension VolumeArchive.Failure: StellarErrorConvertible {

@@ -1,0 +1,24 @@
+import Glibc
+import StellarCore
+import Testing
+
+@testable import StellarRuntime
+
+struct FileErrorTests {
+    @Test(arguments: [ENOSPC, EDQUOT, EACCES]) func aFullDiskHasOneCode(number: Int32) {
+        let expected: StellarError.Code = number == EACCES ? .failedPrecondition : .resourceExhausted
+        errno = number
+        let error = VolumeFolders.failure("write", "/data")
+        #expect(error.code == expected)
+    }
+
+    @Test func theTextOfAnErrorDoesNotDecideItsCode() async {
+        // This file system reports no size, so it is never short of room.
+        let folders = VolumeFolders(directory: "/proc/volumes")
+        await #expect(throws: SpecError.self) {
+            try await folders.withRoom(for: 0, describedAs: "a volume") { () throws -> Void in
+                throw SpecError(errno: EACCES, "cannot read no space left on device.txt")
+            }
+        }
+    }
+}
