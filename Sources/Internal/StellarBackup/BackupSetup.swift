@@ -9,6 +9,8 @@ import SwiftProtobuf
 
 /// Checks that a node can write to a particular repository.
 struct TestLocation: BackupTask {
+    static let kind = "TestLocation"
+
     var repository: String?
 
     func run(in session: BackupSession) async throws -> Bool {
@@ -22,6 +24,8 @@ struct TestLocation: BackupTask {
 }
 
 struct RemoveStaleLocks: BackupTask {
+    static let kind = "RemoveStaleLocks"
+
     func run(in session: BackupSession) async throws -> Bool {
         try await session.repository.removeStaleLocks()
         return true

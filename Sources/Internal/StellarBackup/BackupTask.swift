@@ -9,6 +9,9 @@ import SwiftProtobuf
 protocol BackupTask: Sendable, Codable {
     associatedtype Output: Sendable, Codable
 
+    /// The task's name on the wire. Never change it, because nodes of other versions use it too.
+    static var kind: String { get }
+
     /// Runs on the chosen node. The task may come from another node, so this validates its fields.
     func run(in session: BackupSession) async throws -> Output
 }
@@ -22,7 +25,7 @@ extension BackupSession {
         request.storage = .with {
             ($0.url, $0.password, $0.credentials) = (location.url, location.password, location.credentials)
         }
-        request.kind = "\(Work.self)"
+        request.kind = Work.kind
         request.json = try JSONEncoder().encode(task)
         var result = Data()
         try await context.cluster.client(of: node).peerBackups.perform(request) { event in
@@ -33,13 +36,13 @@ extension BackupSession {
 }
 
 extension BackupContext {
-    private static let tasks: [any BackupTask.Type] = [
+    static let tasks: [any BackupTask.Type] = [
         TestLocation.self, RemoveStaleLocks.self, SaveVolumes.self, SaveDump.self, SaveImages.self, RestoreData.self,
     ]
 
     /// Runs a task for another node, and returns its output as JSON.
     package func perform(_ request: PeerBackupTask, report: @escaping BackupReporter) async throws -> Data {
-        guard let type = Self.tasks.first(where: { "\($0)" == request.kind }), request.json.count <= 2 << 20,
+        guard let type = Self.tasks.first(where: { $0.kind == request.kind }), request.json.count <= 2 << 20,
             let task = try? JSONDecoder().decode(type, from: request.json)
         else {
             throw StellarError(.invalidArgument, "\(own) does not understand the request; run: sctl cluster upgrade")

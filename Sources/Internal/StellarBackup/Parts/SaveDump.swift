@@ -18,6 +18,8 @@ struct SavedDump: Sendable, Codable {
 
 /// Backs up the output of a service's dump command. Runs on the replica's node.
 struct SaveDump: BackupTask {
+    static let kind = "SaveDump"
+
     /// How long a dump may print nothing. Without a limit, a command that hangs would block all later backups.
     private static let stallLimit = Duration.seconds(3600)
 

@@ -18,6 +18,8 @@ struct SavedVolume: Sendable, Codable {
 ///
 /// restic first reads the live volumes. A volume that has changed meanwhile gets a second snapshot, from a `VolumeCapture`.
 struct SaveVolumes: BackupTask {
+    static let kind = "SaveVolumes"
+
     var backup: String
     var volumes: [VolumeID]
 

@@ -39,6 +39,8 @@ struct SavedImages: Sendable, Codable {
 
 /// Backs up those of the images that this node has. The result is empty if it has none.
 struct SaveImages: BackupTask {
+    static let kind = "SaveImages"
+
     var backup: String
     var images: [String]
 

@@ -11,6 +11,8 @@ import SystemPackage
 
 /// One node's part of a restore. Data waits in the staging area, which a restart of the daemon empties.
 struct RestoreData: BackupTask {
+    static let kind = "RestoreData"
+
     enum Action: Sendable, Codable {
         case download
         /// Checks that `install` can start as soon as the replicas have stopped.
