@@ -150,13 +150,12 @@ package actor ClusterMonitor {
         }
     }
 
-    /// Publishes the free disk space once it falls below 10%, until it recovers to 12%. A node with enough space writes
-    /// nothing.
+    /// Publishes the free disk space while it is low enough for an alert. A node with enough space writes nothing.
     ///
     /// - Parameter short: A disk that may be too full for the next deploy. It is reported at any percentage.
     private func reportDiskSpace(of directories: [String], short: DiskRoom?) async throws {
         guard let free = directories.compactMap({ DiskRoom(at: $0)?.freePercent }).min() else { return }
-        freeDiskPercent = free < (freeDiskPercent == nil ? 10 : 12) ? free : short?.freePercent
+        freeDiskPercent = free < DiskRoom.alertPercent(isFiring: freeDiskPercent != nil) ? free : short?.freePercent
         try await cluster.store.update(cluster.own.id, in: Tables.lowDiskSpace, to: freeDiskPercent)
     }
 }

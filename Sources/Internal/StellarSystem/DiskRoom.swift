@@ -56,12 +56,37 @@ package struct DiskRoom: Sendable {
         if freeInodes < inodeReserve { return true }
         return freeBytes < max(imageReserve + Self.footprint(ofLayers: bytes), min(totalBytes / 100 * 15, 10 << 30))
     }
+
+    /// Whether the next deploy may lack room. An image in use takes about as much space as its next build.
+    package var isOverHalfFull: Bool { freePercent < 50 }
+
+    /// Whether unused images expire early. The kubelet has the same threshold.
+    package var isUnderPressure: Bool { 1 - Double(freeBytes) / Double(totalBytes) > 0.85 }
+
+    /// The ``freePercent`` below which the disk alert fires. It is higher for a firing alert, so that the alert does not flap.
+    package static func alertPercent(isFiring: Bool) -> Int { isFiring ? 12 : 10 }
+
+    /// Whether restic may keep a cache, which can grow well beyond its usual size during a run.
+    package var hasRoomForBackupCache: Bool { freeBytes >= 2 << 30 }
+
+    /// The most bytes that a deploy may upload to a volume. Small uploads may use the reserve, but never the whole disk.
+    package var uploadLimit: UInt64 { freeBytes / 20 * 19 }
+
+    /// The space that a temporary copy of a volume must leave free, to stay above ``isLow``. A disk that is about that full
+    /// already can still spare a tenth of its free space.
+    package var captureReserve: (bytes: UInt64, inodes: UInt64) {
+        (min(totalBytes / 10, freeBytes / 10 * 9), min(totalInodes / 20, freeInodes / 10 * 9))
+    }
 }
 
 extension DiskRoom {
     /// Measures the file system that contains `path`; nil if it does not report its size.
     package init?(at path: String) {
         guard let space = DiskSpace(at: path), space.totalBytes > 0 else { return nil }
+        self.init(space)
+    }
+
+    package init(_ space: DiskSpace) {
         self.init(
             totalBytes: space.totalBytes,
             freeBytes: space.freeBytes,

@@ -15,8 +15,6 @@ import Synchronization
 struct ResticWorkspace: Sendable {
     /// A larger cache is deleted when the last restic exits. It holds the metadata of a few million files.
     private static let maximumCacheSize = 512 << 20
-    /// With fewer free bytes, restic runs without a cache.
-    private static let minimumFreeSpace: UInt64 = 2 << 30
     /// The number of running processes for each directory.
     private static let users = Mutex<[String: Int]>([:])
     /// The host names that are in use.
@@ -28,7 +26,7 @@ struct ResticWorkspace: Sendable {
     var temporary: String { "\(directory)/tmp" }
     private var owners: String { "\(directory)/owners" }
 
-    var hasRoomForCache: Bool { (DiskSpace(at: directory)?.freeBytes ?? 0) >= Self.minimumFreeSpace }
+    var hasRoomForCache: Bool { DiskRoom(at: directory)?.hasRoomForBackupCache ?? false }
 
     /// Call this before restic starts, and ``leave()`` when it has exited.
     func enter() throws {

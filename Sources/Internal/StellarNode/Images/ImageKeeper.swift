@@ -217,7 +217,7 @@ package final class ImageKeeper: PullSettings {
         guard store.hasSynced else { return }
         // Remove images first, because the write below fails on a full disk.
         let disk = try await runtime.imageDisk()
-        let isFull = disk.map { 1 - Double($0.freeBytes) / Double($0.totalBytes) > ImageRetention.fullDisk } ?? false
+        let isFull = disk?.isUnderPressure ?? false
         try await remove(try await expiredImages(isFull ? .diskPressure : .routine, deletedTags: []))
         try await keepRoomForNextDeploy()
         if await cluster.nodes().ranked(for: "images").first?.isSelf == true {
@@ -321,8 +321,7 @@ package final class ImageKeeper: PullSettings {
 
     private func keepRoomForNextDeploy() async throws {
         var short: DiskRoom?
-        // An image in use takes about as much space as its next build, so a half-empty disk has room.
-        if let disk = try await runtime.imageDisk(), disk.freePercent < 50 {
+        if let disk = try await runtime.imageDisk(), disk.isOverHalfFull {
             let usage = activeUsage()
             var largest: UInt64 = 0
             for image in try await runtime.images() {

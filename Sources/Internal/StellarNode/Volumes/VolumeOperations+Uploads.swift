@@ -126,10 +126,10 @@ extension VolumeOperations {
                 "volume \(start.name) \(problem) \(quoted(String(decoding: conflict.path, as: UTF8.self))); \(advice)"
             )
         }
-        if let free = DiskSpace(at: host.folders.directory)?.freeBytes, size > free / 20 * 19 {
+        if let room = DiskRoom(at: host.folders.directory), size > room.uploadLimit {
             throw StellarError(
                 .resourceExhausted,
-                "volume \(start.name) needs \(HumanSize.format(size)), but \(own) has \(HumanSize.format(free)) left"
+                "volume \(start.name) needs \(HumanSize.format(size)), but \(own) has \(HumanSize.format(room.freeBytes)) left"
             )
         }
         if size > Self.smallSeedSize {

@@ -53,9 +53,6 @@ package enum ImageRetention: Sendable {
         }
     }
 
-    /// The share of a disk in use above which ``diskPressure`` applies. The kubelet has the same threshold.
-    package static let fullDisk = 0.85
-
     private static let day: Int64 = 24 * 3600
     /// How many seconds may pass between a push and its deploy.
     private static let deployDelay: Int64 = 3600

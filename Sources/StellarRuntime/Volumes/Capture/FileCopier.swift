@@ -32,11 +32,7 @@ struct FileCopier: Sendable {
         self.directory = directory
         self.cancellation = cancellation
         guard let space = DiskSpace(at: directory) else { throw Errno(rawValue: errno) }
-        // Stay above the level at which the trash is emptied. A disk that is about that full already can still spare a tenth
-        // of what it has left.
-        reserve = (
-            min(space.totalBytes / 10, space.freeBytes / 10 * 9), min(space.totalInodes / 20, space.freeInodes / 10 * 9)
-        )
+        reserve = DiskRoom(space).captureReserve
         let probes = ["a", "b"].map { open("\(directory)/probe-\($0)", O_RDWR | O_CREAT | O_CLOEXEC, 0o600) }
         hasReflinks = CStellar_clone_file(probes[0], probes[1]) == 0
         for probe in probes { close(probe) }
