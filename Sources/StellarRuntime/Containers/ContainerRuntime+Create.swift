@@ -70,6 +70,9 @@ extension ContainerRuntime {
         let mounts = try await snapshot
         let prepared = clock.now
         do {
+            if !specification.isReplica, specification.hosts == nil, let root = LayeredRoot(mounts: mounts) {
+                try await NIOThreadPool.singleton.runIfActive { try root.addDefaultHosts() }
+            }
             let owner = if let user { user } else { try await lookUp(service, image, in: mounts) }
             var record = ContainerdContainersContainer()
             record.id = id

@@ -18,6 +18,9 @@ public struct ContainerSpecification: Sendable, Hashable {
     package var userNamespace: String?
     /// The file mounted as /etc/hosts; nil leaves the image's. The container can write to this file and ``resolvConf``,
     /// unless its root file system is read-only.
+    ///
+    /// If the image's file is missing or empty, the container gets one that defines `localhost`. That needs write access to
+    /// containerd's snapshots, and the snapshotter `overlayfs` or `native`.
     public var hosts: String?
     /// The file mounted as /etc/hostname; nil leaves the image's.
     package var hostnameFile: String?

@@ -65,7 +65,7 @@ extension LayeredRoot {
         }
     }
 
-    private func copyAttributes(of path: String, to new: String) throws(SpecError) {
+    func copyAttributes(of path: String, to new: String) throws(SpecError) {
         var status = stat()
         guard lstat(path, &status) == 0, lchown(new, status.st_uid, status.st_gid) == 0 else { throw Self.failure(new) }
         copyExtendedAttributes(of: path, to: new)

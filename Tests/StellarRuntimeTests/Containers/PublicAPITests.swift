@@ -44,6 +44,16 @@ struct RuntimePublicAPITests {
         #expect(error?.code == code, "\(error?.message ?? "")", sourceLocation: sourceLocation)
     }
 
+    @Test(arguments: [false, true]) func localhostIsDefinedWithoutAHostsFile(readOnly: Bool) async throws {
+        try await Workshop.with { shop in
+            var specification = container("grep -qx '127.0.0.1 localhost' /etc/hosts && test -s /etc/passwd")
+            specification.readOnly = readOnly
+            specification.process.user = "app"
+            let status = try await shop.runtime.run(specification) { _ in }
+            #expect(status.code == 0)
+        }
+    }
+
     @Test func runDeliversAllOutputAndAlwaysCleansUp() async throws {
         try await Workshop.with { shop in
             let runtime = shop.runtime
