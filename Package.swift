@@ -478,7 +478,9 @@ let testTargets = [
 /// The programs that each test target runs. As dependencies, they would be linked into the test binary with their linker flags.
 let programsOfTests = [
     "GossipPeerTests": ["gossip-node", "WatchMembers"],
-    "IntegrationTests": ["sctl", "stellar", "stellar-lab", "stellar-log", "DeployProject", "LoadCompose"],
+    "IntegrationTests": [
+        "sctl", "stellar", "stellar-lab", "stellar-log", "Autoscaler", "DeployProject", "GitDeploy", "LoadCompose",
+    ],
     "SimulationTests": ["gossip-sim", "stellar-simulator"],
     "StellarCLITests": ["sctl"],
     "StellarGossipTests": ["gossip-node"],
@@ -500,6 +502,8 @@ func example(_ name: String, _ dependencies: [Target.Dependency]) -> Target {
 
 let examples = [
     example("AttachNamespace", ["StellarCore", "StellarNet"]),
+    example("Autoscaler", ["StellarClient", "StellarCore"]),
+    example("GitDeploy", ["StellarClient", "StellarCompose", "StellarCore"]),
     example("DeployProject", ["StellarClient", "StellarCompose", "StellarCore"]),
     example("LoadCompose", ["StellarCompose", "StellarCore"]),
     example("RunContainer", ["StellarCore", "StellarRuntime"]),

@@ -17,9 +17,11 @@ function roundUp(value, base) {
 
 /**
  * Draws the fields `series` (`{key, label, tone}`) of `history.points`, with a vertical line for each of `marks` (`{time, label}`).
- * Times are in seconds since 1970. The axis goes up to at least `minimum`.
+ * The marks' times are in seconds since 1970. The axis goes up to at least `minimum`.
  */
-export function chart({ title, series, format, minimum, base = 10 }, { points, step }, marks) {
+export function chart({ title, series, format, minimum, base = 10 }, history, marks) {
+  const { step } = history;
+  const points = history.points.map(point => ({ ...point, time: Date.parse(point.time) / 1000 }));
   const end = Math.max(Date.now() / 1000, points.at(-1)?.time ?? 0);
   const start = Math.min(points[0]?.time ?? end, end - 10 * step, ...marks.map(mark => mark.time - step));
   const values = points.flatMap(point => series.map(({ key }) => point[key] ?? 0));

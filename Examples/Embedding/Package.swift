@@ -23,6 +23,8 @@ let package = Package(
     ],
     targets: [
         example("DeployProject", using: "StellarClient", "StellarCompose", "StellarCore"),
+        example("Autoscaler", using: "StellarClient", "StellarCore"),
+        example("GitDeploy", using: "StellarClient", "StellarCompose", "StellarCore"),
         example("LoadCompose", using: "StellarCompose", "StellarCore"),
         example("Embedding", using: "StellarCore"),
         example("AppInCode", using: "StellarCore"),

@@ -71,8 +71,8 @@ public struct AppStatus: Sendable, Hashable, Codable {
     public var summary: String
     /// The replicas, sorted by ID. A stopped app has none.
     public var replicas: [Replica]
-    /// Whether a rolling update is running or paused.
-    public var isUpdating: Bool
+    /// The state of the whole app.
+    public var state: AppState
     /// Why the newest version was rolled back; nil if it was not.
     public var rollbackReason: String?
 
@@ -80,7 +80,7 @@ public struct AppStatus: Sendable, Hashable, Codable {
         name = app.name
         summary = app.statusSummary
         replicas = app.services.compactMap(Replica.init).sorted { $0.id < $1.id }
-        isUpdating = app.hasRollout
+        state = app.state
         rollbackReason = app.rollbackReason.nonEmpty
     }
 
@@ -89,13 +89,13 @@ public struct AppStatus: Sendable, Hashable, Codable {
         name: String,
         summary: String,
         replicas: [Replica] = [],
-        isUpdating: Bool,
+        state: AppState,
         rollbackReason: String? = nil
     ) {
         self.name = name
         self.summary = summary
         self.replicas = replicas
-        self.isUpdating = isUpdating
+        self.state = state
         self.rollbackReason = rollbackReason
     }
 }

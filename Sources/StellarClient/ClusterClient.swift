@@ -108,6 +108,29 @@ public struct ClusterClient: Sendable {
         AppStatus(try await query { try await $0.application.get(app) })
     }
 
+    /// Waits until an app is healthy. A replica without a check must have run for five seconds, because it may keep crashing.
+    ///
+    /// - Returns: false if that has not happened within `timeout`.
+    public func waitUntilHealthy(_ app: String, timeout: Duration) async throws -> Bool {
+        let start = ContinuousClock.now
+        while true {
+            let status = try await status(of: app)
+            let starts = status.replicas.filter { $0.state == .running && $0.health == nil }.compactMap(\.startTime)
+            if status.state == .healthy,
+                starts.allSatisfy({ .seconds(-$0.timeIntervalSinceNow) >= UpdatePolicy.defaultMinHealthyTime })
+            {
+                return true
+            }
+            guard .now - start < timeout else { return false }
+            try await Task.sleep(for: .milliseconds(250))
+        }
+    }
+
+    /// Returns the lines with which `sctl why` explains the state of `APP`, `APP.SERVICE` or `APP.SERVICE.REPLICA`.
+    public func explain(_ name: String, verbose: Bool = false) async throws -> [String] {
+        try await query { try await $0.application.why(.with { ($0.name, $0.verbose) = (name, verbose) }) }.lines
+    }
+
     /// Returns the current definition of an app, which you can change and deploy again.
     ///
     /// Pass its version as ``DeployOptions/expectedVersion``, so that you do not revert somebody else's deploy. For the `view`

@@ -22,8 +22,44 @@ extension ClusterClient {
         since: Date? = nil,
         follow: Bool = false,
         onWarning: @escaping @Sendable (String) -> Void = { _ in }
-    ) -> LogLines {
-        LogLines { send in
+    ) -> LogStream<LogLine> {
+        stream([name], last: last, since: since, follow: follow, onWarning: onWarning, as: { LogLine($0) }) {
+            try await $0.logs($1, $2)
+        }
+    }
+
+    /// Returns the events of an app, service or replica, or with nil, of the whole cluster.
+    ///
+    /// It works like ``logs(of:last:since:follow:onWarning:)``, but `last` counts the events of each node.
+    public func events(
+        of name: String? = nil,
+        last: Int? = nil,
+        since: Date? = nil,
+        follow: Bool = false,
+        onWarning: @escaping @Sendable (String) -> Void = { _ in }
+    ) -> LogStream<ClusterEvent> {
+        stream(
+            name.map { [$0] } ?? [],
+            last: last,
+            since: since,
+            follow: follow,
+            onWarning: onWarning,
+            as: { ClusterEvent($0) }
+        ) { try await $0.events($1, $2) }
+    }
+
+    private func stream<Element>(
+        _ names: [String],
+        last: Int?,
+        since: Date?,
+        follow: Bool,
+        onWarning: @escaping @Sendable (String) -> Void,
+        as convert: @escaping @Sendable (ReplicaLogRecord) -> Element?,
+        method:
+            @escaping @Sendable (APIClient.Replicas, ReplicaLogsRequest, (ReplicaLogsResponse) async -> Void)
+            async throws -> Void
+    ) -> LogStream<Element> {
+        LogStream { send in
             guard last ?? 0 >= 0, (0..<253_402_300_800).contains(since?.timeIntervalSince1970 ?? 0) else {
                 throw StellarError(
                     .invalidArgument,
@@ -31,7 +67,7 @@ extension ClusterClient {
                 )
             }
             var request = ReplicaLogsRequest()
-            request.names = [name]
+            request.names = names
             request.follow = follow
             if let last { request.last = UInt32(clamping: last) }
             if let since { request.since = .init(date: since) }
@@ -42,11 +78,11 @@ extension ClusterClient {
                 do {
                     attempts += 1
                     try await call { api in
-                        try await api.replicas.logs(position.resume(request)) { response in
+                        try await method(api.replicas, position.resume(request)) { response in
                             if !response.warning.isEmpty { onWarning(response.warning) }
                             if response.live { attempts = 0 }
                             await send(
-                                joiner.add(position.advance(over: response, now: Date())).compactMap { LogLine($0) }
+                                joiner.add(position.advance(over: response, now: Date())).compactMap(convert)
                             )
                         }
                     }
@@ -55,7 +91,7 @@ extension ClusterClient {
                     try await Task.sleep(for: .seconds(1))
                 }
             }
-            await send(joiner.finish().compactMap(LogLine.init))
+            await send(joiner.finish().compactMap(convert))
         }
     }
 }
@@ -75,7 +111,7 @@ public struct LogLine: Sendable, Hashable, Codable {
     /// The line as text, with invalid bytes replaced. It can contain control characters.
     public var text: String { String(decoding: bytes, as: UTF8.self) }
 
-    fileprivate init?(_ record: ReplicaLogRecord) {
+    init?(_ record: ReplicaLogRecord) {
         guard let id = ContainerID(record.replica) else { return nil }
         replica = id
         node = record.node
@@ -94,14 +130,56 @@ public struct LogLine: Sendable, Hashable, Codable {
     }
 }
 
-/// The lines of a log, as they arrive from the cluster.
-public struct LogLines: AsyncSequence, Sendable {
+/// Something that has happened in the cluster.
+public struct ClusterEvent: Sendable, Hashable, Codable {
+    /// nil if the node is older or newer than this client.
+    public var type: EventType?
+    /// The app, service or replica that the event is about, or a name for the cluster itself.
+    public var subject: String
+    /// The node that recorded it.
+    public var node: String
+    /// When it happened, by the node's clock.
+    public var time: Date
+    /// The values that belong to its type.
+    public var fields: [String: String]
+    /// The rest of a sentence that starts with the subject.
+    public var text: String
+
+    fileprivate init(_ record: ReplicaLogRecord) {
+        type = EventType(rawValue: record.eventType)
+        subject = record.replica
+        node = record.node
+        time = record.time.date
+        fields = record.eventFields
+        text = String(decoding: record.text, as: UTF8.self)
+    }
+
+    /// Creates a value, as for a test.
+    public init(
+        type: EventType? = nil,
+        subject: String,
+        node: String,
+        time: Date,
+        fields: [String: String],
+        text: String
+    ) {
+        self.type = type
+        self.subject = subject
+        self.node = node
+        self.time = time
+        self.fields = fields
+        self.text = text
+    }
+}
+
+/// The lines or events of a log, as they arrive from the cluster.
+public struct LogStream<Element: Sendable>: AsyncSequence, Sendable {
     /// Makes the request, and passes each batch of lines to `send`.
-    fileprivate let read: @Sendable (_ send: ([LogLine]) async -> Void) async throws -> Void
+    fileprivate let read: @Sendable (_ send: ([Element]) async -> Void) async throws -> Void
 
     /// Starts the request.
     public func makeAsyncIterator() -> Iterator {
-        let (batches, output) = AsyncThrowingStream.makeStream(of: [LogLine].self)
+        let (batches, output) = AsyncThrowingStream.makeStream(of: [Element].self)
         let (demands, demand) = AsyncStream.makeStream(of: Void.self)
         let task = Task {
             var demands = demands.makeAsyncIterator()
@@ -118,12 +196,12 @@ public struct LogLines: AsyncSequence, Sendable {
 
     /// Iterates over the lines.
     public struct Iterator: AsyncIteratorProtocol {
-        fileprivate var batches: AsyncThrowingStream<[LogLine], any Error>.Iterator
+        fileprivate var batches: AsyncThrowingStream<[Element], any Error>.Iterator
         fileprivate let demand: AsyncStream<Void>.Continuation
-        fileprivate var lines: ArraySlice<LogLine> = []
+        fileprivate var lines: ArraySlice<Element> = []
 
         /// Returns the next line, or nil after the last one.
-        public mutating func next(isolation actor: isolated (any Actor)? = #isolation) async throws -> LogLine? {
+        public mutating func next(isolation actor: isolated (any Actor)? = #isolation) async throws -> Element? {
             while lines.isEmpty {
                 demand.yield()
                 guard let batch = try await batches.next(isolation: actor) else { break }

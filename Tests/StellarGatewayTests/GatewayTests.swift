@@ -42,9 +42,17 @@ import Testing
     }
 
     @Test func theOpenAPIDescriptionHasTheMembersOfResponses() {
-        let response = OpenAPI.document["paths"]?["/v1/apps"]?["get"]?["responses"]?["200"]
-        let app = response?["content"]?["application/json"]?["schema"]?["items"]?["properties"]
-        let status = app?["services"]?["items"]?["properties"]?["status"]?["properties"]
+        let document = OpenAPI.document
+        func properties(_ schema: JSONNode?) -> JSONNode? {
+            let name = schema?["$ref"]?.scalar?.trimmingPrefix("#/components/schemas/") ?? ""
+            return document["components"]?["schemas"]?[String(name)]?["properties"]
+        }
+        let operation = document["paths"]?["/v1/apps"]?["get"]
+        #expect(
+            operation?["operationId"]?.scalar == "getApps" && Set(Route.all.map(\.operationID)).count == Route.all.count
+        )
+        let app = properties(operation?["responses"]?["200"]?["content"]?["application/json"]?["schema"]?["items"])
+        let status = properties(properties(app?["services"]?["items"])?["status"])
         #expect(
             status?["restarts"]?["type"]?.scalar == "integer" && app?["created_at"]?["format"]?.scalar == "date-time"
         )

@@ -10,7 +10,7 @@ import Testing
             var node = NodeView.unknown("b")
             node.address = "10.0.0.2:9000"
             node.status = status
-            return events.update([node], isReporter: isReporter)
+            return events.update([node], isReporter: isReporter).map(\.text)
         }
         for status in [NodeView.Status.dead, .alive, .suspect] { #expect(see(status).isEmpty) }
         #expect(see(.dead, isReporter: false).isEmpty)

@@ -1,5 +1,6 @@
 import FoundationEssentials
 import StellarAPI
+import StellarCore
 import StellarLogs
 import StellarTestKit
 import Testing
@@ -63,10 +64,10 @@ import Testing
     @Test func eventsAreFilteredBySelection() async throws {
         try await TemporaryDirectory.with { directory in
             let (path, events) = ("\(directory)/events.log", EventLog("\(directory)/events.log"))
-            events.add("shop", "create")
-            events.add("shop.web.0", "runs\nat 1.2.3.4")
-            events.add("shop.db.0", "runs")
-            events.add("blog", "delete")
+            events.add(.command, of: "shop", "create")
+            events.add(.command, of: "shop.web.0", "runs\nat 1.2.3.4")
+            events.add(.command, of: "shop.db.0", "runs")
+            events.add(.command, of: "blog", "delete")
             func subjects(_ names: [String]) async throws -> [String] {
                 let selections = names.isEmpty ? [] : try ReplicaSearch.selections(names)
                 let log = ReplicaLog(events: path, about: selections, on: "a", .init())
@@ -76,6 +77,11 @@ import Testing
             #expect(all.count == 4)
             try await expectEqual(subjects(["shop.web"]), ["shop: create", "shop.web.0: runs / at 1.2.3.4"])
             try await expectEqual(subjects(["blog"]), ["blog: delete"])
+
+            events.add(.jobFinished, of: "cron.dump", "a\u{1F}node_down", fields: ["run": "1\u{1F}a=b", "state": ""])
+            let job = try await ReplicaLog(events: path, about: ReplicaSearch.selections(["cron"]), on: "a", .init())
+                .next()
+            #expect(job.map(\.eventType) == ["job_finished"] && job.first?.eventFields == ["run": "1a=b"])
         }
     }
 
@@ -91,7 +97,7 @@ import Testing
             let last = try await read([log])
             #expect(last == Array((2001 - count)...2000))
             let events = EventLog("\(directory)/events")
-            for number in 1...10 { events.add(number < 3 ? "shop" : "blog", "\(number)") }
+            for number in 1...10 { events.add(.command, of: number < 3 ? "shop" : "blog", "\(number)") }
             let shop = try ReplicaSearch.selections(["shop"])
             try await expectEqual(
                 read([ReplicaLog(events: "\(directory)/events", about: shop, on: "a", .init(last: count))]),

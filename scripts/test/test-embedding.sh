@@ -32,15 +32,31 @@ for document in Sources/*/*.docc/*.md README.md; do
 done
 [ $failed = 0 ] || exit 1
 
+# SwiftPM has stricter rules for a dependency on a tag than for one on a path. The package also gets a target with a
+# common name, which must not conflict with one of Stellar's.
+work=$PWD/.build-examples/tagged
+rm -rf "$work"
+mkdir -p "$work/stellar" "$work/user/Sources/CSQLite"
+cp -r Package.swift Sources Tests Tools "$work/stellar"
+(
+    cd "$work/stellar"
+    export GIT_CONFIG_GLOBAL=/dev/null
+    git init -q -b main && git add . && git -c user.name=test -c user.email=test@localhost commit -qm release && git tag 0.4.0
+)
+cp -r Examples/Embedding/Sources "$work/user"
+echo 'module CSQLite {}' > "$work/user/Sources/CSQLite/module.modulemap"
+sed -e "s|name: \"stellar\", path: \"../..\"|url: \"file://$work/stellar\", .upToNextMinor(from: \"0.4.0\")|" \
+    -e 's|^    targets: \[|&.systemLibrary(name: "CSQLite"),|' Examples/Embedding/Package.swift > "$work/user/Package.swift"
 for program in Embedding AppInCode; do
-    quietly scripts/build/debug.sh --package-path Examples/Embedding --scratch-path "$PWD/.build-examples" --product $program
+    # The tag names another commit in each run, so SwiftPM must not remember it.
+    quietly scripts/build/debug.sh --package-path "$work/user" --security-path "$work/security" --product $program
 done
 
 # expect NAME STATUS EXPECTED PROGRAM ARGUMENT...: runs an example program, and checks its exit status and its combined
 # stdout and stderr.
 expect() {
     local name=$1 status=$2 expected=$3 output got=0
-    local program=../../.build-examples/debug/$4
+    local program=$work/user/.build/debug/$4
     shift 4
     output=$("$program" "$@" 2>&1) || got=$?
     if [ "$got" = "$status" ] && [ "$output" = "$expected" ]; then

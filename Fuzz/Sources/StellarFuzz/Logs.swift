@@ -1,7 +1,9 @@
 @testable import StellarLogs
+@testable import StellarState
 
-/// Fuzzes container output, whose result must not depend on chunk sizes. Also parses the input as a log line.
+/// Fuzzes container output, whose result must not depend on chunk sizes. Also parses the input as a log line and an event.
 @Sendable func fuzzLog(_ input: [UInt8]) {
+    require(input.starts(with: EventLog.parse(input[...]).text), "an event starts with its text")
     let time = LogTime.bytes(1_798_000_000_123_456_789)
     func log(_ size: Int) -> [UInt8] {
         var (splitter, log) = (LogSplitter(.stdout), [UInt8]())

@@ -7,7 +7,12 @@ extension Reconciler {
     /// Records a change in a replica's state or health.
     package func report(_ id: ContainerID, _ before: SlotStatus, _ after: SlotStatus) {
         if after.state != before.state, let words = words(after) {
-            events.add("\(id)", words)
+            events.add(
+                .replicaState,
+                of: "\(id)",
+                words,
+                fields: ["state": after.state.rawValue, "reason": after.reason]
+            )
             // Log only these three states. Process exits and failed starts are logged in more detail through `SlotLog`.
             if [.running, .pulling, .deleting].contains(after.state) {
                 logger.info(
@@ -18,7 +23,12 @@ extension Reconciler {
         }
         guard after.health != before.health, let health = after.health, health != .starting else { return }
         let reason = after.healthReason.isEmpty ? "" : ": \(after.healthReason)"
-        events.add("\(id)", "is \(health.rawValue)\(reason)")
+        events.add(
+            .replicaHealth,
+            of: "\(id)",
+            "is \(health.rawValue)\(reason)",
+            fields: ["health": health.rawValue, "reason": after.healthReason]
+        )
     }
 
     private func words(_ status: SlotStatus) -> String? {

@@ -4,20 +4,27 @@ import StellarRPC
 import SwiftProtobuf
 
 /// The OpenAPI 3.1 description of the HTTP API, generated from the routes and the JSON members of their responses.
-enum OpenAPI {
+struct OpenAPI {
+    /// The named schemas that the operations refer to.
+    private var schemas: [String: JSONNode] = [:]
+
     static var document: JSONNode {
+        var api = OpenAPI()
         let paths = Dictionary(grouping: Route.all, by: \.path).sorted { $0.key < $1.key }.map { path, routes in
-            (path, JSONNode.dictionary(routes.map { ($0.method.lowercased(), operation($0)) }))
+            (path, JSONNode.dictionary(routes.map { ($0.method.lowercased(), api.operation($0)) }))
         }
         let bearer = JSONNode(object: ["bearer": ["type": "http", "scheme": "bearer"]])
         return JSONNode(object: [
             "openapi": "3.1.0", "info": ["title": "Stellar", "version": StellarVersion.current],
             "security": [JSONNode(object: ["bearer": [String]()])],
-            "components": JSONNode(object: ["securitySchemes": bearer]), "paths": JSONNode.dictionary(paths),
+            "components": JSONNode(object: [
+                "securitySchemes": bearer,
+                "schemas": JSONNode.dictionary(api.schemas.sorted { $0.key < $1.key }.map { ($0, $1) }),
+            ]), "paths": JSONNode.dictionary(paths),
         ])
     }
 
-    private static func operation(_ route: Route) -> JSONNode {
+    private mutating func operation(_ route: Route) -> JSONNode {
         let name = Route.Parameter(name: "name", isRequired: true, summary: "")
         let inPath = route.path.contains("{name}") ? [parameter(name, in: "path")] : []
         let inQuery = route.method == "GET" ? route.parameters.map { parameter($0, in: "query") } : []
@@ -37,7 +44,7 @@ enum OpenAPI {
             }
         let failure = content("application/json", schema(of: ErrorBody(RPCError(.unknown, ""))))
         return JSONNode(object: [
-            "summary": route.summary, "parameters": inPath + inQuery,
+            "operationId": route.operationID, "summary": route.summary, "parameters": inPath + inQuery,
             "requestBody": hasBody ? JSONNode(object: ["content": content("application/json", body)]) : nil,
             "responses": JSONNode(object: [
                 "200": JSONNode(object: ["description": "Success.", "content": success]),
@@ -46,23 +53,26 @@ enum OpenAPI {
         ])
     }
 
-    private static func parameter(_ parameter: Route.Parameter, in location: String) -> JSONNode {
+    private func parameter(_ parameter: Route.Parameter, in location: String) -> JSONNode {
         JSONNode(object: [
             "name": parameter.name, "in": location, "required": parameter.isRequired,
             "description": parameter.summary, "schema": ["type": parameter.type],
         ])
     }
 
-    private static func content(_ mediaType: String, _ schema: JSONNode) -> JSONNode {
+    private func content(_ mediaType: String, _ schema: JSONNode) -> JSONNode {
         JSONNode.dictionary([(mediaType, JSONNode(object: ["schema": schema]))])
     }
 
-    private static func schema(of message: any JSONMessage) -> JSONNode {
+    private mutating func schema(of message: any JSONMessage) -> JSONNode {
         let properties = message.members.map { ($0.key, schema(of: type(of: $0.value))) }
-        return JSONNode(object: ["type": "object", "properties": JSONNode.dictionary(properties)])
+        // Nested types need their parent's name, but not the module's.
+        let name = String(reflecting: type(of: message)).split(separator: ".").dropFirst().joined()
+        schemas[name] = JSONNode(object: ["type": "object", "properties": JSONNode.dictionary(properties)])
+        return JSONNode(object: ["$ref": "#/components/schemas/\(name)"])
     }
 
-    private static func schema(of type: any JSONValue.Type) -> JSONNode {
+    private mutating func schema(of type: any JSONValue.Type) -> JSONNode {
         switch type {
         case let optional as any OptionalValue.Type: schema(of: optional.wrappedType)
         case let list as any ListValue.Type: JSONNode(object: ["type": "array", "items": schema(of: list.elementType)])
@@ -75,6 +85,15 @@ enum OpenAPI {
         case let message as any (Message & JSONMessage).Type: schema(of: message.init())
         default: JSONNode(object: [:])
         }
+    }
+}
+
+extension Route {
+    /// Such as `getApps`, `getAppsByName` or `postAppsRollbackByName`.
+    var operationID: String {
+        let words = path.split { "/.".contains($0) }.filter { $0 != "v1" && $0 != "{name}" }
+        return method.lowercased() + words.map { $0.prefix(1).uppercased() + $0.dropFirst() }.joined()
+            + (path.contains("{name}") ? "ByName" : "")
     }
 }
 

@@ -13,10 +13,8 @@ extension Route {
 
     private static let appRoutes: [Route] = [
         .json("GET", "/v1/apps", summary: "Lists the apps and their replicas.") { try await $0.apps() },
-        .json("GET", "/v1/apps/{name}", summary: "Returns an app with its definition.") { call in
-            let request = ApplicationGetRequest.with { $0.name = call["name"] }
-            return try await call.call(Methods.Application.get, request, returning: ApplicationGetResponse.self)
-                .application
+        .json("GET", "/v1/apps/{name}", summary: "Returns an app with its definition.") {
+            try await $0.app(named: $0["name"])
         },
         .json("GET", "/v1/apps/{name}/history", summary: "Lists an app's versions, newest first.") { call in
             let request = ApplicationHistoryRequest.with { $0.name = call["name"] }
@@ -49,35 +47,41 @@ extension Route {
     // MARK: Actions
 
     private static let actions: [Route] = [
-        action(
+        .json(
+            "POST",
             "/v1/apps/{name}/scale",
             summary: "Sets the number of replicas of a service. Requires the deploy role.",
-            parameters: [.init(name: "replicas", type: "integer", isRequired: true, summary: "The replica count.")],
-            method: Methods.Application.scaleStream,
-            done: "scaled"
+            parameters: [.init(name: "replicas", type: "integer", isRequired: true, summary: "The replica count.")]
         ) { call in
-            ApplicationScaleRequest.with {
+            let request = ApplicationScaleRequest.with {
                 $0.name = call["name"]
                 $0.replicas = UInt64(call["replicas"]) ?? 0
             }
+            return try await call.app(after: Methods.Application.scaleStream, request)
         },
-        action(
+        .json(
+            "POST",
             "/v1/apps/{name}/restart",
-            summary: "Restarts an app, service or replica. Requires the deploy role.",
-            method: Methods.Application.restartStream,
-            done: "restarted"
-        ) { call in ApplicationRestartRequest.with { $0.name = call["name"] } },
-        action(
+            summary: "Restarts an app, service or replica. Requires the deploy role."
+        ) { call in
+            let request = ApplicationRestartRequest.with { $0.name = call["name"] }
+            return try await call.app(after: Methods.Application.restartStream, request)
+        },
+        .json(
+            "POST",
             "/v1/apps/{name}/rollback",
             summary: "Rolls an app back. Requires the deploy role.",
-            parameters: [.init(name: "version", summary: "A version's number or id. The default is the previous one.")],
-            method: Methods.Application.rollbackStream,
-            done: "rolled back"
+            parameters: [.init(name: "version", summary: "A version's number or id. The default is the previous one.")]
         ) { call in
-            ApplicationRollbackRequest.with {
+            let request = ApplicationRollbackRequest.with {
                 $0.name = call["name"]
                 $0.version = call["version"]
             }
+            return try await call.call(
+                Methods.Application.rollbackStream,
+                request,
+                returning: ApplicationCreateProgress.self
+            ).result
         },
         .json("POST", "/v1/jobs/{name}/run", summary: "Starts a run of a job. Requires the deploy role.") { call in
             let request = JobsStartRequest.with { $0.name = call["name"] }
@@ -259,6 +263,17 @@ extension RouteCall {
 
     var session: JSONNode {
         JSONNode(object: ["name": owner.name, "role": owner.role.rawValue, "apps": owner.apps, "node": backend.node])
+    }
+
+    fileprivate func app(named name: String) async throws -> ApplicationApp {
+        let request = ApplicationGetRequest.with { $0.name = name }
+        return try await call(Methods.Application.get, request, returning: ApplicationGetResponse.self).application
+    }
+
+    /// Runs a command about the app, service or replica in the path, and returns its app.
+    fileprivate func app(after method: RPCMethod, _ request: some Message) async throws -> ApplicationApp {
+        try await call(method, request, returning: Google_Protobuf_Empty.self)
+        return try await app(named: String(self["name"].prefix { $0 != "." }))
     }
 
     func apps() async throws -> [ApplicationApp] {

@@ -57,7 +57,7 @@ package actor ClusterMonitor {
     }
 
     private nonisolated func watchNodes(logger: Logger) async {
-        events.add(CallLog.subject, "node \(cluster.own.id) started")
+        events.add(.nodeUp, of: CallLog.subject, "node \(cluster.own.id) started", fields: ["node": cluster.own.id])
         let controller = Controller(failure: "cannot record node events", clock: cluster.clock, logger: logger)
         await controller.run(on: [cluster.gossip.changes()]) { await self.recordNodeEvents() }
     }
@@ -65,14 +65,21 @@ package actor ClusterMonitor {
     private func recordNodeEvents() async {
         let members = await cluster.nodes()
         let isReporter = AlertSender.isSender(among: members, store: cluster.store)
-        for text in nodeEvents.update(members, isReporter: isReporter) { events.add(CallLog.subject, text) }
+        for (type, node, text) in nodeEvents.update(members, isReporter: isReporter) {
+            events.add(type, of: CallLog.subject, text, fields: ["node": node])
+        }
     }
 
     private nonisolated func watchProxy(logger: Logger) async {
         let controller = Controller(failure: "cannot report a proxy crash", clock: cluster.clock, logger: logger)
         let node = cluster.own.id
         await proxy.onCrash { [events] reason in
-            events.add(CallLog.subject, "the proxy on \(node) crashed: \(reason)")
+            events.add(
+                .proxyCrashed,
+                of: CallLog.subject,
+                "the proxy on \(node) crashed: \(reason)",
+                fields: ["reason": reason]
+            )
             controller.wake()
         }
         await controller.run { try await self.reportProxyCrash() }

@@ -32,7 +32,11 @@ package actor OutOfMemoryWatch {
         let count = services[service, default: OutOfMemoryKills()].add(reading, of: container, now: now)
         guard count > 0 else { return }
         let victims = count == 1 ? "a process" : "\(count) processes"
-        agent.events.add(id.isTemporary ? service : container, "ran out of memory: the kernel killed \(victims)")
+        agent.events.add(
+            .outOfMemory,
+            of: id.isTemporary ? service : container,
+            "ran out of memory: the kernel killed \(victims)"
+        )
         if !ContainerCgroup(namespace: namespace, id: container).hasReachedMemoryLimit { killOverlookedContainer() }
     }
 
@@ -50,7 +54,8 @@ package actor OutOfMemoryWatch {
             guard score >= 0, limits.isExcessive(sizes.reduce(0, +), reserved: reserved) else { continue }
             agent.runner.processes.kill(id)
             agent.events.add(
-                id.isTemporary ? name : id.description,
+                .outOfMemory,
+                of: id.isTemporary ? name : id.description,
                 "was killed: the node ran out of memory, and it held \(HumanSize.format(held)) in tmpfs files or many "
                     + "processes; if it needs that much, reserve it"
             )

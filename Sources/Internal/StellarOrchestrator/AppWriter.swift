@@ -45,7 +45,12 @@ struct AppWriter {
         if desired?.rollout == nil { changes.append(Tables.confirmed.put(desired, at: name)) }
         guard let written = try await write(changes, of: name, after: basis) else { return nil }
         let command = desired?.commandText ?? "delete"
-        context.events.add(name, "received command: \(command)")
+        context.events.add(
+            .command,
+            of: name,
+            "received command: \(command)",
+            fields: ["command": desired?.command ?? command, "user": Requester.current.name]
+        )
         logEvents(from: previous, to: desired)
         // Return the revision just written. The cache may already hold a later command that arrived during the write.
         return AppRecords(revision: written[0], others: [])
@@ -138,17 +143,33 @@ struct AppWriter {
                 case .rebalanced: " to rebalance the cluster"
                 case nil: ""
                 }
-            events.add("\(id)", "is moving from \(from) to \(node)\(reason)")
+            events.add(
+                .replicaMoved,
+                of: "\(id)",
+                "is moving from \(from) to \(node)\(reason)",
+                fields: ["from": from, "to": node]
+            )
         }
         guard let before = previous.rollout, before != desired.rollout else { return }
         if desired.rollbackReason != previous.rollbackReason, !desired.rollbackReason.isEmpty {
-            events.add(name, "is rolling back to the previous version: \(desired.rollbackReason)")
+            events.add(
+                .rollbackStarted,
+                of: name,
+                "is rolling back to the previous version: \(desired.rollbackReason)",
+                fields: ["reason": desired.rollbackReason]
+            )
         } else if desired.rollout == nil {
-            events.add(name, desired.rollbackReason.isEmpty ? "finished updating all replicas" : "was rolled back")
+            events.add(
+                desired.rollbackReason.isEmpty ? .rolloutSucceeded : .rollbackFinished,
+                of: name,
+                desired.rollbackReason.isEmpty ? "finished updating all replicas" : "was rolled back"
+            )
         } else if let rollout = desired.rollout, rollout.state != before.state {
             events.add(
-                name,
-                "rollout is \(rollout.state.rawValue)\(rollout.reason.isEmpty ? "" : ": \(rollout.reason)")"
+                rollout.state == .paused ? .rolloutPaused : .rolloutResumed,
+                of: name,
+                "rollout is \(rollout.state.rawValue)\(rollout.reason.isEmpty ? "" : ": \(rollout.reason)")",
+                fields: ["reason": rollout.reason]
             )
         }
     }

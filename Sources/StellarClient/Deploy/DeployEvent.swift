@@ -1,6 +1,7 @@
-import StellarAPI
+package import StellarAPI
 public import StellarCore
 public import StellarPlatform
+import SwiftProtobuf
 
 /// A step of a deploy or another change to an app.
 public enum DeployEvent: Sendable, Hashable, Codable {
@@ -209,14 +210,7 @@ public struct DeployError: LocalizedError, Sendable, Hashable, Codable, CustomSt
     public var errorDescription: String? { description }
 
     init(_ result: ApplicationResult, cause: StellarError) {
-        outcome =
-            switch result.outcome {
-            case .rolledBack: .rolledBack
-            case .paused: .paused
-            case .waitingForNode: .waitingForNode
-            case .superseded: .superseded
-            default: .failed
-            }
+        outcome = ApplicationResult.outcomes.first { $0.value == result.outcome }?.key ?? .failed
         failures = result.failures.map { Failure(name: $0.name, node: $0.node.nonEmpty, reason: $0.reason) }
         self.result = DeployResult(result)
         self.cause = cause
@@ -228,5 +222,27 @@ public struct DeployError: LocalizedError, Sendable, Hashable, Codable, CustomSt
         self.failures = failures
         self.result = result
         self.cause = cause
+    }
+}
+
+extension ApplicationResult {
+    fileprivate static let outcomes: [DeployError.Outcome: Outcome] = [
+        .failed: .failed, .rolledBack: .rolledBack, .paused: .paused, .waitingForNode: .waitingForNode,
+        .superseded: .superseded,
+    ]
+
+    /// Converts a result back to its message, whose JSON form `sctl` shares with the HTTP API.
+    package init(_ result: DeployResult, error: DeployError?) {
+        self.init()
+        app = result.app
+        outcome = error.flatMap { Self.outcomes[$0.outcome] } ?? .succeeded
+        version = UInt32(clamping: result.version)
+        warnings = result.warnings
+        urls = result.urls.map { url in
+            .with { ($0.service, $0.url, $0.status) = (url.service, url.url, UInt32(clamping: url.status ?? 0)) }
+        }
+        failures = (error?.failures ?? []).map { failure in
+            .with { ($0.name, $0.node, $0.reason) = (failure.name, failure.node ?? "", failure.reason) }
+        }
     }
 }

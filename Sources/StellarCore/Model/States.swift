@@ -67,3 +67,17 @@ package enum RestingState: String, Sendable {
     /// It has finished.
     case completed
 }
+
+/// The state of a whole app.
+public enum AppState: String, Sendable, Codable {
+    /// Every replica is running and passes its health check, or has finished its work.
+    case healthy
+    /// A replica is starting, has failed, or is on a node that does not respond.
+    case unready
+    /// A rolling update or a rollback is in progress.
+    case updating
+    /// A rolling update waits for the user or for a node.
+    case paused
+    /// The app has no replicas.
+    case stopped
+}

@@ -56,6 +56,33 @@ struct ClientExampleProgramTests {
         }
     }
 
+    private func checkChangesInCode(with client: ClusterClient) async throws {
+        var (app, version) = try await client.definition(of: "shop")
+        try await expectEqual(client.prepare(app: app).plan().isEmpty, true)
+        var options = DeployOptions()
+        options.expectedVersion = version
+        app.labels = ["team": "a"]
+        try await client.deploy(app: app, options: options)
+        app.labels = ["team": "b"]
+        let conflict = await #expect(throws: StellarError.self) { try await client.deploy(app: app, options: options) }
+        #expect(conflict?.code == .aborted)
+        try await expectEqual(
+            client.definition(of: "shop").app.labels,
+            ["team": "a", "stellar.deploy-options": "-f compose.yaml"]
+        )
+
+        app.services[0].mounts = [Mount(source: "/etc", destination: "/host", options: ["ro"])]
+        try await expectEqual(client.prepare(app: app).plan().risks.map(\.kind), [.downtime, .newPrivileges])
+        await #expect(throws: DeployRefusal.self) { try await client.deploy(app: app) }
+
+        try await expectEqual(client.waitUntilHealthy("shop", timeout: .seconds(60)), true)
+        try await expectEqual(client.exec(["sh"], in: "shop.web", input: Array("exit 5".utf8)), 5)
+        try await expectEqual(client.events(of: "shop").first { $0.type == .command }?.fields["command"], "deploy")
+        try await client.generateSecret("shop.other")
+        try await client.deleteSecret("shop.other")
+        try await expectEqual(client.secrets(of: "shop"), ["shop.token"])
+    }
+
     @Test func aVolumeIsKeptAndMisuseThrows() async throws {
         try await StellarHost.with { host in
             let directory = try await writeProject(
@@ -67,11 +94,15 @@ struct ClientExampleProgramTests {
                 try await client.deploy(ComposeProject(directory: directory))
                 _ = try host.file("shop/conf/local", "")
                 let project = try ComposeProject(directory: directory)
-                await #expect(throws: StellarError.self) { try await client.deploy(project) }
-                try await client.deploy(project, untracked: ["./conf": .always])
+                await #expect(throws: DeployRefusal.self) { try await client.deploy(project) }
+                var options = DeployOptions()
+                options.untracked = ["./conf": .always]
+                try await client.deploy(project, options: options)
+                try await expectEqual(client.prepare(project).plan().isEmpty, true)
+                try await checkChangesInCode(with: client)
                 try await expectEqual(ChildProcess.check(BuiltProduct.path("sctl"), list), "kept\nlocal\n")
                 _ = try host.file("shop/conf/kept", "changed on both sides")
-                await #expect(throws: StellarError.self) { try await client.deploy(project) }
+                await #expect(throws: DeployRefusal.self) { try await client.deploy(project) }
 
                 try await expectEqual(client.apps().flatMap(\.replicas).map(\.isReady), [true])
                 try await expectEqual(client.volumes().map(\.role), [.primary])

@@ -159,12 +159,14 @@ struct AccessAttackTests {
             for app in ["shop-eu", "bank"] {
                 let results = [
                     try await sctl(on: laptop, "apps", "restart", app), try await sctl(on: laptop, "logs", app),
-                    try await sctl(on: laptop, "exec", "\(app).web", "--", "true"),
                     try await sctl(on: laptop, "why", app), try await sctl(on: laptop, "apps", "history", app),
                     try await sctl(on: laptop, "jobs", "list", app), try await sctl(on: laptop, "jobs", "run", app),
                     try await sctl(on: laptop, "jobs", "logs", app),
                 ]
                 for result in results { #expect((result.status == Self.refused) == (app == "bank"), "\(result)") }
+                try await expectValue(sctl(on: laptop, "-o", "json", "exec", "\(app).web", "--", "true")) {
+                    $0.isDenied == (app == "bank")
+                }
             }
             try await expectValue(sctl(on: laptop, "images", "pull", "busybox").errors) { $0.contains("is limited to") }
             try await expectEqual(sctl(on: laptop, "events").status, Self.refused)

@@ -113,7 +113,9 @@ struct DeployRoleTests {
                     ["volumes", "rename", name, "other"], ["volumes", "backup", name],
                 ]
             }
-            for attack in attacks { try await expectEqual(deployer.run(attack).status, Self.refused, "\(attack)") }
+            for attack in attacks {
+                try await expectValue(deployer.run(["-o", "json"] + attack), "\(attack)") { $0.isDenied }
+            }
             try await expectEqual(front.sctl("exec", "agent", "--", "cat", "/data/key"), "secret\n")
 
             // The volume is still marked as privileged after the app is deleted.
@@ -136,7 +138,7 @@ struct DeployRoleTests {
 
             // A privileged container that its node has not replaced yet, while the app's record has no privileges.
             try await home.ctr("containers", "label", "agent.main.0", "stellar.io/role=admin")
-            try await expectEqual(deployer.run(read).status, Self.refused)
+            try await expectValue(deployer.run(["-o", "json"] + read)) { $0.isDenied }
             try await expectEqual(front.sctl("exec", "agent", "--", "cat", "/data/key"), "secret\n")
             #expect(home.logs("Replicas/Exec", "deploy ci"), "\(home.tailOfLog())")
         }
@@ -160,4 +162,9 @@ struct DeployRoleTests {
             }
         }
     }
+}
+
+extension ChildProcess.Result {
+    /// Whether `sctl -o json` has failed with PERMISSION_DENIED, which the exit code of `exec` and `run` does not tell.
+    var isDenied: Bool { [8, 125].contains(status) && errors.contains(#""code":7,"#) }
 }

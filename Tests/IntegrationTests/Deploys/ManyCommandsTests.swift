@@ -45,7 +45,7 @@ struct ManyCommandsTests {
 
             try await host.sctl("apps", "stop", "many")
             let stopped = try await host.run("exec", "many", "--", "true")
-            #expect(stopped.status == 4 && stopped.errors.contains("0 replicas"), "\(stopped)")
+            #expect(stopped.status == 125 && stopped.errors.contains("0 replicas"), "\(stopped)")
         }
     }
 

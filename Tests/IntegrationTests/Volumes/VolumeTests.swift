@@ -134,7 +134,7 @@ struct VolumeTests {
             func expectRefusal() async throws {
                 let sctl = [BuiltProduct.path("sctl"), "--addr", host.address]
                 let result = try await ChildProcess.run("timeout", ["60"] + sctl + ["run", "shop.main"])
-                try #require(result.status == 7 && result.errors.contains("shop.main.0"), "\(result)")
+                try #require(result.status == 125 && result.errors.contains("shop.main.0"), "\(result)")
             }
             try await host.sctl("apps", "create", "-f", file)
             try await expectRefusal()

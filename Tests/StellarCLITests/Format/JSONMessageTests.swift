@@ -89,10 +89,21 @@ struct JSONMessageTests {
         #expect(Google_Protobuf_Duration.with { ($0.seconds, $0.nanos) = (1, 500_000_000) }.json == .string("1.5s"))
     }
 
+    @Test(arguments: [
+        (["ls", "--typo"], SctlExit.failure), (["exec"], .commandNotRun),
+        (["-a", "unix:///none", "run", "a"], .commandNotRun),
+    ])
+    func everyErrorIsJSON(arguments: [String], expected: SctlExit) async {
+        let transcript = Transcript()
+        let status = await SctlMain.run(arguments: ["-o", "json"] + arguments, console: transcript.console)
+        #expect(status == expected && transcript.error.hasPrefix(#"{"error":"#), "\(transcript.error)")
+    }
+
     @Test("An error has its code and the exit status")
     func failure() {
         let failure = Failure(RPCError(.notFound, "application x not found"))
-        let text = #"{"error":["rpcerror:code=NotFounddesc=applicationxnotfound"],"code":"NotFound","exit_code":4}"#
+        let text =
+            #"{"error":"applicationxnotfound","message":"applicationxnotfound","code":5,"notes":[],"exit_code":4}"#
         #expect(JSONNode(failure.json).text(indented: false).filter { $0 != " " } == text)
     }
 }

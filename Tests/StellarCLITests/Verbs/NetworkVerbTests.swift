@@ -66,7 +66,7 @@ struct NetworkVerbTests {
     func json() {
         let text = Self.overview.jsonText()
         for part in [
-            #""mtu": 1450"#, #""claimed": "1970-01-01T00:06:40Z""#, #""holder": "b""#,
+            #""mtu": 1450"#, #""claimed_at": "1970-01-01T00:06:40Z""#, #""holder": "b""#,
             #""problem": "it is taken""#,
         ] {
             #expect(text.contains(part), "\(text)")

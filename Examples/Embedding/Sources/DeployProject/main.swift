@@ -16,7 +16,8 @@ do {
             switch event {
             case .status(let status): print(status.replica?.description ?? status.service, status.state)
             case .pull(let pull): print(pull.image, pull.state, "\(pull.completedBytes) of \(pull.totalBytes) bytes")
-            case .message(let text): print(text)
+            case .upload(let source, let sent, let total): print(source, "\(sent) of \(total) bytes")
+            case .message(let text), .warning(let text): print(text)
             }
         }
         print("deployed version \(result.version)", result.urls.map(\.url))

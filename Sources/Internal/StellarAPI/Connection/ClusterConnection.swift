@@ -1,8 +1,9 @@
 package import Logging
 package import NIOCore
-package import NIOPosix
+import NIOPosix
 import StellarCore
 package import StellarRPC
+import Synchronization
 
 /// One connection to a cluster. It opens at the first call, and again after its node has failed, to any node that responds.
 package actor ClusterConnection {
@@ -10,13 +11,20 @@ package actor ClusterConnection {
     private final class Session: Sendable {
         let node: NodeConnection
         let learning: Task<AccessAddressesResponse?, Never>?
+        private let isClosed = Atomic(false)
 
         init(_ node: NodeConnection, learning: Task<AccessAddressesResponse?, Never>?) {
             self.node = node
             self.learning = learning
         }
 
-        deinit { node.tunnel?.close() }
+        func close() async {
+            if !isClosed.exchange(true, ordering: .relaxed) { await node.close() }
+        }
+
+        deinit {
+            if !isClosed.load(ordering: .relaxed) { Task { [node] in await node.close() } }
+        }
     }
 
     /// After this long without a call, such as during a build, the connection is tested before it is trusted with a change.
@@ -129,7 +137,7 @@ package actor ClusterConnection {
         guard let session = current.take() else { return }
         if Task.isCancelled { session.learning?.cancel() }
         _ = await session.learning?.value
-        await session.node.rpc.close()
+        await session.close()
     }
 }
 

@@ -1,7 +1,13 @@
-import StellarCore
+package import StellarCore
 import SwiftProtobuf
 
 extension ApplicationApp {
+    package var state: AppState {
+        if hasRollout { return rollout.state == "paused" ? .paused : .updating }
+        if services.isEmpty { return .stopped }
+        return services.allSatisfy { $0.status.isReady || $0.status.replicaState == .stopped } ? .healthy : .unready
+    }
+
     /// The app's status in one line, such as `running` or `2 of 3 running, 1 unhealthy`. Empty if the daemon reports no
     /// replica status.
     package var statusSummary: String {

@@ -40,6 +40,9 @@ extension RuntimeReplicaStatus {
     }
 
     package var replicaState: ReplicaState? { ReplicaState(rawValue: state) }
+    package var isReady: Bool {
+        replicaState == .running && !isNodeUnavailable && (health.isEmpty || replicaHealth == .healthy)
+    }
     package var replicaHealth: Health? { Health(rawValue: health) }
 
     /// Whether the replica's node is not responding, so that its state is unknown. The original Stellar sends no node

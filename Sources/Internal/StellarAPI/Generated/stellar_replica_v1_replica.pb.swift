@@ -210,6 +210,12 @@ public nonisolated struct ReplicaLogRecord: Sendable {
   /// Clears the value of `run`. Subsequent reads from it will return its default value.
   public mutating func clearRun() {self._run = nil}
 
+  /// For an event: its type, such as `rollback_started` (Docs/Guides/Scripting.md). Empty if version 0.4.0 recorded it.
+  public var eventType: String = String()
+
+  /// For an event: the values that belong to its type.
+  public var eventFields: Dictionary<String,String> = [:]
+
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
   public init() {}
@@ -773,7 +779,7 @@ nonisolated extension ReplicaLogsResponse: SwiftProtobuf.Message, SwiftProtobuf.
 
 nonisolated extension ReplicaLogRecord: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".LogRecord"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}replica\0\u{1}node\0\u{1}time\0\u{1}error\0\u{1}partial\0\u{1}text\0\u{1}run\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}replica\0\u{1}node\0\u{1}time\0\u{1}error\0\u{1}partial\0\u{1}text\0\u{1}run\0\u{3}event_type\0\u{3}event_fields\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -788,6 +794,8 @@ nonisolated extension ReplicaLogRecord: SwiftProtobuf.Message, SwiftProtobuf._Me
       case 5: try { try decoder.decodeSingularBoolField(value: &self.partial) }()
       case 6: try { try decoder.decodeSingularBytesField(value: &self.text) }()
       case 7: try { try decoder.decodeSingularMessageField(value: &self._run) }()
+      case 8: try { try decoder.decodeSingularStringField(value: &self.eventType) }()
+      case 9: try { try decoder.decodeMapField(fieldType: SwiftProtobuf._ProtobufMap<SwiftProtobuf.ProtobufString,SwiftProtobuf.ProtobufString>.self, value: &self.eventFields) }()
       default: break
       }
     }
@@ -819,6 +827,12 @@ nonisolated extension ReplicaLogRecord: SwiftProtobuf.Message, SwiftProtobuf._Me
     try { if let v = self._run {
       try visitor.visitSingularMessageField(value: v, fieldNumber: 7)
     } }()
+    if !self.eventType.isEmpty {
+      try visitor.visitSingularStringField(value: self.eventType, fieldNumber: 8)
+    }
+    if !self.eventFields.isEmpty {
+      try visitor.visitMapField(fieldType: SwiftProtobuf._ProtobufMap<SwiftProtobuf.ProtobufString,SwiftProtobuf.ProtobufString>.self, value: self.eventFields, fieldNumber: 9)
+    }
     try unknownFields.traverse(visitor: &visitor)
   }
 
@@ -830,6 +844,8 @@ nonisolated extension ReplicaLogRecord: SwiftProtobuf.Message, SwiftProtobuf._Me
     if lhs.partial != rhs.partial {return false}
     if lhs.text != rhs.text {return false}
     if lhs._run != rhs._run {return false}
+    if lhs.eventType != rhs.eventType {return false}
+    if lhs.eventFields != rhs.eventFields {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }

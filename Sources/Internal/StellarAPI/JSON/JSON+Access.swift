@@ -17,7 +17,7 @@ extension AccessWaitingHost: JSONMessage {
 extension AccessToken: JSONMessage {
     package var members: KeyValuePairs<String, any JSONValue> {
         [
-            "id": id, "expiry": hasExpiry ? expiry : nil, "uses": uses, "created_by": createdBy,
+            "id": id, "expires_at": hasExpiry ? expiry : nil, "uses": uses, "created_by": createdBy,
             "login": hasLogin ? login : nil,
         ]
     }
@@ -32,7 +32,8 @@ extension AccessCreateTokenResponse: JSONMessage {
 extension AccessCredential: JSONMessage {
     package var members: KeyValuePairs<String, any JSONValue> {
         [
-            "name": name, "role": role, "created": hasCreated ? created : nil, "expiry": hasExpiry ? expiry : nil,
+            "name": name, "role": role, "created_at": hasCreated ? created : nil,
+            "expires_at": hasExpiry ? expiry : nil,
             "created_by": createdBy, "fingerprint": fingerprint, "apps": apps,
         ]
     }

@@ -5,7 +5,8 @@ package import StellarCore
 extension ApplicationApp: JSONMessage {
     package var members: KeyValuePairs<String, any JSONValue> {
         [
-            "name": name, "status": statusSummary, "services": services,
+            "name": name, "state": state.rawValue, "status": statusSummary, "version": version.unlessZero,
+            "services": services,
             "labels": LabelObject(labels), "created_at": hasCreatedAt ? createdAt : nil,
             "definition": definitionInFileForm, "rollout": hasRollout ? rollout : nil,
             "rollback_reason": rollbackReason, "image_updates": imageUpdates,
@@ -35,6 +36,34 @@ struct LabelObject: JSONValue {
     }
 
     package var isAbsent: Bool { false }
+}
+
+extension ApplicationResult: JSONMessage {
+    package var members: KeyValuePairs<String, any JSONValue> {
+        [
+            "name": app, "outcome": outcomeName, "version": version, "urls": urls, "warnings": warnings,
+            "failures": failures,
+        ]
+    }
+
+    private var outcomeName: String {
+        switch outcome {
+        case .succeeded: "succeeded"
+        case .rolledBack: "rolled_back"
+        case .paused: "paused"
+        case .superseded: "superseded"
+        case .waitingForNode: "waiting_for_node"
+        case .failed, .UNRECOGNIZED: "failed"
+        }
+    }
+}
+
+extension ApplicationResult.URL: JSONMessage {
+    package var members: KeyValuePairs<String, any JSONValue> { ["service": service, "url": url, "status": status] }
+}
+
+extension ApplicationResult.Failure: JSONMessage {
+    package var members: KeyValuePairs<String, any JSONValue> { ["name": name, "node": node, "reason": reason] }
 }
 
 extension ApplicationRollout: JSONMessage {

@@ -1,3 +1,5 @@
+import SwiftProtobuf
+
 // The JSON output of `sctl alerts` and of the gateway's monitoring resources.
 
 extension MonitorAlertsResponse: JSONMessage {
@@ -27,7 +29,8 @@ extension MonitorHistoryResponse: JSONMessage {
 extension MonitorPoint: JSONMessage {
     package var members: KeyValuePairs<String, any JSONValue> {
         [
-            "time": time, "cpu": cpu, "memory": memory, "requests": requests, "errors": errors,
+            "time": Google_Protobuf_Timestamp(seconds: time), "cpu": cpu, "memory": memory, "requests": requests,
+            "errors": errors,
             "latency_p50": latencyBuckets.isEmpty ? nil : latencyP50,
             "latency_p95": latencyBuckets.isEmpty ? nil : latencyP95,
         ]

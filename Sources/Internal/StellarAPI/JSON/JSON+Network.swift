@@ -14,7 +14,7 @@ extension NetworkClaim: JSONMessage {
     package var members: KeyValuePairs<String, any JSONValue> {
         [
             "node": node, "cidr": cidr, "gateway": gateway, "state": state, "holder": holder,
-            "claimed": hasClaimed ? claimed : nil, "address": address, "overlay": overlay,
+            "claimed_at": hasClaimed ? claimed : nil, "address": address, "overlay": overlay,
             "route": hasRoute ? route : nil,
         ]
     }

@@ -209,8 +209,10 @@ actor JobRunner {
     private func begin(_ run: JobRun, _ agent: Reconciler) async throws {
         try await agent.store.write([Tables.jobRuns.put(run, at: run.key)])
         agent.events.add(
-            "\(run.replica.app).\(run.replica.service)",
-            "run \(run.number) started (\(run.trigger.rawValue))"
+            .jobStarted,
+            of: "\(run.replica.app).\(run.replica.service)",
+            "run \(run.number) started (\(run.trigger.rawValue))",
+            fields: ["run": "\(run.number)", "trigger": run.trigger.rawValue]
         )
         supervise(run, agent)
     }

@@ -129,7 +129,12 @@ struct RunSupervisor {
         run.state = state
         run.finishedAt = agent.clock.unixSeconds
         let result = state == .succeeded ? "succeeded" : run.reason
-        agent.events.add("\(run.replica.app).\(run.replica.service)", "run \(run.number) \(result)")
+        agent.events.add(
+            .jobFinished,
+            of: "\(run.replica.app).\(run.replica.service)",
+            "run \(run.number) \(result)",
+            fields: ["run": "\(run.number)", "state": state.rawValue]
+        )
     }
 
     private func save() async throws {

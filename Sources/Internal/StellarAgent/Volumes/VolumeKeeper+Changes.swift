@@ -240,7 +240,12 @@ extension VolumeKeeper {
         // This cannot wait for the commit, because the new copy would then share files with the data in the trash.
         for own in passedOver {
             try await moveToTrash(own, .replaced, &local)
-            events.add(own.volume.app, "the diverged copy of \(own.volume) on \(node) was moved to the trash")
+            events.add(
+                .volumeTrashed,
+                of: own.volume.app,
+                "the diverged copy of \(own.volume) on \(node) was moved to the trash",
+                fields: ["volume": "\(own.volume)"]
+            )
         }
         for copy in transfer.copies {
             // Accept only one incoming transfer per volume. Discarding the earlier transfer also makes its commit fail, in case

@@ -41,7 +41,12 @@ extension VolumeKeeper {
             let skipped = try await disk.apply(seed: seed, to: volume, policy).nonEmpty
         else { return }
         let others = skipped.count > 1 ? " and \(skipped.count - 1) more" : ""
-        events.add(volume.app, "volume \(volume) kept its own version of \(quoted(skipped[0]))\(others)")
+        events.add(
+            .volumeKeptFiles,
+            of: volume.app,
+            "volume \(volume) kept its own version of \(quoted(skipped[0]))\(others)",
+            fields: ["volume": "\(volume)"]
+        )
     }
 
     /// The background work for an app's seeded volumes.

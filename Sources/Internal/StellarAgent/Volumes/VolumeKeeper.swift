@@ -175,7 +175,12 @@ package actor VolumeKeeper {
         for status in local.roleChanges(now: clock.unixSeconds) {
             try await write(status, &local)
             if status.role == .diverged {
-                events.add(status.volume.app, "the data of \(status.volume) on \(node) has diverged")
+                events.add(
+                    .volumeDiverged,
+                    of: status.volume.app,
+                    "the data of \(status.volume) on \(node) has diverged",
+                    fields: ["volume": "\(status.volume)"]
+                )
             }
         }
         for var status in local.statuses.values.sorted(by: { $0.volume < $1.volume }) {

@@ -28,8 +28,8 @@ extension Verb {
         _ command: @escaping @Sendable (@escaping ClusterClient.ProgressHandler) async throws -> DeployResult
     ) async throws {
         let reporter = ProgressReporter(console: console, mode: mode)
-        func show(_ report: DeployReport) {
-            for warning in report.result.warnings { console.warn(warning) }
+        func show(_ report: ApplicationResult) {
+            for warning in report.warnings { console.warn(warning) }
             if printsResult, globals.output == .json { console.print(report.jsonText(indent: 1)) }
         }
         do {
@@ -39,9 +39,9 @@ extension Verb {
             }
             reporter.printWaiting()
             for line in result.summary { console.note("\(verb) \(line)".singleLine) }
-            show(DeployReport(result: result))
+            show(ApplicationResult(result, error: nil))
         } catch let error as DeployError {
-            show(DeployReport(result: error.result, error: error))
+            show(ApplicationResult(error.result, error: error))
             let cause = RPCError(RPCCode(rawValue: error.cause.code.rawValue), error.cause.message)
             if error.outcome == .waitingForNode { throw Failure(cause, status: .waitingForNode) }
             guard reporter.model.hasFailed || !error.failures.isEmpty else { throw cause }

@@ -65,9 +65,7 @@ struct ApplicationsList: Verb {
             let service = ContainerID(replica.name).flatMap { spec?.service(named: $0.service) } ?? replica.decodedSpec
             return replica.hasStatus && replica.status.replicaState != .stopped && service?.job == nil
         }.map(\.status)
-        let ready = replicas.count {
-            $0.replicaState == .running && !$0.isNodeUnavailable && ($0.health.isEmpty || $0.replicaHealth == .healthy)
-        }
+        let ready = replicas.count(where: \.isReady)
         return replicas.isEmpty ? "-" : "\(ready)/\(replicas.count)"
     }
 

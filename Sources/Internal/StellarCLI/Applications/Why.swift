@@ -1,21 +1,22 @@
 import ArgumentParser
 import StellarAPI
+import StellarClient
 import StellarCore
-import SwiftProtobuf
 
-struct Why: Verb {
+struct Why: AppVerb {
     static let configuration = CommandConfiguration.verb(
         commandName: "why",
         abstract: "Explain why an app is or is not running.",
-        usage: "sctl [global options] why <name>",
+        usage: "sctl [global options] why <name> [--wait <duration>]",
         discussion: """
             Shows each problem and what to do about it, and the progress of a rolling update. \
             The contacted node answers from its own copy of the store, \
             so this works even if other nodes are unreachable.
 
             EXAMPLES:
-              sctl why shop        # Explain the whole app
-              sctl why shop.web.0  # Explain one replica
+              sctl why shop            # Explain the whole app
+              sctl why shop.web.0      # Explain one replica
+              sctl why shop --wait 2m  # Wait until the app is healthy
             """
     )
 
@@ -23,6 +24,20 @@ struct Why: Verb {
 
     @Flag(help: "Also show healthy replicas, the latest command, and which services can connect.")
     var verbose = false
+
+    @Option(
+        help: ArgumentHelp(
+            "First wait up to this long for the whole app to be healthy, and exit with 9 if it is not.",
+            valueName: "duration"
+        ),
+        transform: {
+            guard let limit = GoDuration.parse($0), limit >= .zero else {
+                throw ValidationError("use a duration such as 30s")
+            }
+            return limit
+        }
+    )
+    var wait: Duration?
 
     @Argument(
         help: ArgumentHelp("The app, service or replica: APP, APP.SERVICE or APP.SERVICE.REPLICA.", valueName: "name"),
@@ -32,16 +47,12 @@ struct Why: Verb {
 
     func validate() throws { _ = try ApplicationName.required(name) }
 
-    func run() async throws {
+    func run(with client: ClusterClient) async throws {
         let name = try ApplicationName.required(name)
-        let lines = try await withClient { client in
-            try await client.application.why(
-                .with {
-                    $0.name = name
-                    $0.verbose = verbose
-                }
-            ).lines
-        }
+        var isHealthy = true
+        if let wait { isHealthy = try await client.waitUntilHealthy(String(name.prefix { $0 != "." }), timeout: wait) }
+        let lines = try await client.explain(name, verbose: verbose)
         render(lines) { lines.terminated }
+        guard isHealthy else { throw Failure("the app is not healthy", status: .notRunning) }
     }
 }

@@ -12,8 +12,8 @@ struct Failure: Error, Equatable, JSONMessage {
     var status: SctlExit
     /// Lines that follow the errors, such as the state that the command left behind or what to do next.
     var notes: [String] = []
-    /// The name of the gRPC status code, or nil if the error did not come from a daemon.
-    private(set) var code: String?
+    /// The gRPC status code, or nil if it follows from ``status``.
+    private(set) var code: RPCCode?
 
     init(_ message: String, status: SctlExit = .failure, notes: [String] = []) {
         self.init([message], status: status, notes: notes)
@@ -27,9 +27,9 @@ struct Failure: Error, Equatable, JSONMessage {
 
     /// Wraps a daemon's error.
     init(_ error: RPCError, status: SctlExit? = nil) {
-        let message = error.message.isEmpty ? "the request failed (\(error.code.goName))" : error.message.singleLine
+        let message = error.message.isEmpty ? "the request failed (\(error.code))" : error.message.singleLine
         self.init(message, status: status ?? SctlExit(error.code))
-        code = error.code.goName
+        code = error.code
     }
 
     /// Converts any error that a command threw.
@@ -61,12 +61,21 @@ struct Failure: Error, Equatable, JSONMessage {
         (messages.map { "Error: \($0)" } + notes).map(\.singleLine).joined(separator: "\n")
     }
 
-    /// The JSON representation, such as `{"error": ["…"], "code": "NotFound", "exit_code": 4}`.
-    ///
-    /// A daemon's error keeps the prefix that Go's gRPC library gives it, because scripts may match on it.
+    /// An error of the HTTP API, with the notes and the exit code.
     var members: KeyValuePairs<String, any JSONValue> {
-        let prefix = code.map { "rpc error: code = \($0) desc = " } ?? ""
-        return ["error": messages.map { prefix + $0 } + notes, "code": code, "exit_code": status.rawValue]
+        let message = messages.joined(separator: "\n")
+        return [
+            "error": message, "message": message, "code": Int64((code ?? status.code).rawValue), "notes": notes,
+            "exit_code": status.rawValue,
+        ]
+    }
+
+    /// This failure with an exit code that the command of `exec` or `run` is unlikely to have, as in `docker run`.
+    var besideCommand: Failure {
+        var failure = self
+        failure.code = code ?? status.code
+        if status.rawValue < SctlExit.commandNotRun.rawValue { failure.status = .commandNotRun }
+        return failure
     }
 
     private static func noEndpoint(_ error: StellarError) -> Failure {
@@ -74,6 +83,7 @@ struct Failure: Error, Equatable, JSONMessage {
             switch error.code {
             case .notFound: .notFound
             case .unavailable: .unavailable
+            case .aborted: .conflict
             default: .failure
             }
         return Failure(error.description.singleLine, status: status)
@@ -149,31 +159,5 @@ extension RPCError {
     fileprivate func isAboutTheConnection(to endpoint: StellarEndpoint?) -> Bool {
         guard let endpoint else { return false }
         return code == .unavailable && endpoint.addresses.contains { message.contains("\($0)") }
-    }
-}
-
-extension RPCCode {
-    /// The code's name in Go's gRPC library, which is familiar to users of the original Stellar.
-    var goName: String {
-        switch self {
-        case .ok: "OK"
-        case .cancelled: "Canceled"
-        case .unknown: "Unknown"
-        case .invalidArgument: "InvalidArgument"
-        case .deadlineExceeded: "DeadlineExceeded"
-        case .notFound: "NotFound"
-        case .alreadyExists: "AlreadyExists"
-        case .permissionDenied: "PermissionDenied"
-        case .resourceExhausted: "ResourceExhausted"
-        case .failedPrecondition: "FailedPrecondition"
-        case .aborted: "Aborted"
-        case .outOfRange: "OutOfRange"
-        case .unimplemented: "Unimplemented"
-        case .internalError: "Internal"
-        case .unavailable: "Unavailable"
-        case .dataLoss: "DataLoss"
-        case .unauthenticated: "Unauthenticated"
-        default: "Code(\(rawValue))"
-        }
     }
 }

@@ -13,6 +13,7 @@ enum SctlExit: Int32, CaseIterable {
     case denied = 8
     case notRunning = 9
     case waitingForNode = 10
+    case commandNotRun = 125
     case programNotExecutable = 126
     case programNotFound = 127
     case interrupted = 130
@@ -30,6 +31,17 @@ enum SctlExit: Int32, CaseIterable {
             }
     }
 
+    /// The closest gRPC status code.
+    var code: RPCCode {
+        let codes: [RPCCode] = [
+            .unknown, .notFound, .unavailable, .deadlineExceeded, .failedPrecondition, .permissionDenied,
+        ]
+        let others: [SctlExit: RPCCode] = [
+            .notRunning: .aborted, .waitingForNode: .unavailable, .interrupted: .cancelled,
+        ]
+        return others[self] ?? codes.first { SctlExit($0) == self } ?? .invalidArgument
+    }
+
     var meaning: String {
         switch self {
         case .ok: "success"
@@ -43,6 +55,7 @@ enum SctlExit: Int32, CaseIterable {
         case .denied: "permission denied"
         case .notRunning: "the app is not ready, the deploy was rolled back, or a job failed"
         case .waitingForNode: "the change was accepted, but a node is unreachable or cannot serve it yet"
+        case .commandNotRun: "exec, run: any failure of sctl itself"
         case .programNotExecutable: "exec: the command cannot be executed"
         case .programNotFound: "exec: command not found"
         case .interrupted: "interrupted by Ctrl-C"

@@ -21,19 +21,35 @@ package enum SctlMain {
     }
 
     static func run(arguments: [String], console: Console) async -> SctlExit {
-        await Console.$current.withValue(console) {
+        // A usage error has no parsed options.
+        let words = arguments.prefix { $0 != "--" }.flatMap { $0.split(separator: "=") }
+        let asksForJSON = zip(words, words.dropFirst()).contains { ["-o", "--output"].contains($0) && $1 == "json" }
+        return await Console.$current.withValue(console) {
             switch CommandTopics.find(arguments) {
             case .unknown(let word, let group):
                 let parent = (["sctl"] + group).joined(separator: " ")
                 var failure = Failure("unknown command \(quoted(word))", status: .unknownCommand)
                 let similar = CommandTopics.similar(to: word, in: group)
                 failure.notes = [similar.map { "Did you mean: sctl \($0)" } ?? "To list the commands: \(parent) --help"]
-                return report(failure, nil, console)
+                return report(failure, asJSON: asksForJSON, to: console)
             case .help(let path):
                 console.print(HelpText.arranged(Sctl.helpMessage(for: CommandTopics.command(at: path))))
                 return .ok
             case .parse(let path, let own):
-                return await run(console: console) { try parse(arguments, path: path, own: own) }
+                var style: OutputStyle? = asksForJSON ? .json : nil
+                guard
+                    let failure = await run(
+                        console: console,
+                        style: &style,
+                        parse: { try parse(arguments, path: path, own: own) }
+                    )
+                else { return .ok }
+                let runsCommand = path == ["exec"] || path == ["run"]
+                return report(
+                    runsCommand ? failure.besideCommand : failure,
+                    asJSON: style == .json || style == .yaml,
+                    to: console
+                )
             }
         }
     }
@@ -49,12 +65,16 @@ package enum SctlMain {
         return try Sctl.parseAsRoot(all)
     }
 
-    private static func run(console: Console, parse: () throws -> any ParsableCommand) async -> SctlExit {
+    private static func run(
+        console: Console,
+        style: inout OutputStyle?,
+        parse: () throws -> any ParsableCommand
+    ) async -> Failure? {
         var endpoint: StellarEndpoint?
-        var globals: GlobalOptions?
         do {
             var command = try parse()
-            globals = (command as? any Verb)?.globals
+            let globals = (command as? any Verb)?.globals
+            style = globals?.style
             // `cluster init` creates the context that it names, and `context list` must work if that context is missing.
             endpoint = command is ClusterInit || command is ContextList ? nil : try globals?.endpoint()
             try await Console.$current.withValue(
@@ -66,21 +86,20 @@ package enum SctlMain {
                     try command.run()
                 }
             }
-            return .ok
+            return nil
         } catch let failure as Failure {
-            return report(failure, globals, console)
+            return failure
         } catch {
-            if Sctl.exitCode(for: error) == .success {
-                console.print(HelpText.arranged(Sctl.fullMessage(for: error)))
-                return .ok
+            guard Sctl.exitCode(for: error) == .success else {
+                return parseFailure(error) ?? Failure(error, endpoint: endpoint)
             }
-            if let failure = parseFailure(error) { return report(failure, globals, console) }
-            return report(Failure(error, endpoint: endpoint), globals, console)
+            console.print(HelpText.arranged(Sctl.fullMessage(for: error)))
+            return nil
         }
     }
 
-    private static func report(_ failure: Failure, _ globals: GlobalOptions?, _ console: Console) -> SctlExit {
-        if globals?.style == .json || globals?.style == .yaml {
+    private static func report(_ failure: Failure, asJSON: Bool, to console: Console) -> SctlExit {
+        if asJSON {
             console.note(JSONNode(failure.json).text(indented: false))
         } else {
             console.note(failure.text)

@@ -32,26 +32,3 @@ extension PushResult: JSONMessage {
         ["name": name, "digest": digest, "size": totalBytes, "transferred": sentBytes, "nodes": nodes]
     }
 }
-
-extension DeployResult.ServiceURL: JSONMessage {
-    package var members: KeyValuePairs<String, any JSONValue> {
-        ["service": service, "url": url, "status": status ?? 0]
-    }
-}
-
-extension DeployError.Failure: JSONMessage {
-    package var members: KeyValuePairs<String, any JSONValue> { ["name": name, "node": node ?? "", "reason": reason] }
-}
-
-/// How a deploy or a rollback has ended.
-struct DeployReport: JSONMessage {
-    var result: DeployResult
-    var error: DeployError?
-
-    var members: KeyValuePairs<String, any JSONValue> {
-        [
-            "name": result.app, "outcome": error?.outcome.rawValue ?? "succeeded", "version": result.version,
-            "urls": result.urls, "warnings": result.warnings, "failures": error?.failures ?? [],
-        ]
-    }
-}

@@ -10,7 +10,7 @@ struct Exec: Verb {
         usage: "sctl [global options] exec [-i] [-t] [options] <name> [--] <command> ...",
         discussion: """
             If you name an app or a service, sctl picks one of its running replicas. Put options before the name. \
-            sctl exits with the command's exit code, or with 127 if the command is not found.
+            sctl exits with the command's exit code, with 127 if the command is not found, or with 125 if sctl fails.
 
             Ctrl-C and SIGTERM are forwarded to the command. When sctl exits, the command and any background \
             processes that it started are stopped.

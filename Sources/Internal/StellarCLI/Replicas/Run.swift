@@ -11,7 +11,7 @@ struct Run: Verb {
         discussion: """
             The container uses an image, or the image, environment, network and volumes of a service. 'shop.web' is \
             treated as a service if an app named 'shop' exists. The container is removed when the command exits, and \
-            sctl exits with the command's exit code.
+            sctl exits with the command's exit code, or with 125 if sctl fails.
 
             Without a command, the container runs the default command of the service or image. This is refused while \
             a replica is using the service's writable volumes or bind mounts. Stellar does not check a command that \

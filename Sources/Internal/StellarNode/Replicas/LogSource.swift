@@ -2,6 +2,7 @@ import NIOPosix
 import StellarAPI
 import StellarCore
 import StellarLogs
+import StellarState
 import SwiftProtobuf
 import Synchronization
 
@@ -113,7 +114,11 @@ final class ReplicaLog: LogSource {
         guard !selections.isEmpty else { return true }
         // Selecting an app includes its replicas' events. Selecting a replica includes its app's events.
         let subject = String(decoding: subject(of: record), as: UTF8.self)
-        return selections.contains { ContainerID(subject).map($0.contains) ?? ($0.app == subject) }
+        if let replica = ContainerID(subject) { return selections.contains { $0.contains(replica) } }
+        guard let whole = Selection(subject) else { return false }
+        return selections.contains {
+            $0.app == whole.app && ($0.service == nil || whole.service == nil || $0.service == whole.service)
+        }
     }
 
     /// Returns an event's subject; empty for a replica's output.
@@ -128,7 +133,9 @@ final class ReplicaLog: LogSource {
             message.replica = id ?? String(decoding: subject, as: UTF8.self)
             message.node = node
             (message.error, message.partial) = (record.stream == .stderr, !record.isEnd)
-            message.text = .init(id == nil ? record.text.dropFirst(subject.count + 1) : record.text[...])
+            let event = id == nil ? EventLog.parse(record.text.dropFirst(subject.count + 1)) : nil
+            message.text = .init(event?.text ?? record.text[...])
+            if let event { (message.eventType, message.eventFields) = (event.type, event.fields) }
             guard record.time > 0 else { return }
             message.time = Self.timestamp(record.time)
             if let start = starts.last(where: { $0 <= record.time }) { message.run = Self.timestamp(start) }

@@ -310,7 +310,7 @@ package struct VolumeCommands: Sendable {
         }
         let volumes = reports.map(\.volume)
         try await perform(action, volumes, on: node) { _ in }
-        for loss in losses { context.events.add(volumes[0].app, loss) }
+        for loss in losses { context.events.add(.volumeReplaced, of: volumes[0].app, loss) }
         return try await start(Outcome(volumes: volumes, node: node, notes: losses), leaving: reports)
     }
 

@@ -112,7 +112,12 @@ package final class Admissions: Sendable {
             "admitted a node",
             metadata: ["node": "\(hello.name)", "address": "\(address)", "reason": "\(reason)"]
         )
-        events?.add(CallLog.subject, "admitted node \(hello.name) at \(address): \(reason)")
+        events?.add(
+            .nodeAdmitted,
+            of: CallLog.subject,
+            "admitted node \(hello.name) at \(address): \(reason)",
+            fields: ["node": hello.name]
+        )
         try await records.setRemoved(hello.name, false)
         let own = AccessIdentity(cluster: identity.own.cluster, role: .node, name: hello.name)
         let expiry = identity.clock.now.expiry
@@ -139,7 +144,12 @@ package final class Admissions: Sendable {
             "issued a login",
             metadata: ["name": "\(known.login.name)", "address": "\(address)", "token": "\(known.id)"]
         )
-        events?.add(CallLog.subject, "issued login \(known.login.name) to \(address): token \(known.id)")
+        events?.add(
+            .loginIssued,
+            of: CallLog.subject,
+            "issued login \(known.login.name) to \(address): token \(known.id)",
+            fields: ["name": known.login.name]
+        )
         return try await Credentials(identity: identity, records: records).grant(known.login, by: known.createdBy)
     }
 

@@ -33,7 +33,12 @@ package struct CallLog: Sendable {
                 Self.actions[method] ?? "called \(name)", subject,
                 isOpen ? "(from \(caller.address))" : "(by \(caller.name))",
             ]
-            events?.add(Self.subject, words.filter { !$0.isEmpty }.joined(separator: " "))
+            events?.add(
+                .call,
+                of: Self.subject,
+                words.filter { !$0.isEmpty }.joined(separator: " "),
+                fields: ["method": name, "name": subject, "user": isOpen ? "" : caller.name]
+            )
         }
         guard logger.logLevel <= level else { return }
         var metadata: Logger.Metadata = [
