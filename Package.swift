@@ -122,22 +122,24 @@ let publicLibraries = [
         "StellarClient",
         [
             "StellarAPI", "StellarCompose", "StellarCore", "StellarPlatform", "StellarRPC", "StellarRPCProtobuf",
-            "StellarVolumeSync", logging, protobuf,
+            "StellarTransfer", logging, protobuf,
         ]
     ),
-    library("StellarCompose", ["CYAML", "StellarCore", "StellarPlatform", "StellarVolumeSync", swiftSystem]),
+    library("StellarCompose", ["CStellarYAML", "StellarCore", "StellarPlatform", "StellarTransfer", swiftSystem]),
     library(
         "StellarGossip",
         [
-            "COpenSSL", "CZlib", "StellarCore", "StellarInvariants", "StellarLimits", "StellarSystem", deque, lifecycle,
+            "CStellarOpenSSL", "CStellarZlib", "StellarCore", "StellarInvariants", "StellarLimits", "StellarSystem",
+            deque, lifecycle,
             logging, nioCore, nioPosix, swiftSystem,
         ]
     ),
     library(
         "StellarRuntime",
         [
-            "CCurl", "COpenSSL", "CSeccomp", "CStellarLinux", "StellarCore", "StellarPlatform", "StellarRPC",
-            "StellarRPCProtobuf", "StellarSystem", "StellarVolumeSync", logging, nioCore, nioPosix, protobuf,
+            "CStellarCurl", "CStellarOpenSSL", "CStellarSeccomp", "CStellarLinux", "StellarCore", "StellarPlatform",
+            "StellarRPC",
+            "StellarRPCProtobuf", "StellarSystem", "StellarTransfer", logging, nioCore, nioPosix, protobuf,
             swiftSystem,
         ]
     ),
@@ -148,20 +150,13 @@ let publicLibraries = [
             swiftSystem,
         ]
     ),
-    library(
-        "StellarRPC",
-        [
-            "CNghttp2", "COpenSSL", "StellarInvariants", "StellarLimits", "StellarPlatform", deque, logging, nioCore,
-            nioPosix, swiftSystem,
-        ]
-    ),
 ]
 
 let executables = [
     executable(
         "stellar",
         [
-            "CStellarCrash", "StellarAPI", "StellarDaemon", "StellarNet", "StellarNode",
+            "CStellarCrash", "StellarAPI", "StellarDaemon", "StellarNet", "StellarHost",
             "StellarSystem", argumentParser, logging,
         ]
     ),
@@ -179,7 +174,7 @@ let internalLibraries = [
         in: internals,
         [
             "CStellarPackaging", "StellarAPI", "StellarClient", "StellarCompose", "StellarCore", "StellarPlatform",
-            "StellarRPC", "StellarRPCProtobuf", "StellarVolumeSync", argumentParser, logging, nioCore, nioPosix,
+            "StellarRPC", "StellarRPCProtobuf", "StellarTransfer", argumentParser, logging, nioCore, nioPosix,
             protobuf, swiftSystem,
         ]
     ),
@@ -188,9 +183,9 @@ let internalLibraries = [
         in: internals,
         [
             "StellarAPI", "StellarAgent", "StellarBackup", "StellarCore", "StellarGateway", "StellarGossip",
-            "StellarLogs", "StellarMonitoring", "StellarNet", "StellarNode", "StellarOrchestrator", "StellarPeers",
+            "StellarLogs", "StellarMonitoring", "StellarNet", "StellarHost", "StellarOrchestrator", "StellarPeers",
             "StellarPlatform", "StellarProxy", "StellarRPC", "StellarRPCProtobuf", "StellarRuntime", "StellarState",
-            "StellarStore", "StellarSystem", "StellarVolumeSync", lifecycle, logging, nioCore, nioPosix, protobuf,
+            "StellarStore", "StellarSystem", "StellarTransfer", lifecycle, logging, nioCore, nioPosix, protobuf,
             signals, swiftSystem,
         ]
     ),
@@ -198,7 +193,7 @@ let internalLibraries = [
         "StellarBackup",
         in: internals,
         [
-            "StellarAPI", "StellarAgent", "StellarCore", "StellarGossip", "StellarNet", "StellarNode",
+            "StellarAPI", "StellarAgent", "StellarCore", "StellarGossip", "StellarNet", "StellarHost",
             "StellarOrchestrator", "StellarPeers", "StellarProxy", "StellarRPC", "StellarRuntime", "StellarState",
             "StellarStore", "StellarSystem", logging, nioCore, nioPosix, protobuf, swiftSystem,
         ]
@@ -215,7 +210,7 @@ let internalLibraries = [
         "StellarMonitoring",
         in: internals,
         [
-            "StellarAPI", "StellarAgent", "StellarCore", "StellarNode", "StellarPeers", "StellarProxy",
+            "StellarAPI", "StellarAgent", "StellarCore", "StellarHost", "StellarPeers", "StellarProxy",
             "StellarRuntime", "StellarState", "StellarStore", "StellarSystem", logging, protobuf,
         ]
     ),
@@ -229,12 +224,12 @@ let internalLibraries = [
         ]
     ),
     library(
-        "StellarNode",
+        "StellarHost",
         in: internals,
         [
             "StellarAPI", "StellarAgent", "StellarCore", "StellarLogs", "StellarNet", "StellarOrchestrator",
             "StellarPeers", "StellarPlatform", "StellarRPC", "StellarRPCProtobuf", "StellarRuntime", "StellarState",
-            "StellarStore", "StellarSystem", "StellarVolumeSync", logging, nioCore, nioPosix, protobuf,
+            "StellarStore", "StellarSystem", "StellarTransfer", logging, nioCore, nioPosix, protobuf,
         ]
     ),
     library(
@@ -264,19 +259,37 @@ let internalLibraries = [
             "StellarStore", "StellarSystem", logging, protobuf,
         ]
     ),
-    library("StellarStore", in: internals, ["CSQLite", "StellarInvariants", "StellarSystem", logging, swiftSystem]),
+    library(
+        "StellarStore",
+        in: internals,
+        ["CStellarSQLite", "StellarInvariants", "StellarSystem", logging, swiftSystem]
+    ),
     library(
         "StellarAPI",
         in: internals,
         [
-            "CStellarVersion", "CZlib", "StellarCore", "StellarPlatform", "StellarRPC", "StellarRPCProtobuf", logging,
+            "CStellarVersion", "CStellarZlib", "StellarCore", "StellarPlatform", "StellarRPC", "StellarRPCProtobuf",
+            logging,
             nioCore, nioPosix, protobuf, swiftSystem,
         ]
     ),
+    library(
+        "StellarRPC",
+        in: internals,
+        [
+            "CStellarNghttp2", "CStellarOpenSSL", "StellarInvariants", "StellarLimits", "StellarPlatform", deque,
+            logging, nioCore,
+            nioPosix, swiftSystem,
+        ]
+    ),
     library("StellarRPCProtobuf", in: internals, ["StellarRPC", nioCore, protobuf]),
-    library("StellarSystem", in: internals, ["COpenSSL", "CStellarLinux", "StellarCore", subprocess, swiftSystem]),
-    library("StellarPlatform", in: internals, ["CShellPipe", swiftSystem]),
-    library("StellarVolumeSync", in: internals, ["COpenSSL", "StellarCore", "StellarPlatform"]),
+    library(
+        "StellarSystem",
+        in: internals,
+        ["CStellarOpenSSL", "CStellarLinux", "StellarCore", subprocess, swiftSystem]
+    ),
+    library("StellarPlatform", in: internals, ["CStellarShellPipe", swiftSystem]),
+    library("StellarTransfer", in: internals, ["CStellarOpenSSL", "StellarCore", "StellarPlatform"]),
     library("StellarLimits", in: internals, ["StellarInvariants", nioCore]),
     library("StellarInvariants", in: internals, []),
     // A logger process runs for each container, so this target has no dependencies.
@@ -300,18 +313,18 @@ let internalLibraries = [
 ]
 
 let cTargets = [
-    system("CNghttp2", "libnghttp2", apt: "libnghttp2-dev"),
-    system("COpenSSL", "openssl", apt: "libssl-dev"),
-    system("CSeccomp", "libseccomp", apt: "libseccomp-dev"),
-    system("CSQLite", "sqlite3", apt: "libsqlite3-dev"),
-    system("CYAML", "yaml-0.1", apt: "libyaml-dev"),
-    system("CZlib", "zlib", apt: "zlib1g-dev"),
-    .systemLibrary(name: "CShellPipe", path: "Sources/C/CShellPipe"),
-    shim("CCurl"),
+    system("CStellarNghttp2", "libnghttp2", apt: "libnghttp2-dev"),
+    system("CStellarOpenSSL", "openssl", apt: "libssl-dev"),
+    system("CStellarSeccomp", "libseccomp", apt: "libseccomp-dev"),
+    system("CStellarSQLite", "sqlite3", apt: "libsqlite3-dev"),
+    system("CStellarYAML", "yaml-0.1", apt: "libyaml-dev"),
+    system("CStellarZlib", "zlib", apt: "zlib1g-dev"),
+    .systemLibrary(name: "CStellarShellPipe", path: "Sources/C/CStellarShellPipe"),
+    shim("CStellarCurl"),
     shim("CStellarLinux"),
     shim(
         "CStellarCrash",
-        ["CZlib"],
+        ["CStellarZlib"],
         linker: [.unsafeFlags(["-Xlinker", "--wrap=pthread_create"], .when(configuration: .release))]
     ),
     shim("CStellarDashboard"),
@@ -381,7 +394,7 @@ let testTargets = [
     tests(
         "StellarDaemonTests",
         [
-            "DaemonFakes", "StellarAPI", "StellarAgent", "StellarCore", "StellarDaemon", "StellarGossip", "StellarNode",
+            "DaemonFakes", "StellarAPI", "StellarAgent", "StellarCore", "StellarDaemon", "StellarGossip", "StellarHost",
             "StellarOrchestrator", "StellarPeers", "StellarRPC", "StellarRPCProtobuf", "StellarSimulator",
             "StellarState", "StellarStore", "StellarSystem", "StellarTestKit", "StoreFakes", nioCore, protobuf,
         ]
@@ -415,18 +428,18 @@ let testTargets = [
         ]
     ),
     tests(
-        "StellarNodeTests",
+        "StellarHostTests",
         [
             "DaemonFakes", "StellarAPI", "StellarAgent", "StellarCore", "StellarDaemon", "StellarLogs", "StellarNet",
-            "StellarNode", "StellarRPC", "StellarRuntime", "StellarState", "StellarStore", "StellarSystem",
-            "StellarTestKit", "StellarVolumeSync", "StoreFakes", logging, nioCore,
+            "StellarHost", "StellarRPC", "StellarRuntime", "StellarState", "StellarStore", "StellarSystem",
+            "StellarTestKit", "StellarTransfer", "StoreFakes", logging, nioCore,
         ]
     ),
     tests(
         "StellarOrchestratorTests",
         [
             "DaemonFakes", "SeededRandom", "StellarAPI", "StellarAgent", "StellarCore", "StellarDaemon",
-            "StellarGossip", "StellarLogs", "StellarNode", "StellarOrchestrator", "StellarPeers", "StellarRPC",
+            "StellarGossip", "StellarLogs", "StellarHost", "StellarOrchestrator", "StellarPeers", "StellarRPC",
             "StellarSimulator", "StellarState", "StellarStore", "StellarSystem", "StellarTestKit", "StoreFakes",
         ]
     ),
@@ -448,7 +461,8 @@ let testTargets = [
     tests(
         "StellarRPCTests",
         [
-            "CNghttp2", "COpenSSL", "SeededRandom", "StellarAPI", "StellarLimits", "StellarRPC", "StellarTestKit",
+            "CStellarNghttp2", "CStellarOpenSSL", "SeededRandom", "StellarAPI", "StellarLimits", "StellarRPC",
+            "StellarTestKit",
             logging, nioCore, nioEmbedded, nioPosix, protobuf,
         ],
         exclude: ["Interop/client.py", "Interop/server.py"]
@@ -457,7 +471,7 @@ let testTargets = [
         "StellarRuntimeTests",
         [
             "CStellarLinux", "SeededRandom", "StellarCore", "StellarRPC", "StellarRuntime", "StellarSystem",
-            "StellarTestKit", "StellarVolumeSync", logging, nioCore, protobuf,
+            "StellarTestKit", "StellarTransfer", logging, nioCore, protobuf,
         ]
     ),
     tests(
@@ -523,6 +537,11 @@ let package = Package(
 // Fuzz/run.sh sets this variable.
 if Context.environment["STELLAR_FUZZ"] != nil {
     package.products.append(.library(name: "StellarInternals", targets: internalLibraries.map(\.name)))
+}
+
+// Benchmarks/rpc.sh sets this variable.
+if Context.environment["STELLAR_RPC_BENCHMARK"] != nil {
+    package.products.append(.library(name: "StellarRPC", targets: ["StellarRPC"]))
 }
 
 // `swift build` builds either one product or all of them. To build several at once, the scripts list them in STELLAR_TARGETS,

@@ -2,7 +2,7 @@
 
 import PackageDescription
 
-// Programs that the benchmark scripts measure. They use only the public API of the libraries.
+// Programs that the benchmark scripts measure.
 let package = Package(
     name: "stellar-benchmarks",
     dependencies: [

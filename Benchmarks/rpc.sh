@@ -16,7 +16,7 @@ bench=${RPC_BENCH:-}
 if [ -z "$bench" ]; then
     # With manifest caching, SwiftPM reuses a stale build plan after files are added to the parent package.
     build=(
-        swift build --package-path Benchmarks --scratch-path .build-bench -c release --static-swift-stdlib
+        env STELLAR_RPC_BENCHMARK=1 swift build --package-path Benchmarks --scratch-path .build-bench -c release --static-swift-stdlib
         --disable-build-manifest-caching
     )
     quietly "${build[@]}" || fail "cannot build rpc-bench"

@@ -1,6 +1,6 @@
 import ArgumentParser
 import StellarDaemon
-import StellarNode
+import StellarHost
 
 /// `stellar nameserver`: the nameserver of this node's containers and proxy. The daemon starts it.
 struct NameserverCommand: AsyncParsableCommand {

@@ -3,8 +3,8 @@ import CStellarCrash
 import Glibc
 import StellarAPI
 import StellarDaemon
+import StellarHost
 import StellarNet
-import StellarNode
 
 /// The root command of the `stellar` binary.
 @main

@@ -8,7 +8,7 @@ import Synchronization
 @testable import StellarState
 
 /// Gossip whose members a test chooses; it records its calls.
-final class FakeGossip: GossipPort {
+final class FakeGossip: GossipBackend {
     private struct State {
         var members: [ClusterMember]
         var peers: [JoinAddress] = []

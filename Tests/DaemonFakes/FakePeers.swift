@@ -10,7 +10,7 @@ import StoreFakes
 @testable import StellarState
 
 /// The other nodes, as a daemon in a unit test sees them. There are no proxies, port conflicts or lease requests.
-struct FakePeers: OrchestratorEnvironment, ClusterPort, LeasePort {
+struct FakePeers: OrchestratorEnvironment, ClusterBackend, LeaseBackend {
     var remote: @Sendable (NodeView) -> any AppNode
     var members: @Sendable () async -> [NodeView]
     var isWaiting: @Sendable () async -> Bool

@@ -101,7 +101,7 @@ import Testing
     }
 
     /// Other nodes that can be cut off.
-    private final class Others: LeasePort {
+    private final class Others: LeaseBackend {
         func livePeers() -> [String] { [] }
 
         let tables = [LeaseTable { _ in }, LeaseTable { _ in }]

@@ -9,7 +9,7 @@ import Testing
 @testable import DaemonFakes
 @testable import StellarAgent
 @testable import StellarDaemon
-@testable import StellarNode
+@testable import StellarHost
 @testable import StellarOrchestrator
 @testable import StellarState
 

@@ -88,8 +88,8 @@ struct AppFilesTests {
 }
 
 /// A store that reports some nodes as absent.
-private struct Partitioned: StorePort {
-    let store: any StorePort
+private struct Partitioned: StoreBackend {
+    let store: any StoreBackend
     let absentMembers: [String]
     let hasSynced = true
     let hasExchanged = true

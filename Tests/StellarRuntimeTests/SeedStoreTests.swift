@@ -1,7 +1,7 @@
 import FoundationEssentials
 import StellarCore
 import StellarTestKit
-import StellarVolumeSync
+import StellarTransfer
 import Testing
 
 @testable import StellarRuntime

@@ -35,7 +35,7 @@ struct SimulatedDaemon: Sendable {
         store: ReplicatedStore,
         subnet: IPv4Subnet,
         leases: Leases,
-        cluster: any ClusterPort,
+        cluster: any ClusterBackend,
         environment: any OrchestratorEnvironment,
         eventLog: EventLog,
         recordsWait: Duration = Reconciler.recordsLimit,
@@ -112,7 +112,7 @@ extension SimulatedDaemon {
                 clock: clock,
                 logger: Self.silent
             ),
-            cluster: SimulatedClusterPort(environment: environment, store: store),
+            cluster: SimulatedClusterBackend(environment: environment, store: store),
             environment: environment,
             eventLog: EventLog { _ in },
             random: RandomSource { cluster.draw() },

@@ -144,9 +144,9 @@ extension SimulatedEnvironment: DrainEnvironment {
 }
 
 /// Connects the agent of a simulated daemon to the cluster.
-struct SimulatedClusterPort: ClusterPort {
+struct SimulatedClusterBackend: ClusterBackend {
     let environment: SimulatedEnvironment
-    let store: any StorePort
+    let store: any StoreBackend
 
     func awaitsOthers() -> Bool {
         let isAlone = !environment.nodes().contains { !$0.isSelf && $0.status == .alive }

@@ -13,7 +13,7 @@ import Synchronization
 ///
 /// The properties of ``State`` are also available directly on the host. Use `state.withLock` for an atomic change.
 @dynamicMemberLookup
-final class SimulatedHost: RuntimePort, NetworkPort, FilesPort, ProcessPort, ProbePort, SandboxPort {
+final class SimulatedHost: RuntimeBackend, NetworkBackend, FilesBackend, ProcessBackend, ProbeBackend, SandboxBackend {
     struct Container {
         var service: Service
         var pid: UInt32?
@@ -270,7 +270,7 @@ final class SimulatedHost: RuntimePort, NetworkPort, FilesPort, ProcessPort, Pro
         state.withLock { Int64.random(in: range, using: &$0.random) }
     }
 
-    // MARK: RuntimePort
+    // MARK: RuntimeBackend
 
     func waitForPendingWork() async throws { try await step(.waitForPendingWork) { _ in } }
 
@@ -401,7 +401,7 @@ final class SimulatedHost: RuntimePort, NetworkPort, FilesPort, ProcessPort, Pro
 
     func sweep(keeping: Set<String>) async throws -> [String] { try await step(.sweep) { _ in [] } }
 
-    // MARK: NetworkPort
+    // MARK: NetworkBackend
 
     func namespacePath(_ id: ContainerID) -> String { "/ns/\(id)" }
 
@@ -449,7 +449,7 @@ final class SimulatedHost: RuntimePort, NetworkPort, FilesPort, ProcessPort, Pro
 
     func attachedIDs() async throws -> [String] { try await step(.attachedIDs) { $0.namespaces.sorted() } }
 
-    // MARK: FilesPort and SandboxPort
+    // MARK: FilesBackend and SandboxBackend
 
     func files(_ id: ContainerID) -> SlotFiles { SlotFiles(directory: "/c/\(id)") }
 
@@ -470,7 +470,7 @@ final class SimulatedHost: RuntimePort, NetworkPort, FilesPort, ProcessPort, Pro
 
     func prepareSandbox(for slot: Slot) {}
 
-    // MARK: ProbePort
+    // MARK: ProbeBackend
 
     func check(ofImage reference: String) async throws -> HealthCheck? { nil }
 
@@ -500,7 +500,7 @@ final class SimulatedHost: RuntimePort, NetworkPort, FilesPort, ProcessPort, Pro
 
     func proxyAnswers(at address: String) -> Bool { false }
 
-    // MARK: ProcessPort
+    // MARK: ProcessBackend
 
     func sample(_ pid: UInt32) -> ProcessSample? {
         let isAlive = containers.values.contains { $0.pid == pid && $0.isRunning }

@@ -6,7 +6,7 @@ import StellarStore
 import StellarSystem
 
 /// Requests leases from other nodes over simulated calls.
-struct SimulatedLeases: LeasePort {
+struct SimulatedLeases: LeaseBackend {
     let life: SimulatedLife
     let cluster: ClusterSimulation
 

@@ -31,7 +31,7 @@ grep -nE 'TODO|FIXME|\bXXX\b|HACK' "${swift[@]}" | breach 'finish it, or describ
 grep -nE '(contents\(atPath|Data\(contentsOf|contentsOfFile).*"/(proc|sys)/' "${swift[@]}" |
     breach 'FoundationEssentials reads only 4 KiB of /proc and /sys files; use ProcFile from StellarSystem'
 grep -rnE '\.(split\(separator: |contains\()"/"\)' Sources/StellarCore/AppFile Sources/Stellar{Net,Runtime} \
-    Sources/Internal/Stellar{Agent,Daemon,Monitoring,Node,Peers,Proxy,State,System} |
+    Sources/Internal/Stellar{Agent,Daemon,Monitoring,Host,Peers,Proxy,State,System} |
     breach 'a combining mark hides a slash from these; use pathParts or hasSlash of StellarCore'
 mapfile -t tests < <(project_files 'Tests/*.swift')
 grep -nE '\.now - [a-z]+ <|within: \.(milliseconds\([0-9]+|seconds\([0-2]?[0-9])\)|timeLimit\(\.minutes\([1-4]\)\)' "${tests[@]}" |
@@ -48,7 +48,7 @@ wc -l "${sources[@]}" | awk '$2 != "total" && $1 > 700 {print $2 ": " $1 " lines
 imports '[A-Z_][A-Za-z0-9_]*' -r Sources/StellarCore --include='*.swift' | grep -vE 'import FoundationEssentials$' |
     breach 'StellarCore imports nothing but the standard library and FoundationEssentials'
 
-imports 'Glibc|FoundationEssentials' -r Sources/Stellar{Client,Compose,RPC} Sources/Internal/Stellar{API,CLI,Limits,RPCProtobuf,VolumeSync} \
+imports 'Glibc|FoundationEssentials' -r Sources/Stellar{Client,Compose} Sources/Internal/Stellar{API,CLI,Limits,RPC,RPCProtobuf,Transfer} \
     --include='*.swift' --exclude-dir=Generated | breach 'sctl also builds on macOS; import StellarPlatform'
 
 project_files 'Sources/Internal/StellarDaemon/Apps/*.swift' | xargs grep -nE 'isSelf|[a-z]\.id == *own\.id' |

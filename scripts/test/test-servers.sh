@@ -146,11 +146,11 @@ services:
 volumes: {pages: {}}
 END
     sctl volumes create site.pages --node server1
-    laptop sh -c 'mkdir pages; echo restored > pages/index.html; tar -czC pages . | sctl volumes restore site.pages'
+    laptop sh -c 'mkdir pages; echo restored > pages/index.html; tar -czC pages . | sctl volumes import site.pages'
     sctl deploy -f site.yaml
     sctl volumes copy site.pages --to server2
     sctl volumes move site.pages --to server2
-    has restored laptop sh -c 'sctl volumes backup site.pages | tar -xO'
+    has restored laptop sh -c 'sctl volumes export site.pages | tar -xO'
     eventually has restored laptop curl -fsS -m 10 http://site.example.com
     refused 403 laptop curl -fsS -m 10 --connect-to ::server1: http://site.internal
     has server2 on 1 'sctl --addr 203.0.113.7:9000 cluster nodes'

@@ -1,5 +1,5 @@
 @testable import StellarCore
-@testable import StellarVolumeSync
+@testable import StellarTransfer
 
 @Sendable func fuzzFiles(_ input: [UInt8]) {
     guard let tree = FileTree(encoded: input) else { return }

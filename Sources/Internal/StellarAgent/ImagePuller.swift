@@ -8,10 +8,10 @@ package final class ImagePuller: Sendable {
         var snapshotter: String
     }
 
-    private let runtime: any RuntimePort
+    private let runtime: any RuntimeBackend
     private let lock = KeyedLock<Key>()
 
-    package init(runtime: any RuntimePort) {
+    package init(runtime: any RuntimeBackend) {
         self.runtime = runtime
     }
 

@@ -31,7 +31,7 @@ package actor Reconciler {
     let slotJournal: SlotJournal
     package nonisolated let addresses: IPAllocator
     package nonisolated let directory: ServiceDirectory
-    nonisolated let cluster: any ClusterPort
+    nonisolated let cluster: any ClusterBackend
     let recordsWait: Duration
     package nonisolated let clock: HostClock
     package nonisolated let start: ContinuousClock.Instant
@@ -78,7 +78,7 @@ package actor Reconciler {
         journal: SlotJournal,
         addresses: IPAllocator,
         directory: ServiceDirectory,
-        cluster: any ClusterPort,
+        cluster: any ClusterBackend,
         recordsWait: Duration = Reconciler.recordsLimit,
         leases: Leases,
         volumes: VolumeKeeper,
@@ -104,7 +104,7 @@ package actor Reconciler {
         (statusChangeFeed, statusSignal) = AsyncStream.makeStream(bufferingPolicy: .bufferingNewest(1))
     }
 
-    package nonisolated var store: any StorePort { cache.store }
+    package nonisolated var store: any StoreBackend { cache.store }
     package nonisolated func awaitsOthers() async -> Bool { await cluster.awaitsOthers() }
     package nonisolated var now: SlotTime { SlotTime(clock) }
 

@@ -2,7 +2,7 @@ package import Logging
 package import StellarAPI
 package import StellarAgent
 import StellarCore
-package import StellarNode
+package import StellarHost
 package import StellarOrchestrator
 package import StellarPeers
 import StellarState

@@ -10,7 +10,7 @@ package struct AlertReceivers: Sendable {
     private static let maximumCount = 16
     private static let maximumURLBytes = 2048
 
-    package var store: any StorePort
+    package var store: any StoreBackend
     package var transport: any AlertTransport
 
     package var all: [MonitorReceiver] {

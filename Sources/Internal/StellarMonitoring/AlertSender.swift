@@ -11,7 +11,7 @@ actor AlertSender {
     static let interval = Duration.seconds(10)
     private static let heartbeatInterval = Duration.seconds(60)
 
-    private let store: any StorePort
+    private let store: any StoreBackend
     private let transport: any AlertTransport
     private let clock: HostClock
     /// nil while another node is the sender.
@@ -20,7 +20,7 @@ actor AlertSender {
     /// Sent and resolved alerts that are not in the store yet. They must not be sent again while the disk is full.
     private var unsaved: [NestedKey<String>: Alert?] = [:]
 
-    init(store: any StorePort, transport: any AlertTransport, clock: HostClock) {
+    init(store: any StoreBackend, transport: any AlertTransport, clock: HostClock) {
         self.store = store
         self.transport = transport
         self.clock = clock
@@ -29,7 +29,7 @@ actor AlertSender {
     /// Whether this node sends the alerts, given the gossip members.
     ///
     /// A node that has left or was removed must stay silent, or it would report all others as down and keep the heartbeat alive.
-    static func isSender(among members: [NodeView], store: any StorePort) -> Bool {
+    static func isSender(among members: [NodeView], store: any StoreBackend) -> Bool {
         guard !store.isRehearsal else { return false }
         let candidates = members.filter { $0.status != .left && !store.contains($0.id, in: Tables.removedNodes) }
         // Sending needs no disk. If a full node stepped back, a 0.4.0 node would not take over, and alerts would be lost.

@@ -1,6 +1,6 @@
 package import Logging
 import StellarCore
-package import StellarNode
+package import StellarHost
 package import StellarPeers
 package import StellarProxy
 package import StellarState

@@ -1,6 +1,6 @@
 package import StellarAPI
 package import StellarCore
-import StellarNode
+import StellarHost
 package import StellarState
 
 /// This node's view of the cluster at one moment. Alerts, risks and metrics are pure functions of the snapshot.
@@ -123,7 +123,7 @@ extension ClusterSnapshot {
         }
     }
 
-    private mutating func add(_ desired: DesiredApp, up: Set<String>, store: any StorePort) {
+    private mutating func add(_ desired: DesiredApp, up: Set<String>, store: any StoreBackend) {
         let app = desired.app.name
         let placed = Dictionary(grouping: desired.assignment.entries, by: \.slot.service)
         let runs = AppJobs(desired: desired, runs: store.jobRuns(of: app))

@@ -13,7 +13,7 @@ struct AppFiles {
     private static let replicationTimeout = Duration.seconds(10)
 
     let app: String
-    let store: any StorePort
+    let store: any StoreBackend
 
     /// The content of each file of `spec` by digest, taken from `uploads` or else from the store.
     ///
@@ -111,7 +111,7 @@ final class FileCollector: Sendable {
     var isWaiting: Bool { unusedSince.withLock { !$0.isEmpty } }
 
     /// Notes which files are unused now, and returns the keys of those whose grace period is over.
-    func expired(in store: any StorePort, now: ContinuousClock.Instant) -> [StoreKey] {
+    func expired(in store: any StoreBackend, now: ContinuousClock.Instant) -> [StoreKey] {
         let isComplete = store.hasSynced && store.absentMembers.isEmpty
         let apps = isComplete ? Set(store.keys(in: Tables.files).map(\.parent)) : []
         let unused = apps.flatMap { AppFiles(app: $0, store: store).unusedEntries }.map(\.key)

@@ -127,7 +127,7 @@ package final class OrchestratorContext: Sendable {
         self.logger = logger
     }
 
-    package var store: any StorePort { cache.store }
+    package var store: any StoreBackend { cache.store }
     var scheduler: Scheduler { Scheduler(context: self) }
     var dispatcher: Dispatcher { Dispatcher(context: self) }
     var witnesses: Witnesses { Witnesses(context: self) }

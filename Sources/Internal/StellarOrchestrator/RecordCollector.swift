@@ -77,7 +77,7 @@ struct ObsoleteRecords: Sendable, Hashable {
 }
 
 extension ObsoleteRecords {
-    init(in store: some StorePort) {
+    init(in store: some StoreBackend) {
         for entry in store.entries(in: Tables.rollouts) {
             guard let key = Tables.rollouts.key(of: entry) else { continue }
             add(entry, of: key.app, writtenAfter: key.command, in: store) { _ in true }
@@ -104,7 +104,7 @@ extension ObsoleteRecords {
         _ entry: StoreEntry,
         of app: String,
         writtenAfter earlier: AppVersion.Write,
-        in store: some StorePort,
+        in store: some StoreBackend,
         isReplacedBy: (StoreEntry) -> Bool
     ) {
         guard let revision = store.entry(app, in: Tables.apps) else {

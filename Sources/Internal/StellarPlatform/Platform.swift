@@ -1,7 +1,7 @@
 // The C library and the Foundation of the system, for `sctl` and the libraries that other programs use. Differences between systems
 // belong in this file. The daemon and its engines need Linux anyway.
 
-import CShellPipe
+import CStellarShellPipe
 
 #if canImport(Glibc)
 @_exported public import Glibc

@@ -1,4 +1,4 @@
-import COpenSSL
+import CStellarOpenSSL
 
 /// AES in Galois/Counter Mode (NIST SP 800-38D), from OpenSSL. A sealed message is `nonce(12) ciphertext tag(16)`.
 ///

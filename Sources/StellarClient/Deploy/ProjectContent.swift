@@ -3,7 +3,7 @@ import StellarCompose
 import StellarCore
 import StellarPlatform
 import StellarRPC
-import StellarVolumeSync
+import StellarTransfer
 import SwiftProtobuf
 
 /// Deploys a project's read-only mounts. Small ones are part of the request, and large ones are pushed as images.

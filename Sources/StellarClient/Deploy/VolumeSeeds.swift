@@ -4,7 +4,7 @@ package import StellarCore
 import StellarPlatform
 import StellarRPC
 import StellarRPCProtobuf
-import StellarVolumeSync
+import StellarTransfer
 import SwiftProtobuf
 
 /// What a deploy does if a mounted file has changed both in the project and in its volume.
@@ -223,7 +223,7 @@ struct VolumeSeeds: Sendable {
         case .overwrite:
             seed.action = .overwrite
             await prompts.warn(
-                "overwriting these files. To get them back within a week: sctl volumes backup \(seed.id) --replaced > files.tar"
+                "overwriting these files. To get them back within a week: sctl volumes export \(seed.id) --replaced > files.tar"
             )
         }
     }

@@ -1,7 +1,7 @@
 import StellarAPI
 import StellarCore
 import StellarPlatform
-import StellarVolumeSync
+import StellarTransfer
 import SwiftProtobuf
 
 /// A project's read-only files as an image with one layer, for nodes of any architecture (OCI image specification, 1.1).

@@ -1,6 +1,6 @@
 import StellarCore
 import StellarPlatform
-import StellarVolumeSync
+import StellarTransfer
 import SystemPackage
 
 /// Reads the `source` of each entry of `files` in an app's document, and replaces it with the `digest` of its content.
@@ -65,7 +65,7 @@ private struct TreeReader {
         static func overLimit(_ text: String) -> Self {
             Self(
                 message: "\(text), the limit for deployed files; put the files into the image, or use a volume and "
-                    + "fill it with `sctl volumes restore`"
+                    + "fill it with `sctl volumes import`"
             )
         }
 

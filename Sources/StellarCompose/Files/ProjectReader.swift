@@ -1,6 +1,6 @@
 import StellarCore
 import StellarPlatform
-import StellarVolumeSync
+import StellarTransfer
 import Synchronization
 import SystemPackage
 

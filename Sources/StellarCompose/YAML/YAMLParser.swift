@@ -1,4 +1,4 @@
-import CYAML
+import CStellarYAML
 import StellarCore
 
 /// Wraps libyaml's event parser, and converts its positions to byte offsets.

@@ -1,4 +1,4 @@
-import COpenSSL
+import CStellarOpenSSL
 import StellarCore
 import StellarSystem
 

@@ -1,4 +1,4 @@
-import CZlib
+import CStellarZlib
 
 /// CRC-32 as in Ethernet and gzip (ISO 3309).
 enum Checksum {

@@ -1,4 +1,4 @@
-import COpenSSL
+import CStellarOpenSSL
 package import FoundationEssentials
 import StellarRPC
 

@@ -1,4 +1,4 @@
-import CSeccomp
+import CStellarSeccomp
 
 extension SeccompProfile {
     /// Returns the default profile for unprivileged containers.

@@ -1,4 +1,4 @@
-import CSeccomp
+import CStellarSeccomp
 import Glibc
 
 /// Permanently blocks system calls for this process and its children (seccomp(2)).

@@ -105,7 +105,7 @@ struct FileList {
         guard names.count + count * Self.entryCost <= Sandbox.memoryLimit else {
             throw SpecError(
                 description: "this node has too little memory to copy more than \(count) files; "
-                    + "use sctl volumes backup and sctl volumes restore instead"
+                    + "use sctl volumes export and sctl volumes import instead"
             )
         }
     }

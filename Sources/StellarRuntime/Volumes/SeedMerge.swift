@@ -1,4 +1,4 @@
-package import StellarVolumeSync
+package import StellarTransfer
 
 /// One path that differs between two seeds.
 struct SeedChange {

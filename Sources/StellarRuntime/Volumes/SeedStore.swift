@@ -3,7 +3,7 @@ package import FoundationEssentials
 import Glibc
 package import StellarCore
 import StellarPlatform
-package import StellarVolumeSync
+package import StellarTransfer
 import Synchronization
 import SystemPackage
 

@@ -1,6 +1,6 @@
 import Glibc
 import StellarPlatform
-import StellarVolumeSync
+import StellarTransfer
 
 /// Reads and changes the paths of a seed in a volume's data, which containers may be changing at the same time.
 ///
@@ -60,7 +60,7 @@ struct SeedTree {
 
     func isBinary(_ path: SeedManifest.Path) -> Bool {
         root.directory(at: path.parent).map {
-            StellarVolumeSync.isBinary(file: Self.open(path.name, in: $0, as: .file))
+            StellarTransfer.isBinary(file: Self.open(path.name, in: $0, as: .file))
         }
             ?? false
     }

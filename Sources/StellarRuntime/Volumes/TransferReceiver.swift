@@ -1,7 +1,7 @@
 import Glibc
 package import NIOCore
 package import StellarCore
-package import StellarVolumeSync
+package import StellarTransfer
 import Synchronization
 
 /// Returns the next bytes of a stream, or nil at its end.

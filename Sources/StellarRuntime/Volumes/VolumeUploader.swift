@@ -2,7 +2,7 @@ import CStellarLinux
 import Glibc
 import NIOCore
 package import StellarCore
-import StellarVolumeSync
+import StellarTransfer
 import Synchronization
 
 /// Sends volumes to other nodes with rsync, in two passes.

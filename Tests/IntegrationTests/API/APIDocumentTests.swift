@@ -18,7 +18,7 @@ struct APIDocumentTests {
     }
 
     @Test func documentedExamplesRun() async throws {
-        try await StellarHost.with { host in
+        try await TestHost.with { host in
             _ = try await host.push("library/busybox", .busybox())
             let socket = "unix://\(host.stateDirectory)/stellar.sock"
 

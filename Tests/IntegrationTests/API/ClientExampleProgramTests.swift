@@ -8,8 +8,7 @@ import Testing
 /// Uses the public APIs of StellarCompose and StellarClient, and their examples, against a real node.
 @Suite(.requires(.root, .netns, .containerd, .cni, .registry, .busybox), .timeLimit(.minutes(10)))
 struct ClientExampleProgramTests {
-    private func writeProject(on host: StellarHost, running command: String, extra: String = "") async throws -> String
-    {
+    private func writeProject(on host: TestHost, running command: String, extra: String = "") async throws -> String {
         try FileManager.default.createDirectory(
             atPath: "\(host.directory)/shop/conf",
             withIntermediateDirectories: true
@@ -33,7 +32,7 @@ struct ClientExampleProgramTests {
     }
 
     @Test func examplesLoadAndDeployAProject() async throws {
-        try await StellarHost.with { host in
+        try await TestHost.with { host in
             func run(_ example: String, _ directory: String) async throws -> ChildProcess.Result {
                 try await ChildProcess.run(
                     "env",
@@ -84,7 +83,7 @@ struct ClientExampleProgramTests {
     }
 
     @Test func aVolumeIsKeptAndMisuseThrows() async throws {
-        try await StellarHost.with { host in
+        try await TestHost.with { host in
             let directory = try await writeProject(
                 on: host,
                 running: "touch /conf/kept; while echo tick; do sleep 1; done"

@@ -8,7 +8,7 @@ import Testing
 @Suite(.tags(.alsoNewest), .requires(.root, .netns, .containerd, .cni, .registry, .redis), .timeLimit(.minutes(20)))
 struct CompatibilityTests {
     @Test func originalCommandsWork() async throws {
-        try await StellarHost.with { host in
+        try await TestHost.with { host in
             try await ChildProcess.check(
                 "\(Checkout.root)/scripts/demo/make-image.sh",
                 ["\(host.registry.host)/library/redis:alpine"]
@@ -67,7 +67,7 @@ struct CompatibilityTests {
     }
 
     /// Checks that the DNS names resolve to the address, and that Redis responds there.
-    private func resolvesByName(_ host: StellarHost, address: String) async throws {
+    private func resolvesByName(_ host: TestHost, address: String) async throws {
         let gateway = try await gateway(of: host)
         for name in ["example.redis.0.stellar", "tasks.example.redis.stellar", "Tasks.EXAMPLE.Redis.stellar"] {
             let found = try await ChildProcess.check("dig", ["+short", "+time=20", "@\(gateway)", name])
@@ -85,7 +85,7 @@ struct CompatibilityTests {
     }
 
     /// Checks that `ctr` and the daemon report the same container.
-    private func agreesWithContainerd(_ host: StellarHost) async throws {
+    private func agreesWithContainerd(_ host: TestHost) async throws {
         try await expectValue(host.containerd.ctr("tasks", "ls")) { $0.contains("RUNNING") }
         try await expectValue(host.containerd.ctr("images", "check")) { $0.contains("complete") }
         let information = try await host.containerd.ctr("containers", "info", "example.redis.0")
@@ -94,7 +94,7 @@ struct CompatibilityTests {
         #expect(information.contains("stellar.io/restart") && !information.contains("containerd.io/restart."))
     }
 
-    private func gateway(of host: StellarHost) async throws -> String {
+    private func gateway(of host: TestHost) async throws -> String {
         let line = try await ChildProcess.check("ip", ["-o", "-4", "address", "show", "dev", host.bridge])
         let words = line.split(separator: " ")
         let address = try #require(words.firstIndex(of: "inet").map { words[$0 + 1] })

@@ -8,8 +8,8 @@ import Testing
 /// No request may crash the daemon or make it use excessive memory.
 @Suite(.tags(.full), .requires(.root, .netns, .containerd, .cni, .registry, .busybox), .timeLimit(.minutes(10)))
 struct HostileRequestTests {
-    private func with(_ body: (StellarHost, RPCClient, ExtremeRequests) async throws -> Void) async throws {
-        try await StellarHost.with { host in
+    private func with(_ body: (TestHost, RPCClient, ExtremeRequests) async throws -> Void) async throws {
+        try await TestHost.with { host in
             let client = RPCClient(address: .unix(path: "\(host.stateDirectory)/stellar.sock"))
             let result: Result<Void, any Error>
             do { result = .success(try await body(host, client, try ExtremeRequests())) } catch {
@@ -102,7 +102,7 @@ struct HostileRequestTests {
 
     /// containerd runs the runtime binary on the host as root.
     @Test func hostBinaryIsRejectedAsRuntime() async throws {
-        try await StellarHost.with { host in
+        try await TestHost.with { host in
             let image = try await host.push("busybox", .busybox())
             let text = """
                 {"name": "probe", "services": [

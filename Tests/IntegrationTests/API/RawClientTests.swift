@@ -11,7 +11,7 @@ import Testing
 struct RawClientTests {
     private typealias Request = ApplicationCreateRequest
 
-    private func withClient(_ host: StellarHost, _ body: (APIClient) async throws -> Void) async throws {
+    private func withClient(_ host: TestHost, _ body: (APIClient) async throws -> Void) async throws {
         let client = RPCClient(address: .unix(path: "\(host.stateDirectory)/stellar.sock"))
         do {
             try await body(APIClient(client))
@@ -105,7 +105,7 @@ struct RawClientTests {
     ]
 
     @Test func invalidAppsAreRejectedWithFieldPath() async throws {
-        try await StellarHost.with { host in
+        try await TestHost.with { host in
             let before = try await host.leftovers()
             try await withClient(host) { client in
                 for (request, path) in Self.invalid {
@@ -134,7 +134,7 @@ struct RawClientTests {
     /// An address allocated to such an ID would never be freed, and such a record would shadow a public DNS name for
     /// all containers.
     @Test func invalidIDsAndPublicDNSNamesAreRejected() async throws {
-        try await StellarHost.with { host in
+        try await TestHost.with { host in
             try await withClient(host) { client in
                 for id in ["../../etc", "", "a/b", String(repeating: "a", count: 77)] {
                     let error = await #expect(throws: RPCError.self) {
@@ -155,7 +155,7 @@ struct RawClientTests {
     }
 
     @Test func everyMethodRefusesUndecodableBytes() async throws {
-        try await StellarHost.with { host in
+        try await TestHost.with { host in
             try await withClient(host) { client in
                 let garbage = ByteBuffer(bytes: [0x0A, 0xFF, 0xFF, 0xFF, 0xFF, 0x7F])
                 for method in [
@@ -180,7 +180,7 @@ struct RawClientTests {
     }
 
     @Test func containersAndRecordsAreValidated() async throws {
-        try await StellarHost.with { host in
+        try await TestHost.with { host in
             try await withClient(host) { client in
                 for (application, id) in [
                     ("", ""), ("", "a"), ("a", "b"), ("a", "../b.0"), ("a", "b.-1"), ("a", "b.x"),

@@ -5,7 +5,7 @@ import Testing
 @Suite(.tags(.full), .requires(.root, .netns, .containerd, .cni, .registry, .busybox), .timeLimit(.minutes(10)))
 struct RefusalTests {
     @Test func portConflictReportsOwningProcess() async throws {
-        try await StellarHost.with { host in
+        try await TestHost.with { host in
             let port = host.address.split(separator: ":")[1]
             let refusal = try await host.refusal(host.otherDaemon() + ["--agent-port", "\(port)"])
             #expect(refusal.status == 1)
@@ -19,7 +19,7 @@ struct RefusalTests {
     }
 
     @Test func daemonRequiresRoot() async throws {
-        try await StellarHost.with(start: false) { host in
+        try await TestHost.with(start: false) { host in
             // Run the daemon as a non-root user that can still read the binary, wherever the tests were built.
             let isAllowed = try await ChildProcess.run("unshare", ["--user", "true"]).status == 0
             let nobody = ["setpriv", "--reuid", "65534", "--regid", "65534", "--clear-groups"]
@@ -30,7 +30,7 @@ struct RefusalTests {
     }
 
     @Test func secondDaemonCannotShareResources() async throws {
-        try await StellarHost.with { host in
+        try await TestHost.with { host in
             let image = try await host.push("busybox", .busybox())
             try await host.sctl("apps", "create", "-f", host.file("a.json", shellApp("safe", image, "sleep 1000")))
             let pid = try await host.pid("safe.main.0")
@@ -54,7 +54,7 @@ struct RefusalTests {
     }
 
     @Test func unusableDirectoriesAreReported() async throws {
-        try await StellarHost.with(start: false) { host in
+        try await TestHost.with(start: false) { host in
             let file = try host.file("file", "")
             for (flag, member) in [("--data-dir", "DataDir"), ("--state-dir", "StateDir")] {
                 let refusal = try await host.refusal([flag, "\(file)/below"])
@@ -87,7 +87,7 @@ struct RefusalTests {
     }
 
     @Test func missingDirectoriesAreCreated() async throws {
-        try await StellarHost.with(start: false) { host in
+        try await TestHost.with(start: false) { host in
             host.flags = ["--state-dir", "\(host.directory)/a/b/c", "--data-dir", "\(host.directory)/d/e/f"]
             try await host.start()
             let socket = "unix://\(host.directory)/a/b/c/stellar.sock"

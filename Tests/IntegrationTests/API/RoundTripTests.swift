@@ -37,7 +37,7 @@ struct RoundTripTests {
 
     @Test(arguments: [["--format", "json"], ["--output", "json"], ["--format", "file"]])
     func inspectedAppsCanBeCreatedAgain(_ flags: [String]) async throws {
-        try await StellarHost.with { host in
+        try await TestHost.with { host in
             let image = try await host.push("busybox", .busybox())
             let original = Self.app(image, host.directory)
             try await host.sctl("apps", "create", "-f", host.file("original.json", original))
@@ -54,7 +54,7 @@ struct RoundTripTests {
     }
 
     @Test func aProxyThatIsSlowToExitDoesNotBlockTheNextApp() async throws {
-        try await StellarHost.with { host in
+        try await TestHost.with { host in
             let file = try host.file("a.json", Self.app(await host.push("busybox", .busybox()), host.directory))
             try await host.sctl("apps", "create", "-f", file)
             let caddy = try String(contentsOfFile: "\(host.stateDirectory)/proxy/caddy.pid", encoding: .utf8)
@@ -65,7 +65,7 @@ struct RoundTripTests {
     }
 
     @Test func inspectOmitsADeletedService() async throws {
-        try await StellarHost.with { host in
+        try await TestHost.with { host in
             let image = try await host.push("busybox", .busybox())
             try await host.sctl("apps", "create", "-f", host.file("a.json", Self.app(image, host.directory)))
             try await host.sctl("apps", "delete", "round.lone")

@@ -5,7 +5,7 @@ import Testing
 @Suite(.tags(.full), .requires(.root, .netns, .containerd, .cni, .registry, .busybox), .timeLimit(.minutes(10)))
 struct StreamFaultTests {
     @Test func streamsCloseWhenReaderExits() async throws {
-        try await StellarHost.with { host in
+        try await TestHost.with { host in
             let image = try await host.push("busybox", .busybox())
             let script = "while :; do echo line; usleep 100000; done"
             try await host.sctl("apps", "create", "-f", host.file("talk.json", shellApp("talk", image, script)))

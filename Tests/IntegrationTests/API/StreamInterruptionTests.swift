@@ -8,7 +8,7 @@ struct StreamInterruptionTests {
     private typealias Shell = (String) async throws -> String
 
     @Test func streamsHandleSignalsSlowReadersAndInterruptions() async throws {
-        try await StellarHost.with { host in
+        try await TestHost.with { host in
             let image = try await host.push("busybox", .busybox())
             let script = "httpd -p 80 -h /data; i=0; while :; do echo $((i += 1)); usleep 100000; done"
             let app = shellApp("talk", image, script, #", "volumes": ["data:/data"]"#)
@@ -97,10 +97,10 @@ struct StreamInterruptionTests {
 
     private func interruptedTransfersChangeNothing(_ shell: Shell) async throws {
         let script = #"""
-            $sctl volumes backup talk.data | head -c 3000000 > part; wc -c < part
-            $sctl volumes create other.data > /dev/null; mkfifo pipe; $sctl volumes restore other.data < pipe &
+            $sctl volumes export talk.data | head -c 3000000 > part; wc -c < part
+            $sctl volumes create other.data > /dev/null; mkfifo pipe; $sctl volumes import other.data < pipe &
             exec 3> pipe; cat part >&3; kill -INT $!; wait $!; echo $?
-            $sctl volumes backup other.data | tar -t | grep -c big
+            $sctl volumes export other.data | tar -t | grep -c big
             $sctl exec talk -- truncate -s 100G /tmp/endless; $sctl cp talk:/tmp/endless copy &
             until $sctl exec talk -- ps | grep -q endless; do sleep 0.1; done; kill -INT $!; wait $!; echo $?
             while $sctl exec talk -- ps | grep -q endless; do sleep 0.1; done

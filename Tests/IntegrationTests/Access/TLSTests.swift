@@ -12,7 +12,7 @@ struct TLSTests {
         var server: TestAuthority.Issued
         var client: TestAuthority.Issued
 
-        init(_ host: StellarHost, name: String = "ca") async throws {
+        init(_ host: TestHost, name: String = "ca") async throws {
             authority = try await TestAuthority(directory: host.directory, name: name)
             server = try await authority.issue("node", names: ["IP:127.0.0.1"], for: .server, file: "\(name)-node")
             client = try await authority.issue("admin", for: .client, file: "\(name)-admin")
@@ -25,7 +25,7 @@ struct TLSTests {
 
     /// Expects `sctl` to fail with this status and a one-line error that names the daemon and contains all `parts`.
     private func expect(
-        _ host: StellarHost,
+        _ host: TestHost,
         _ options: [String],
         _ parts: [String],
         status: Int32,
@@ -40,7 +40,7 @@ struct TLSTests {
         }
     }
 
-    private func run(_ host: StellarHost, _ options: [String]) async throws -> ChildProcess.Result {
+    private func run(_ host: TestHost, _ options: [String]) async throws -> ChildProcess.Result {
         try await ChildProcess.run(
             BuiltProduct.path("sctl"),
             ["--addr", host.address] + options + ["cluster", "nodes"]
@@ -48,7 +48,7 @@ struct TLSTests {
     }
 
     @Test func clientsVerifyTheServerCertificate() async throws {
-        try await StellarHost.with(start: false) { host in
+        try await TestHost.with(start: false) { host in
             let certificates = try await Certificates(host)
             host.flags = certificates.serverFlags
             try await host.start()
@@ -72,7 +72,7 @@ struct TLSTests {
     }
 
     @Test func clientCertificatesAreRequired() async throws {
-        try await StellarHost.with(start: false) { host in
+        try await TestHost.with(start: false) { host in
             let certificates = try await Certificates(host)
             host.flags = certificates.serverFlags + ["--tls-client-ca", certificates.authority.certificate]
             host.clientOptions = certificates.trust + certificates.identity
@@ -102,7 +102,7 @@ struct TLSTests {
     }
 
     @Test func invalidServerCertificatesAreReported() async throws {
-        try await StellarHost.with(start: false) { host in
+        try await TestHost.with(start: false) { host in
             let certificates = try await Certificates(host)
             let expired = try await certificates.authority.issue(
                 "expired",
@@ -136,7 +136,7 @@ struct TLSTests {
                 (expired.key, [expired.key, "does not match", certificates.server.certificate]),
             ] {
                 host.flags = ["--tls-cert", certificates.server.certificate, "--tls-key", key]
-                let error = await #expect(throws: StellarHost.DaemonEnded.self) { try await host.start() }
+                let error = await #expect(throws: TestHost.DaemonEnded.self) { try await host.start() }
                 for part in parts + ["--tls-cert, --tls-key"] {
                     #expect(error?.log.contains(part) == true, "\(part): \(error?.log ?? "")")
                 }
@@ -145,7 +145,7 @@ struct TLSTests {
     }
 
     @Test func daemonWithoutTLSIsReported() async throws {
-        try await StellarHost.with(start: false) { host in
+        try await TestHost.with(start: false) { host in
             host.flags = ["--insecure"]
             try await host.start()
             let authority = try await TestAuthority(directory: host.directory)
@@ -160,7 +160,7 @@ struct TLSTests {
 
     /// The daemon serves new certificates without a restart: at once on SIGHUP, or at the next connection.
     @Test(arguments: [true, false]) func renewedCertificatesAreServedWithoutARestart(onSignal: Bool) async throws {
-        try await StellarHost.with(start: false) { host in
+        try await TestHost.with(start: false) { host in
             let old = try await Certificates(host)
             let new = try await Certificates(host, name: "new")
             // Replaces the files of the daemon by renaming, as tools that renew certificates do.

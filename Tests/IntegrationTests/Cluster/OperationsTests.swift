@@ -5,7 +5,7 @@ import Testing
 @Suite(.tags(.full), .requires(.root, .netns, .containerd, .cni, .registry, .busybox), .timeLimit(.minutes(20)))
 struct OperationsTests {
     @Test func daemonRestartLeavesContainersRunning() async throws {
-        try await StellarHost.with { host in
+        try await TestHost.with { host in
             let image = try await host.push("busybox", .busybox())
             try await host.sctl("apps", "create", "-f", host.file("a.json", shellApp("calm", image, "sleep 1000")))
             let before = try await host.pid("calm.main.0")
@@ -24,7 +24,7 @@ struct OperationsTests {
     }
 
     @Test func daemonDropsUnneededCapabilities() async throws {
-        try await StellarHost.with { host in
+        try await TestHost.with { host in
             let pid = try #require(host.daemon?.pid)
             let status = try await ChildProcess.check("cat", ["/proc/\(pid)/status"]).split(separator: "\n")
             func value(_ name: String) -> Substring? {
@@ -47,7 +47,7 @@ struct OperationsTests {
     }
 
     @Test func exitedServiceIsRestarted() async throws {
-        try await StellarHost.with { host in
+        try await TestHost.with { host in
             let image = try await host.push("busybox", .busybox())
             try await host.sctl("apps", "create", "-f", host.file("a.json", shellApp("back", image, "sleep 1000")))
             let first = try await host.pid("back.main.0")
@@ -61,7 +61,7 @@ struct OperationsTests {
     }
 
     @Test func failedCreateReportsContainerAndLastOutput() async throws {
-        try await StellarHost.with { host in
+        try await TestHost.with { host in
             let image = try await host.push("busybox", .busybox())
             let before = try await host.leftovers()
             let file = try host.file("a.json", shellApp("bad", image, "echo the last words >&2; exit 3"))
@@ -76,7 +76,7 @@ struct OperationsTests {
     }
 
     @Test func missingImageIsReportedAndCleanedUp() async throws {
-        try await StellarHost.with { host in
+        try await TestHost.with { host in
             let before = try await host.leftovers()
             let missing = "\(host.registry.host)/no/such:1"
             let result = try await host.run(
@@ -94,7 +94,7 @@ struct OperationsTests {
     }
 
     @Test func concurrentCreatesCreateAppOnce() async throws {
-        try await StellarHost.with { host in
+        try await TestHost.with { host in
             let image = try await host.push("busybox", .busybox())
             let file = try host.file("a.json", shellApp("twice", image, "sleep 1000"))
             let address = host.address
@@ -115,7 +115,7 @@ struct OperationsTests {
     }
 
     @Test func processIgnoringSIGTERMIsKilled() async throws {
-        try await StellarHost.with { host in
+        try await TestHost.with { host in
             let image = try await host.push("busybox", .busybox())
             let before = try await host.leftovers()
             let file = try host.file("a.json", shellApp("deaf", image, "trap '' TERM; while :; do sleep 1; done"))

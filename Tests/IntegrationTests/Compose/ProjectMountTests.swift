@@ -48,7 +48,7 @@ struct ProjectMountTests {
             try await expectValue(node.inProject(mixed)) { $0.contains("may be a database") }
             let inner =
                 "sed s,uploads:/www,uploads/in:/www/in, compose.yaml >compose.in.yaml; ! sctl deploy -y -f compose.in.yaml 2>&1"
-            try await expectValue(node.inProject(inner)) { $0.contains("sctl volumes backup site.dir-uploads") }
+            try await expectValue(node.inProject(inner)) { $0.contains("sctl volumes export site.dir-uploads") }
 
             // Another copy of the project has no uploads.
             try await node.inProject("rm -rf .git uploads; sctl deploy; echo broken >site.conf; ! sctl deploy")

@@ -17,7 +17,7 @@ struct EndingTests {
 
     /// Two databases would otherwise have the same files open.
     @Test func renamedServiceStartsAfterOldOneStops() async throws {
-        try await StellarHost.with { host in
+        try await TestHost.with { host in
             let image = try await host.push("busybox", .busybox())
             let folder = "\(host.directory)/shared"
             func app(_ service: String) -> String {
@@ -41,7 +41,7 @@ struct EndingTests {
     }
 
     @Test func createReportsProcessThatExitsImmediately() async throws {
-        try await StellarHost.with { host in
+        try await TestHost.with { host in
             let image = try await host.push("busybox", .busybox())
             let endings = [
                 ("exit 1", "1"), ("echo last words; exit 3", "3"), ("sleep 0.3; echo last words; exit 4", "4"),
@@ -59,7 +59,7 @@ struct EndingTests {
     }
 
     @Test(.requires(.redis)) func createFailsIfRedisRejectsItsOptions() async throws {
-        try await StellarHost.with { host in
+        try await TestHost.with { host in
             let image = "\(host.registry.host)/library/redis:bad"
             try await ChildProcess.check("\(Checkout.root)/scripts/demo/make-image.sh", [image])
             let bad = app("bad", image, ["redis-server", "--no-such-option", "yes"])
@@ -72,7 +72,7 @@ struct EndingTests {
     }
 
     @Test func onlyOOMKillsAreReportedAsOutOfMemory() async throws {
-        try await StellarHost.with { host in
+        try await TestHost.with { host in
             let image = try await host.push("busybox", .busybox())
             let never = #", "restart": {"condition": "never"}, "resources": {"memory": "32MiB"}"#
             let hungry = "head -c 200000000 /dev/zero | tail -n 1 > /dev/null; exit 9"
@@ -123,7 +123,7 @@ struct EndingTests {
     /// a restart delay of an hour stays stopped. The test shortens the monitor's interval to 100 ms.
     @Test func containerdsRestartMonitorIgnoresOurContainers() async throws {
         let monitor = "[plugins.\"io.containerd.internal.v1.restart\"]\ninterval = \"100ms\""
-        try await StellarHost.with(containerd: monitor) { host in
+        try await TestHost.with(containerd: monitor) { host in
             let image = try await host.push("busybox", .busybox())
             let restart = #", "restart": {"condition": "always", "delay": "1h", "max_delay": "1h"}"#
             let text = app("loop", image, ["sh", "-c", "exit 4"], restart)

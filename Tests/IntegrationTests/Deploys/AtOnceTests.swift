@@ -5,7 +5,7 @@ import Testing
 @Suite(.tags(.full), .requires(.root, .netns, .containerd, .cni, .registry, .busybox), .timeLimit(.minutes(10)))
 struct AtOnceTests {
     @Test func createWaitsForRunningDelete() async throws {
-        try await StellarHost.with { host in
+        try await TestHost.with { host in
             let image = try await host.push("busybox", .busybox())
             let before = try await host.leftovers()
             // The process ignores SIGTERM: the delete takes the whole grace period.
@@ -34,7 +34,7 @@ struct AtOnceTests {
     }
 
     @Test func deleteCancelsRunningCreate() async throws {
-        try await StellarHost.with { host in
+        try await TestHost.with { host in
             let image = try await host.push("busybox", .busybox())
             let before = try await host.leftovers()
             let file = try host.file("a.json", shellApp("brief", image, "sleep 1000", #", "replicas": 3"#))
@@ -56,7 +56,7 @@ struct AtOnceTests {
     }
 
     @Test func unknownNamesFailWithoutSideEffects() async throws {
-        try await StellarHost.with { host in
+        try await TestHost.with { host in
             let image = try await host.push("busybox", .busybox())
             try await host.sctl("apps", "create", "-f", host.file("a.json", shellApp("there", image, "sleep 1000")))
             let pid = try await host.pid("there.main.0")

@@ -9,7 +9,7 @@ import Testing
 @Suite(.tags(.full, .soak), .requires(.root, .netns, .containerd, .cni, .registry, .busybox), .timeLimit(.minutes(15)))
 struct ManyCommandsTests {
     @Test func manyExecsLeakNoResources() async throws {
-        try await StellarHost.with { host in
+        try await TestHost.with { host in
             let image = try await host.push("busybox", .busybox())
             try await host.sctl("apps", "create", "-f", host.file("many.json", shellApp("many", image, "sleep 100000")))
             let socket = "unix://\(host.stateDirectory)/stellar.sock"
@@ -50,7 +50,7 @@ struct ManyCommandsTests {
     }
 
     @Test func shellExitsWithDaemonAndLogStaysComplete() async throws {
-        try await StellarHost.with { host in
+        try await TestHost.with { host in
             let image = try await host.push("busybox", .busybox())
             let counter = "i=0; while :; do i=$((i+1)); echo line $i; usleep 2000; done"
             try await host.sctl("apps", "create", "-f", host.file("open.json", shellApp("open", image, counter)))
@@ -81,7 +81,7 @@ struct ManyCommandsTests {
         }
     }
 
-    private func openFiles(of host: StellarHost) throws -> Int {
+    private func openFiles(of host: TestHost) throws -> Int {
         let pid = try #require(host.daemon?.pid)
         return try FileManager.default.contentsOfDirectory(atPath: "/proc/\(pid)/fd").count
     }

@@ -6,7 +6,7 @@ import Testing
 @Suite(.tags(.full), .requires(.root, .netns, .containerd, .cni, .registry, .busybox), .timeLimit(.minutes(30)))
 struct DataDirectoryTests {
     @Test func fullDiskIsReportedWithoutDataLoss() async throws {
-        try await StellarHost.with(start: false) { host in
+        try await TestHost.with(start: false) { host in
             try await MemoryDisk.with(at: "\(host.directory)/disk", kibibytes: 4096) { disk in
                 let image = try await host.push("busybox", .busybox())
                 host.flags = ["--data-dir", disk.path]
@@ -48,7 +48,7 @@ struct DataDirectoryTests {
 
     /// Otherwise the daemon would consider none of the apps its own, and would stop their containers.
     @Test func anotherNodesDataDirectoryIsRejected() async throws {
-        try await StellarHost.with { host in
+        try await TestHost.with { host in
             let image = try await host.push("busybox", .busybox())
             try await host.sctl("apps", "create", "-f", host.file("a.json", shellApp("stays", image, "sleep 1000")))
             let pid = try await host.pid("stays.main.0")
@@ -63,13 +63,13 @@ struct DataDirectoryTests {
     }
 
     @Test func corruptDatabaseIsReportedAndLeftUnchanged() async throws {
-        try await StellarHost.with { host in
+        try await TestHost.with { host in
             let image = try await host.push("busybox", .busybox())
             try await host.sctl("apps", "create", "-f", host.file("a.json", shellApp("back", image, "sleep 1000")))
             let pid = try await host.pid("back.main.0")
             await host.stop()
             let path = "\(host.dataDirectory)/stellar.db"
-            let sound = try StellarHost.bytes(of: path)
+            let sound = try TestHost.bytes(of: path)
 
             // The header, and a page in the middle.
             for range in [0..<100, 4096..<4196] {
@@ -83,7 +83,7 @@ struct DataDirectoryTests {
                     "\(refusal.message)"
                 )
                 #expect(refusal.message.contains("restore"), "\(refusal.message)")
-                try expectEqual(StellarHost.bytes(of: path), damaged)
+                try expectEqual(TestHost.bytes(of: path), damaged)
             }
             // A restored copy works.
             try TemporaryDirectory.write(sound, to: path)
@@ -98,7 +98,7 @@ struct DataDirectoryTests {
     }
 
     @Test func olderDatabaseIsRejectedAndLeftUnchanged() async throws {
-        try await StellarHost.with { host in
+        try await TestHost.with { host in
             let image = try await host.push("busybox", .busybox())
             let app = """
                 {"name": "old", "services": [{"name": "main", "image": "\(image)", "volumes": ["data:/data"],
@@ -109,7 +109,7 @@ struct DataDirectoryTests {
             let pid = try await host.pid("old.main.0")
             try await requireEqual(host.stop(), 0)
             let path = "\(host.dataDirectory)/stellar.db"
-            let current = try StellarHost.bytes(of: path)
+            let current = try TestHost.bytes(of: path)
 
             // Format 3, with a write that is only in the write-ahead log, as after a crash.
             unlink(path)
@@ -145,18 +145,18 @@ struct DataDirectoryTests {
     }
 
     @Test func newerDatabaseIsRejected() async throws {
-        try await StellarHost.with { host in
+        try await TestHost.with { host in
             // Even a daemon that has just become ready shuts down cleanly, and leaves no write-ahead log.
             try await requireEqual(host.stop(), 0)
             let path = "\(host.dataDirectory)/stellar.db"
-            var bytes = try StellarHost.bytes(of: path)
+            var bytes = try TestHost.bytes(of: path)
             // PRAGMA user_version: four big-endian bytes at offset 60 (sqlite.org/fileformat2.html, 1.3).
             bytes[63] = 99
             try TemporaryDirectory.write(bytes, to: path)
             let refusal = try await host.refusal([])
             #expect(refusal.status == 1)
             #expect(refusal.message.contains(path) && refusal.message.contains("format 99"), "\(refusal.message)")
-            try expectEqual(StellarHost.bytes(of: path), bytes)
+            try expectEqual(TestHost.bytes(of: path), bytes)
         }
     }
 }

@@ -6,7 +6,7 @@ import Testing
 @Suite(.tags(.full), .requires(.root, .containerd, .cni, .registry), .timeLimit(.minutes(10)))
 struct DoctorOnHostTests {
     @Test func doctorChecksKernelContainerdAndDaemon() async throws {
-        try await StellarHost.with { host in
+        try await TestHost.with { host in
             let settings = ["ContainerdAddr": host.containerd.address, "StateDir": host.stateDirectory]
             let text = String(decoding: try JSONEncoder().encode(settings), as: UTF8.self)
             let file = try host.file("stellar.json", text)

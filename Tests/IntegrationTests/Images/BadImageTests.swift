@@ -120,7 +120,7 @@ struct BadImageTests {
     }
 
     /// Waits until the host has no leftovers that it did not have before.
-    private func nothingIsLeft(on host: StellarHost, since before: String) async throws {
+    private func nothingIsLeft(on host: TestHost, since before: String) async throws {
         let before = Set(before.split(separator: "\n"))
         do {
             try await eventually("nothing is left") {
@@ -132,7 +132,7 @@ struct BadImageTests {
     }
 
     @Test func pullFailuresAreReportedCleanedUpAndRecoverable() async throws {
-        try await StellarHost.with { host in
+        try await TestHost.with { host in
             try await TemporaryDirectory.with { directory in
                 try await ImageServer.with { server in
                     let base = try await ImageBuilder.busybox()
@@ -186,7 +186,7 @@ struct BadImageTests {
     }
 
     @Test func slowPullSucceedsAndDeleteCancelsHungPull() async throws {
-        try await StellarHost.with { host in
+        try await TestHost.with { host in
             try await TemporaryDirectory.with { directory in
                 try await ImageServer.with { server in
                     var builder = try await ImageBuilder.busybox()

@@ -7,7 +7,7 @@ import Testing
 struct ImageExpectationTests {
     /// Runs a script as a service, and returns what it printed before `end`.
     private func output(
-        _ host: StellarHost,
+        _ host: TestHost,
         _ image: String,
         _ script: String,
         _ process: String = ""
@@ -30,7 +30,7 @@ struct ImageExpectationTests {
     }
 
     @Test func nonRootServerBindsPort80AndResolvesOwnName() async throws {
-        try await StellarHost.with { host in
+        try await TestHost.with { host in
             var builder = try await ImageBuilder.busybox(
                 further: [
                     [
@@ -58,7 +58,7 @@ struct ImageExpectationTests {
     }
 
     @Test func containerHasItsOwnHostsFile() async throws {
-        try await StellarHost.with { host in
+        try await TestHost.with { host in
             let image = try await host.push("busybox", .busybox())
             let script = "echo 10.1.2.3 legacy >> /etc/hosts; grep -c legacy /etc/hosts; grep search /etc/resolv.conf"
             try await expectEqual(output(host, image, script), ["1", "search ."])
@@ -67,7 +67,7 @@ struct ImageExpectationTests {
     }
 
     @Test func serviceOptionsApplyToContainer() async throws {
-        try await StellarHost.with { host in
+        try await TestHost.with { host in
             let image = try await host.push("busybox", .busybox())
             let output = "\(host.directory)/output"
             let script = """
@@ -98,7 +98,7 @@ struct ImageExpectationTests {
 
     /// All replicas run the image that the tag named at the last create.
     @Test func repushedTagIsDeployedOnNextCreate() async throws {
-        try await StellarHost.with { host in
+        try await TestHost.with { host in
             let image = try await host.push("page", .busybox(further: [[.init("version", .text("one"))]]))
             let text =
                 #"{"name": "probe", "services": [{"name": "main", "image": "\#(image)", "replicas": 2, "stop_grace_period":"#
@@ -123,7 +123,7 @@ struct ImageExpectationTests {
     }
 
     @Test func missingMountFileIsNotCreatedAsDirectory() async throws {
-        try await StellarHost.with { host in
+        try await TestHost.with { host in
             let image = try await host.push("busybox", .busybox())
             let source = "\(host.directory)/passwd"
             let text = """

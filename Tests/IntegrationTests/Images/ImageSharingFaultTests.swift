@@ -102,7 +102,7 @@ struct ImageSharingFaultTests {
 
     @Test func oneRegistryLoginWorksOnAllNodes() async throws {
         try await TestRegistry.with(authentication: .basic) { registry in
-            try await StellarHost.with { host in
+            try await TestHost.with { host in
                 let built = try await ImageBuilder.busybox().build(in: "\(host.directory)/image")
                 let image = try await built.push(to: registry, "private")
                 func logIn(

@@ -16,7 +16,7 @@ struct CNIFaultTests {
         /// The distribution's plugin directory.
         let real: String
 
-        init(in host: StellarHost) throws {
+        init(in host: TestHost) throws {
             directory = "\(host.directory)/cni"
             real = try #require(
                 ["/usr/lib/cni", "/opt/cni/bin"].first { access("\($0)/bridge", X_OK) == 0 }
@@ -60,9 +60,9 @@ struct CNIFaultTests {
 
     /// Runs `body` with a host, its plugin wrappers, and an app file with one networked container.
     private func withHost(
-        _ body: (_ host: StellarHost, _ plugins: Plugins, _ file: String) async throws -> Void
+        _ body: (_ host: TestHost, _ plugins: Plugins, _ file: String) async throws -> Void
     ) async throws {
-        try await StellarHost.with(start: false) { host in
+        try await TestHost.with(start: false) { host in
             let plugins = try Plugins(in: host)
             host.flags = ["--cni-bin-path", plugins.directory]
             try await host.start()
@@ -73,7 +73,7 @@ struct CNIFaultTests {
 
     /// Expects the create to fail with an error that contains all `parts`, and to leave nothing behind.
     private func expectFailure(
-        _ host: StellarHost,
+        _ host: TestHost,
         _ file: String,
         naming parts: [String],
         before: String,
@@ -87,7 +87,7 @@ struct CNIFaultTests {
         try await nothingIsLeft(host, before: before)
     }
 
-    private func nothingIsLeft(_ host: StellarHost, before: String) async throws {
+    private func nothingIsLeft(_ host: TestHost, before: String) async throws {
         var now = ""
         do {
             try await eventually("nothing is left", within: .seconds(60)) {
@@ -100,7 +100,7 @@ struct CNIFaultTests {
     }
 
     /// Creates the app, which must succeed, and deletes it.
-    private func expectSuccess(_ host: StellarHost, _ file: String, before: String) async throws {
+    private func expectSuccess(_ host: TestHost, _ file: String, before: String) async throws {
         try await host.sctl("apps", "create", "-f", file)
         try await host.sctl("apps", "delete", "net")
         try await nothingIsLeft(host, before: before)
@@ -127,7 +127,7 @@ struct CNIFaultTests {
     }
 
     private func misbehaving(
-        _ host: StellarHost,
+        _ host: TestHost,
         _ plugins: Plugins,
         _ file: String,
         _ before: String
@@ -168,7 +168,7 @@ struct CNIFaultTests {
     }
 
     private func missing(
-        _ host: StellarHost,
+        _ host: TestHost,
         _ plugins: Plugins,
         _ file: String,
         _ before: String
@@ -194,7 +194,7 @@ struct CNIFaultTests {
     }
 
     private func hanging(
-        _ host: StellarHost,
+        _ host: TestHost,
         _ plugins: Plugins,
         _ file: String,
         _ before: String
@@ -217,7 +217,7 @@ struct CNIFaultTests {
     /// If DEL fails, the daemon detaches the container itself. If CHECK fails after a restart, the daemon reattaches
     /// the container.
     private func failingAtDeleteAndCheck(
-        _ host: StellarHost,
+        _ host: TestHost,
         _ plugins: Plugins,
         _ file: String,
         _ before: String
@@ -242,13 +242,13 @@ struct CNIFaultTests {
     }
 
     /// Looks up the container's IP address in the nameserver.
-    private func address(_ host: StellarHost) async throws -> String {
+    private func address(_ host: TestHost) async throws -> String {
         let list = try await host.sctl("nameserver", "list")
         let line = try #require(list.split(separator: "\n").first { $0.hasPrefix("net.main.0.stellar") }, "\(list)")
         return try #require(line.split(separator: " ").dropFirst(2).first.map(String.init))
     }
 
-    private func bridgeOfOthers(_ host: StellarHost, _ file: String, _ before: String) async throws {
+    private func bridgeOfOthers(_ host: TestHost, _ file: String, _ before: String) async throws {
         let gateway = try await ChildProcess.check("ip", ["-4", "-o", "address", "show", "dev", host.bridge])
             .split(separator: " ").dropFirst(3).first.map(String.init)
         let prefix = try #require(gateway?.split(separator: "/").last)
@@ -286,7 +286,7 @@ struct CNIFaultTests {
     }
 
     /// Restarts the daemon with a smaller network: a /19 gives each node a /29, with five addresses for containers.
-    private func exhaustedSubnet(_ host: StellarHost, _ file: String) async throws {
+    private func exhaustedSubnet(_ host: TestHost, _ file: String) async throws {
         await host.stop()
         host.flags += ["--subnet", host.subnet.replacing("/16", with: "/19")]
         try await host.start()
@@ -300,7 +300,7 @@ struct CNIFaultTests {
     }
 
     /// Deletes the network namespace of a running container by hand.
-    private func namespaceDeletedByHand(_ host: StellarHost, _ file: String, _ before: String) async throws {
+    private func namespaceDeletedByHand(_ host: TestHost, _ file: String, _ before: String) async throws {
         let path = "\(host.stateDirectory)/ns/net.main.0/net"
         func deleteByHand() async throws {
             try await ChildProcess.check("umount", [path])
@@ -320,7 +320,7 @@ struct CNIFaultTests {
     }
 
     /// If port 53 on the gateway address is in use, the daemon reports it, and serves DNS once the port is free.
-    private func takenPort(_ host: StellarHost, _ file: String, _ before: String) async throws {
+    private func takenPort(_ host: TestHost, _ file: String, _ before: String) async throws {
         let gateway = host.subnet.replacing("0.0/16", with: "0.1")
         await host.stop()
         // The bridge and its address are still there.

@@ -15,7 +15,7 @@ struct CrashTests {
 
     @Test func randomDaemonKillsLeakNoResources() async throws {
         var random = SplitMix64(seed: Soak.seed("kill instants"))
-        try await StellarHost.with { host in
+        try await TestHost.with { host in
             let image = try await host.push("crash/busybox", .busybox())
             let app = try host.file("app.json", Self.app(image))
             // Run once without a kill, because the first create pulls the image, which stays on the host.
@@ -43,7 +43,7 @@ struct CrashTests {
         }
     }
 
-    private func nothingIsLeft(of before: String, on host: StellarHost, _ when: String) async throws {
+    private func nothingIsLeft(of before: String, on host: TestHost, _ when: String) async throws {
         var now = ""
         do {
             try await eventually("nothing is left", every: .milliseconds(200)) {

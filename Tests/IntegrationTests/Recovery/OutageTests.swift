@@ -9,7 +9,7 @@ struct OutageTests {
     private static let timeout = Duration.seconds(300)
 
     @Test func daemonServesWithoutContainerdAndRecovers() async throws {
-        try await StellarHost.with { host in
+        try await TestHost.with { host in
             let image = try await host.push("busybox", .busybox())
             try await host.sctl("apps", "create", "-f", host.file("a.json", shellApp("early", image, "sleep 1000")))
             await host.stop()
@@ -44,7 +44,7 @@ struct OutageTests {
     }
 
     @Test func deleteCompletesAfterContainerdOutage() async throws {
-        try await StellarHost.with { host in
+        try await TestHost.with { host in
             let image = try await host.push("busybox", .busybox())
             let before = try await host.leftovers()
             try await host.sctl("apps", "create", "-f", host.file("a.json", shellApp("calm", image, "sleep 1000")))
@@ -61,7 +61,7 @@ struct OutageTests {
 
     @Test func containerdCrashDuringCreateLeaksNoResources() async throws {
         var random = SplitMix64(seed: Soak.seed("outages"))
-        try await StellarHost.with { host in
+        try await TestHost.with { host in
             let image = try await host.push("busybox", .busybox())
             let text = shellApp("torn", image, "sleep 1000", #", "replicas": 4"#)
             let file = try host.file("a.json", text)

@@ -175,7 +175,7 @@ struct DatabaseTests {
         try await home.boot()
         try await lab.cluster.seeEachOther()
         for verb in ["copy", "move"] {
-            try await driver.refuses("volumes", verb, "shop.db", "--to", home.name, saying: "volumes backup")
+            try await driver.refuses("volumes", verb, "shop.db", "--to", home.name, saying: "volumes export")
         }
         try await lab.verify("after the old primary came back", on: standby)
         try await driver.sctl("apps", "create", "-f", lab.file(volume))

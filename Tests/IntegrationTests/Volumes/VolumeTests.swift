@@ -54,8 +54,8 @@ struct VolumeTests {
     private func backup(_ here: StellarCluster.Node, _ there: StellarCluster.Node) async throws {
         let id = "shop.data"
         let archive = "\(here.directory)/backup.tar"
-        try await ChildProcess.check("bash", ["-c", "\(here.client) volumes backup \(id) > \(archive)"])
-        let restore = "\(here.client) volumes restore \(id) < \(archive)"
+        try await ChildProcess.check("bash", ["-c", "\(here.client) volumes export \(id) > \(archive)"])
+        let restore = "\(here.client) volumes import \(id) < \(archive)"
         let used = try await here.run("volumes", "delete", id)
         #expect(used.status == 7 && used.errors.contains("sctl stop shop.main"), "\(used)")
         try await expectValue(ChildProcess.check("bash", ["-c", "\(restore) || echo refused"])) {
@@ -69,7 +69,7 @@ struct VolumeTests {
         let beside = """
             \(here.client) run shop.main -- sh -c 'ls /data; sleep 5' > \(here.directory)/ls & until grep -q big \(here.directory)/ls
             do sleep 0.1; done; \(restore) || echo refused; wait; head -c 4096 \(archive) > \(archive).part
-            \(here.client) volumes restore \(id) < \(archive).part || echo refused
+            \(here.client) volumes import \(id) < \(archive).part || echo refused
             """
         let refused = try await ChildProcess.check("bash", ["-c", beside])
         #expect(refused.split(separator: "\n").filter { $0 == "refused" }.count == 2, "\(refused)")
@@ -78,7 +78,7 @@ struct VolumeTests {
         // A restore takes the name of a service too, and detects compression.
         for compressor in ["cat", "gzip -1", "zstd -1"] {
             try await there.sctl("run", "shop.main", "--", "sh", "-c", "echo overwritten > /data/log")
-            let script = "\(compressor) < \(archive) | \(here.client) volumes restore shop.main"
+            let script = "\(compressor) < \(archive) | \(here.client) volumes import shop.main"
             try await ChildProcess.check("bash", ["-c", script])
             try await expectEqual(there.sctl("run", "shop.main", "--", "head", "-n", "1", "/data/log"), "one\n")
         }
@@ -123,7 +123,7 @@ struct VolumeTests {
 
     /// Two database servers on one data directory corrupt it. Each start of the service's command adds a line to the log.
     @Test(arguments: [false, true]) func serviceNeverRunsTwiceOnSameData(isBindMount: Bool) async throws {
-        try await StellarHost.with { host in
+        try await TestHost.with { host in
             let image = try await host.push("busybox", .busybox())
             let mount = #""mounts": [{"source": "\#(host.directory)/srv", "destination": "/data", "create": true}]"#
             let text = app(image, "started", volumes: isBindMount ? "" : #""data:/data""#)
@@ -161,7 +161,7 @@ struct VolumeTests {
     /// A container with the whole volume could replace a subdirectory with a symlink to `/`, between our check and the
     /// mount.
     @Test func runCannotMountDirectoryThatAnotherContainerCanReplace() async throws {
-        try await StellarHost.with { host in
+        try await TestHost.with { host in
             let image = try await host.push("busybox", .busybox())
             func file(_ volume: String) throws -> String {
                 // The process ignores the stop signal, and exits when `/end` exists.
@@ -197,7 +197,7 @@ struct VolumeTests {
 
     /// The app file does not mention volumes, which is how most users start.
     @Test func imageVolumeSurvivesUpdatesAndDeletes() async throws {
-        try await StellarHost.with { host in
+        try await TestHost.with { host in
             var builder = try await ImageBuilder.busybox(further: [[.init("data/log", .text("image\n"), mode: 0o644)]])
             builder.volumes = ["/data"]
             let image = try await host.push("stateful", builder)

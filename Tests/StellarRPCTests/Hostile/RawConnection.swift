@@ -1,4 +1,4 @@
-import CNghttp2
+import CStellarNghttp2
 import Glibc
 import StellarRPC
 import StellarTestKit

@@ -1,4 +1,4 @@
-import COpenSSL
+import CStellarOpenSSL
 import NIOCore
 import StellarTestKit
 import Testing

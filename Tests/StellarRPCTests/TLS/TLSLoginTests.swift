@@ -1,4 +1,4 @@
-import COpenSSL
+import CStellarOpenSSL
 import FoundationEssentials
 import StellarTestKit
 import Testing

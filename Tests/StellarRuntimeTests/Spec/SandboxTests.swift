@@ -2,7 +2,7 @@ import Glibc
 import NIOCore
 import StellarCore
 import StellarTestKit
-import StellarVolumeSync
+import StellarTransfer
 import Testing
 
 @testable import StellarRuntime

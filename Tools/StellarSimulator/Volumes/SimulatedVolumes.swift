@@ -3,7 +3,7 @@ import StellarCore
 import StellarState
 
 /// The volumes of a ``SimulatedHost``. It does what it is told, like a real file system, and reports to the ``VolumeLedger``.
-struct SimulatedVolumes: VolumePort {
+struct SimulatedVolumes: VolumeBackend {
     /// A deliberate bug, for testing that the checks notice it.
     enum Defect: Sendable, CaseIterable {
         /// The final pass of a transfer sends nothing.
@@ -110,7 +110,7 @@ struct SimulatedVolumes: VolumePort {
         return Self.freezeTime
     }
 
-    private struct Capture: CapturePort {
+    private struct Capture: CaptureBackend {
         var host: SimulatedHost
         var volumes: [VolumeID]
         var token: String
@@ -132,7 +132,7 @@ struct SimulatedVolumes: VolumePort {
     func withCapture<Result>(
         of volumes: [VolumeID],
         token: String,
-        _ body: (any CapturePort) async throws -> Result
+        _ body: (any CaptureBackend) async throws -> Result
     ) async throws -> Result {
         defer { host.disk.captures[token] = nil }
         return try await body(Capture(host: host, volumes: volumes, token: token))

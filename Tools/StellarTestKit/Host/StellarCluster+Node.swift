@@ -182,7 +182,7 @@ extension StellarCluster {
         package func responds() async throws {
             let ended = try await eventually(
                 "\(name) responds",
-                within: StellarHost.startLimit,
+                within: TestHost.startLimit,
                 every: .milliseconds(100)
             ) { () -> Int32?? in
                 if let status = daemon?.status { return .some(status) }
@@ -190,7 +190,7 @@ extension StellarCluster {
                 guard access("\(stateDirectory)/stellar.sock", F_OK) == 0 else { return nil }
                 return try await run("version").status == 0 ? .some(nil) : nil
             }
-            if let ended { throw StellarHost.DaemonEnded(status: ended, log: tailOfLog()) }
+            if let ended { throw TestHost.DaemonEnded(status: ended, log: tailOfLog()) }
         }
 
         /// Stops the daemon gracefully. Returns its exit status.

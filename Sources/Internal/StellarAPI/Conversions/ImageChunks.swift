@@ -1,4 +1,4 @@
-import CZlib
+import CStellarZlib
 package import StellarPlatform
 import StellarRPC
 import StellarRPCProtobuf

@@ -37,7 +37,7 @@ package actor Leases {
 
     private let own: String
     private let table: LeaseTable
-    private let others: any LeasePort
+    private let others: any LeaseBackend
     private let nodes: @Sendable () -> Set<String>
     private let clock: HostClock
     private let renewals: Controller
@@ -55,7 +55,7 @@ package actor Leases {
     package init(
         own: String,
         table: LeaseTable,
-        others: any LeasePort,
+        others: any LeaseBackend,
         nodes: @escaping @Sendable () -> Set<String>,
         clock: HostClock = .system,
         logger: Logger

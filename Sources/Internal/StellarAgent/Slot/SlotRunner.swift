@@ -20,23 +20,23 @@ package struct SlotRunner: Sendable {
 
     private let queue = KeyedLock<Operation>(capacity: Self.concurrency)
 
-    package var runtime: any RuntimePort
-    package var network: any NetworkPort
-    package var files: any FilesPort
-    package var processes: any ProcessPort
-    var probes: any ProbePort
+    package var runtime: any RuntimeBackend
+    package var network: any NetworkBackend
+    package var files: any FilesBackend
+    package var processes: any ProcessBackend
+    var probes: any ProbeBackend
     var puller: ImagePuller
-    var sandbox: any SandboxPort
+    var sandbox: any SandboxBackend
     package var clock = HostClock.system
 
     package init(
-        runtime: any RuntimePort,
-        network: any NetworkPort,
-        files: any FilesPort,
-        processes: any ProcessPort,
-        probes: any ProbePort,
+        runtime: any RuntimeBackend,
+        network: any NetworkBackend,
+        files: any FilesBackend,
+        processes: any ProcessBackend,
+        probes: any ProbeBackend,
         puller: ImagePuller,
-        sandbox: any SandboxPort,
+        sandbox: any SandboxBackend,
         clock: HostClock = HostClock.system
     ) {
         self.runtime = runtime

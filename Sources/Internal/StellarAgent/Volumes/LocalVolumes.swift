@@ -90,7 +90,7 @@ struct LocalVolumes: Sendable {
             throw StellarError(
                 .failedPrecondition,
                 "\(node) has data for volume \(volume) that the primary may lack. "
-                    + "To save it: sctl volumes backup \(volume) --node "
+                    + "To save it: sctl volumes export \(volume) --node "
                     + "\(node). Then delete it and try again: sctl volumes delete \(volume) --node \(node)"
             )
         }

@@ -6,7 +6,7 @@ extension VolumeKeeper {
     ///
     /// - Parameter originals: the statuses of the volumes, which belong to one app, from before the capture began.
     /// - Throws: `.resourceExhausted` if the capture needs too long a freeze or too much disk space.
-    package func complete(_ capture: any CapturePort, of originals: [VolumeStatus]) async throws {
+    package func complete(_ capture: any CaptureBackend, of originals: [VolumeStatus]) async throws {
         let volumes = originals.map(\.volume)
         guard let app = volumes.first?.app, try await capture.converge() else { return }
         // The lock keeps new containers from starting.

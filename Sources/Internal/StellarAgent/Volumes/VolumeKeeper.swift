@@ -11,7 +11,7 @@ package import StellarSystem
 package actor VolumeKeeper {
     nonisolated let node: String
     nonisolated let cache: LiveAppCache
-    package nonisolated let disk: any VolumePort
+    package nonisolated let disk: any VolumeBackend
     nonisolated let nodes: any NodeDirectory
     nonisolated let clock: HostClock
     nonisolated let events: EventLog
@@ -36,7 +36,7 @@ package actor VolumeKeeper {
     package init(
         node: String,
         cache: LiveAppCache,
-        disk: any VolumePort,
+        disk: any VolumeBackend,
         nodes: any NodeDirectory,
         policy: PrivilegePolicy,
         events: EventLog,
@@ -60,7 +60,7 @@ package actor VolumeKeeper {
         )
     }
 
-    nonisolated var store: any StorePort { cache.store }
+    nonisolated var store: any StoreBackend { cache.store }
     /// Errors from the background check of the volumes, shown by `sctl cluster health`.
     package nonisolated var problems: [String] { controller.problems }
 

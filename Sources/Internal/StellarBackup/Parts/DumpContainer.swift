@@ -1,6 +1,6 @@
 import NIOCore
 import StellarCore
-import StellarNode
+import StellarHost
 import StellarOrchestrator
 import StellarRuntime
 import StellarState

@@ -1,7 +1,7 @@
 import FoundationEssentials
 import StellarAgent
 import StellarCore
-import StellarNode
+import StellarHost
 import StellarRuntime
 import StellarState
 import Synchronization

@@ -1,7 +1,7 @@
 import FoundationEssentials
 import NIOCore
 import StellarCore
-import StellarNode
+import StellarHost
 import StellarPeers
 import StellarRuntime
 import StellarState

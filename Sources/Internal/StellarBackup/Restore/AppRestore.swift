@@ -1,6 +1,6 @@
 import StellarAPI
 import StellarCore
-import StellarNode
+import StellarHost
 import StellarOrchestrator
 import StellarState
 import StellarStore
@@ -103,7 +103,7 @@ private struct AppRestore: Sendable {
     var saved: SavedApp?
 
     private var apps: Orchestrator { session.context.apps }
-    private var store: any StorePort { apps.context.store }
+    private var store: any StoreBackend { apps.context.store }
     private var catalog: VolumeCatalog { apps.context.cache.volumeCatalog(of: plan.name) }
 
     /// Throws if the restore would overwrite something that it must not. Returns the app's current state.

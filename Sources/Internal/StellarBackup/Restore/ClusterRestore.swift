@@ -1,7 +1,7 @@
 package import StellarAPI
 import StellarCore
+import StellarHost
 import StellarNet
-import StellarNode
 import StellarPeers
 import StellarProxy
 import StellarRPC

@@ -3,7 +3,7 @@ import Glibc
 import NIOCore
 import NIOPosix
 import StellarCore
-import StellarNode
+import StellarHost
 import StellarPeers
 import StellarRuntime
 import StellarState

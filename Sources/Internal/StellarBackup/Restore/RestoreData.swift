@@ -2,7 +2,7 @@ import Glibc
 import NIOCore
 import StellarAgent
 import StellarCore
-import StellarNode
+import StellarHost
 import StellarOrchestrator
 import StellarRuntime
 import StellarState

@@ -17,7 +17,7 @@ struct SavedApp: Sendable {
     var secretSalt: String?
 
     /// The records that the store lacks. Adding them has no effect on a running app.
-    func missingRecords(as name: String, withHistory: Bool, in store: any StorePort) -> [StoreChange] {
+    func missingRecords(as name: String, withHistory: Bool, in store: any StoreBackend) -> [StoreChange] {
         var changes = files.map { Tables.files.put($0.value, at: NestedKey(name, $0.key.child)) }
         changes += secretValues.map { Tables.secretValues.put($0.value, at: NestedKey(name, $0.key.child)) }
         changes += currentSecrets(as: name)

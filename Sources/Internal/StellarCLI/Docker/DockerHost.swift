@@ -2,7 +2,7 @@ import NIOCore
 import StellarAPI
 import StellarCore
 import StellarPlatform
-import StellarVolumeSync
+import StellarTransfer
 
 /// The machine that runs a project on Docker. Its commands run as root, because only root can read Docker's volumes.
 struct DockerHost {
@@ -49,7 +49,7 @@ struct DockerHost {
     init(_ address: String) throws {
         guard address != "localhost" || BuildInformation.system == "linux" else {
             throw Failure(
-                "Docker on macOS keeps its volumes in a virtual machine; use docker cp and sctl volumes restore instead"
+                "Docker on macOS keeps its volumes in a virtual machine; use docker cp and sctl volumes import instead"
             )
         }
         remote =
@@ -60,7 +60,7 @@ struct DockerHost {
         )
         _ = try run(
             "! docker info -f {{.SecurityOptions}} | grep -Eq 'userns|rootless'",
-            or: "Docker remaps the owners of files; use docker cp and sctl volumes restore instead"
+            or: "Docker remaps the owners of files; use docker cp and sctl volumes import instead"
         )
         _ = try run("rsync --version | grep -Eq 'version v?(3[.][2-9]|[4-9][.])'", or: "install rsync 3.2 or later")
     }

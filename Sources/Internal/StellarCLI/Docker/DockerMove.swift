@@ -6,7 +6,7 @@ import StellarCore
 import StellarPlatform
 import StellarRPC
 import StellarRPCProtobuf
-import StellarVolumeSync
+import StellarTransfer
 import SwiftProtobuf
 
 /// Moves a project's data from Docker into new volumes, for `sctl deploy --from-docker`. Docker's data is only read.

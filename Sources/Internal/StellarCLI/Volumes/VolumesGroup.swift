@@ -13,7 +13,7 @@ struct VolumesGroup: AsyncParsableCommand {
         subcommands: [
             VolumesList.self, VolumesCreate.self, VolumesRename.self, VolumesDelete.self,
             VolumesUndelete.self, VolumesPrune.self, VolumesCopy.self, VolumesMove.self, VolumesPromote.self,
-            VolumesReset.self, VolumesBackup.self, VolumesRestore.self,
+            VolumesReset.self, VolumesExport.self, VolumesImport.self,
         ],
         aliases: ["volume"]
     )

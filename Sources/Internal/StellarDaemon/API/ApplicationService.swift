@@ -1,6 +1,6 @@
 import StellarAPI
 import StellarCore
-import StellarNode
+import StellarHost
 import StellarOrchestrator
 import StellarPeers
 import StellarRPC

@@ -1,5 +1,5 @@
 import StellarAPI
-import StellarNode
+import StellarHost
 import StellarPeers
 import StellarRPC
 import StellarRuntime

@@ -1,7 +1,7 @@
 import NIOCore
 import StellarAPI
 import StellarCore
-import StellarNode
+import StellarHost
 import StellarPeers
 import StellarProxy
 import StellarRPC

@@ -1,7 +1,7 @@
 import StellarAPI
 import StellarAgent
 import StellarCore
-import StellarNode
+import StellarHost
 import StellarOrchestrator
 import StellarPeers
 import StellarRPC

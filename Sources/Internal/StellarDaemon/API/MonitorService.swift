@@ -1,7 +1,7 @@
 import StellarAPI
 import StellarCore
+import StellarHost
 import StellarMonitoring
-import StellarNode
 import StellarOrchestrator
 import StellarPeers
 import StellarRPC

@@ -1,7 +1,7 @@
 import StellarAPI
 import StellarCore
+import StellarHost
 import StellarNet
-import StellarNode
 import StellarProxy
 import StellarRPC
 import StellarState

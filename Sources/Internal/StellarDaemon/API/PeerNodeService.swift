@@ -3,8 +3,8 @@ import StellarAPI
 import StellarAgent
 import StellarCore
 import StellarGossip
+import StellarHost
 import StellarMonitoring
-import StellarNode
 import StellarPeers
 import StellarRPC
 import StellarRuntime

@@ -3,13 +3,13 @@ import NIOCore
 import StellarAPI
 import StellarAgent
 import StellarCore
-import StellarNode
+import StellarHost
 import StellarPeers
 import StellarRPC
 import StellarRPCProtobuf
 import StellarRuntime
 import StellarState
-import StellarVolumeSync
+import StellarTransfer
 import SwiftProtobuf
 
 /// Implements the gRPC service `io.stellar.peer.v1.Volumes`, which other nodes call to work on this node's volumes.

@@ -1,7 +1,7 @@
 package import StellarAPI
 import StellarAgent
 import StellarCore
-import StellarNode
+import StellarHost
 import StellarOrchestrator
 import StellarState
 import StellarStore
@@ -91,7 +91,7 @@ struct AppsSnapshot: Sendable {
     /// The replicas that this node is removing.
     var leaving: Set<ContainerID>
     var nodes: [String: NodeView]
-    var store: any StorePort
+    var store: any StoreBackend
     /// The commands that have not written a revision yet, keyed by app name.
     var pending: [String: PendingCommand]
     /// The time of the snapshot, in seconds since 1970.

@@ -1,8 +1,8 @@
 import StellarAPI
 import StellarAgent
 import StellarCore
+import StellarHost
 import StellarNet
-import StellarNode
 import StellarOrchestrator
 import StellarPeers
 import StellarProxy

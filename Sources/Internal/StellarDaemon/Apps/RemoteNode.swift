@@ -2,8 +2,8 @@ import FoundationEssentials
 import StellarAPI
 import StellarAgent
 import StellarCore
+import StellarHost
 import StellarLogs
-import StellarNode
 import StellarPeers
 import StellarRPC
 import StellarState

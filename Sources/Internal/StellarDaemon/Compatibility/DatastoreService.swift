@@ -1,7 +1,7 @@
 import FoundationEssentials
 import StellarAPI
+import StellarHost
 import StellarNet
-import StellarNode
 import StellarRPC
 import StellarRPCProtobuf
 import StellarState

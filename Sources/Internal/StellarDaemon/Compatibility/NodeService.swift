@@ -1,6 +1,6 @@
 import StellarAPI
 import StellarCore
-import StellarNode
+import StellarHost
 import StellarOrchestrator
 import StellarPeers
 import StellarRPC
@@ -11,7 +11,7 @@ import StellarState
 /// Implements the gRPC service `stellar.services.runtime.v1.Node` for this node's containers and images.
 struct NodeService: Sendable {
     var runtime: ContainerRuntime
-    var port: ContainerdPort
+    var port: ContainerdBackend
     var apps: Orchestrator
     var permissions = Permissions()
 

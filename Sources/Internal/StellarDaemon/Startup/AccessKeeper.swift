@@ -2,7 +2,7 @@ import Logging
 import ServiceLifecycle
 import StellarAPI
 import StellarCore
-import StellarNode
+import StellarHost
 import StellarPeers
 import StellarRPC
 import StellarState

@@ -97,11 +97,11 @@ struct ClusterArea: Sendable {
     }
 
     /// Creates the watcher that detects crashed peer daemons.
-    func peerWatcher(_ context: DaemonContext, _ store: any StorePort) throws -> PeerWatcher {
+    func peerWatcher(_ context: DaemonContext, _ store: any StoreBackend) throws -> PeerWatcher {
         PeerWatcher(gossip: gossip, clients: try Self.clients(context, store), clock: context.clock)
     }
 
-    private static func clients(_ context: DaemonContext, _ store: any StorePort) throws -> NodeClients {
+    private static func clients(_ context: DaemonContext, _ store: any StoreBackend) throws -> NodeClients {
         let tls = try context.identity?.client ?? context.configuration.clientTLS()
         let records = AccessRecords(store: store)
         let clients = NodeClients(

@@ -1,14 +1,14 @@
 import ServiceLifecycle
 import StellarAgent
 import StellarCore
+import StellarHost
 import StellarNet
-import StellarNode
 import StellarPeers
 import StellarRuntime
 import StellarState
 
 /// Sets up the `api`, `networks`, `userns` and `secrets` settings of services before their processes start, and maintains them.
-struct ContainerGuards: ServiceLifecycle.Service, SandboxPort {
+struct ContainerGuards: ServiceLifecycle.Service, SandboxBackend {
     /// How often to repair sockets even if nothing has changed.
     private static let period = Duration.seconds(15)
 

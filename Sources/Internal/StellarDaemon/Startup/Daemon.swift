@@ -3,7 +3,7 @@ package import Logging
 import ServiceLifecycle
 import StellarAgent
 import StellarCore
-import StellarNode
+import StellarHost
 import StellarPeers
 import StellarRuntime
 import StellarSystem

@@ -1,6 +1,6 @@
 import Logging
 import StellarCore
-import StellarNode
+import StellarHost
 import StellarPeers
 import StellarRuntime
 import StellarState

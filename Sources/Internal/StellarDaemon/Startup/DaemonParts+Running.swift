@@ -3,9 +3,9 @@ import ServiceLifecycle
 import StellarAgent
 import StellarBackup
 import StellarCore
+import StellarHost
 import StellarMonitoring
 import StellarNet
-import StellarNode
 import StellarPeers
 import StellarProxy
 import StellarRuntime

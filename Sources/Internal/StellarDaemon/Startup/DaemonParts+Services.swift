@@ -1,8 +1,8 @@
 import StellarAgent
 import StellarBackup
 import StellarCore
+import StellarHost
 import StellarMonitoring
-import StellarNode
 import StellarPeers
 import StellarProxy
 import StellarRPC

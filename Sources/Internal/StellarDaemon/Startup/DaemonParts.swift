@@ -2,9 +2,9 @@ import StellarAPI
 import StellarAgent
 import StellarBackup
 import StellarCore
+import StellarHost
 import StellarMonitoring
 import StellarNet
-import StellarNode
 import StellarOrchestrator
 import StellarPeers
 import StellarProxy

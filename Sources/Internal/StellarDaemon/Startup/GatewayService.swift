@@ -5,9 +5,9 @@ import StellarAPI
 import StellarAgent
 import StellarCore
 import StellarGateway
+import StellarHost
 import StellarMonitoring
 import StellarNet
-import StellarNode
 import StellarPeers
 import StellarProxy
 import StellarRPC

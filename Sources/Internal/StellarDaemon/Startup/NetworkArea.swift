@@ -1,8 +1,8 @@
 import Glibc
 import Logging
 import StellarCore
+import StellarHost
 import StellarNet
-import StellarNode
 import StellarPeers
 import StellarProxy
 import StellarState
@@ -155,8 +155,10 @@ struct NetworkArea: Sendable {
     }
 
     /// Returns the configured upstream resolvers. Empty means that the host's resolvers are used.
-    private static func upstreams(_ configuration: DaemonConfiguration, _ store: any StorePort) throws -> [DNSUpstream]
-    {
+    private static func upstreams(
+        _ configuration: DaemonConfiguration,
+        _ store: any StoreBackend
+    ) throws -> [DNSUpstream] {
         let gateways = store.subnetClaims.compactMap(\.subnet.gateway?.description)
         return try configuration.upstreamDNSAddress.split(separator: ",").map { text in
             let text = String(text.filter { $0 != " " })

@@ -7,8 +7,8 @@ import StellarStore
 import StellarSystem
 import Synchronization
 
-/// Implements ``GossipPort`` with a real ``GossipNode``.
-final class NodeGossip: GossipPort {
+/// Implements ``GossipBackend`` with a real ``GossipNode``.
+final class NodeGossip: GossipBackend {
     /// Gossip runs on its own thread, so that API load cannot delay responses to pings.
     private static let thread = MultiThreadedEventLoopGroup(numberOfThreads: 1)
 

@@ -1,7 +1,7 @@
 import Logging
 import StellarAgent
 import StellarCore
-import StellarNode
+import StellarHost
 import StellarOrchestrator
 import StellarPeers
 import StellarProxy
@@ -13,7 +13,7 @@ import StellarSystem
 /// Sets up the containerd client and the control plane that manages this node's containers.
 struct RuntimeArea: Sendable {
     var runtime: ContainerRuntime
-    var port: ContainerdPort
+    var port: ContainerdBackend
     var controlPlane: ControlPlane
     var volumes: HostVolumes
     var guards: ContainerGuards
@@ -116,7 +116,7 @@ struct RuntimeArea: Sendable {
 
     private static func runner(
         _ configuration: DaemonConfiguration,
-        _ port: ContainerdPort,
+        _ port: ContainerdBackend,
         _ network: NetworkArea,
         _ guards: ContainerGuards,
         services: ServiceAddresses,
@@ -143,9 +143,9 @@ struct RuntimeArea: Sendable {
         images: ImageKeeper,
         volumes: HostVolumes,
         store: ReplicatedStore
-    ) -> ContainerdPort {
+    ) -> ContainerdBackend {
         let configuration = context.configuration
-        return ContainerdPort(
+        return ContainerdBackend(
             runtime: images.exchange.runtime,
             pulls: images,
             allowedRuntimes: configuration.allowedRuntimes,
@@ -197,7 +197,7 @@ struct RuntimeArea: Sendable {
 }
 
 /// Connects the agent to gossip and the proxies.
-private struct AgentCluster: ClusterPort {
+private struct AgentCluster: ClusterBackend {
     var gossip: NodeGossip
     var store: ReplicatedStore
     var replicaDrain: ReplicaDrain

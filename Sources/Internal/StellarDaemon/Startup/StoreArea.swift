@@ -1,7 +1,7 @@
 import Logging
 import StellarAgent
 import StellarCore
-import StellarNode
+import StellarHost
 import StellarPeers
 import StellarState
 import StellarStore

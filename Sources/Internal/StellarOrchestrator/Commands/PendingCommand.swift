@@ -41,7 +41,7 @@ package struct PendingCommand: Sendable, Hashable {
     func isObsolete(in cache: AppCache) -> Bool { cache.versions[command.app].map { $0.command > write } ?? false }
 }
 
-extension StorePort {
+extension StoreBackend {
     /// The latest pending command for each app, among those that `nodes` are running.
     package func pendingCommands(on nodes: some Sequence<String>, _ cache: AppCache) -> [String: PendingCommand] {
         let commands = nodes.flatMap { rows(in: PendingCommand.table, under: $0) }.map(PendingCommand.init).filter {
@@ -63,7 +63,7 @@ final class PendingCommands: Sendable {
     private let finished = Mutex<[String: AppVersion.Write]>([:])
     private let controller: Controller
 
-    private var store: any StorePort { context.store }
+    private var store: any StoreBackend { context.store }
 
     init(context: OrchestratorContext) {
         self.context = context

@@ -12,7 +12,7 @@ extension DesiredApp {
     /// The value of ``Rollout/longRunning`` for a deploy of `next` over this state.
     ///
     /// - Parameter now: in seconds since 1970.
-    func longRunningServices(in next: App, store: any StorePort, now: Int64) -> Set<String>? {
+    func longRunningServices(in next: App, store: any StoreBackend, now: Int64) -> Set<String>? {
         // The replicas of an unfinished update may be the broken ones.
         if canRollBack { return rollout?.longRunning }
         let steady = assignment.entries.filter { id, node in

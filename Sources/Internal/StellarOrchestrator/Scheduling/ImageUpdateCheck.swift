@@ -12,7 +12,7 @@ struct ImageUpdateCheck {
 
     let context: OrchestratorContext
 
-    private var store: any StorePort { context.store }
+    private var store: any StoreBackend { context.store }
 
     /// Checks the apps that this node leads, until cancelled.
     func run() async {

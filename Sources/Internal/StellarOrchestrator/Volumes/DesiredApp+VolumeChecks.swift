@@ -139,6 +139,6 @@ extension App {
 extension Volume {
     fileprivate func downloadAdvice(in app: String) -> String {
         let target = isFile ? "-O > \(source)" : "-C \(source)"
-        return "To copy those files into the project first: sctl volumes backup \(app).\(name) | tar -x \(target)"
+        return "To copy those files into the project first: sctl volumes export \(app).\(name) | tar -x \(target)"
     }
 }

@@ -2,7 +2,7 @@ package import StellarCore
 import StellarState
 import StellarSystem
 
-/// Chooses the node for `sctl volumes backup` and `restore`. That node runs the same checks again.
+/// Chooses the node for `sctl volumes export` and `import`. That node runs the same checks again.
 extension VolumeCommands {
     /// The volume that a name stands for, and the node whose data a backup reads.
     ///

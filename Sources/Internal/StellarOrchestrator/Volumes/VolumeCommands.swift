@@ -335,7 +335,7 @@ package struct VolumeCommands: Sendable {
         guard renamed.app == report.volume.app else {
             throw AppError(
                 .invalidArgument,
-                "cannot rename a volume into another app; use sctl volumes backup and restore"
+                "cannot rename a volume into another app; use sctl volumes export and import"
             )
         }
         guard report.condition == .ready, let node = report.primary?.node else {

@@ -10,9 +10,9 @@ package struct AccessRecords: Sendable {
     /// The allowed clock skew in seconds. A window counts as open this long before its start time.
     private static let clockTolerance: Int64 = 300
 
-    package var store: any StorePort
+    package var store: any StoreBackend
 
-    package init(store: any StorePort) {
+    package init(store: any StoreBackend) {
         self.store = store
     }
 

@@ -17,7 +17,7 @@ package struct BearerTokens: Sendable {
     /// The maximum number of sessions per login. Creating another one ends the oldest.
     static let maximumSessions = 20
 
-    private let store: any StorePort
+    private let store: any StoreBackend
     private let cluster: String
     private let clock: HostClock
     private let random: RandomSource
@@ -26,7 +26,7 @@ package struct BearerTokens: Sendable {
     private let recentLinks = RecentLinks()
 
     /// - Parameter cluster: The cluster's id; nil for an open cluster. Tokens from before it was secured are not valid.
-    package init(store: any StorePort, cluster: String?, clock: HostClock, random: RandomSource = .system) {
+    package init(store: any StoreBackend, cluster: String?, clock: HostClock, random: RandomSource = .system) {
         self.store = store
         self.cluster = cluster ?? "open"
         self.clock = clock

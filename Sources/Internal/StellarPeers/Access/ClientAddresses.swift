@@ -9,11 +9,11 @@ package struct ClientAddresses: Sendable {
     private static let maximumAddresses = 32
     private static let maximumDomains = 8
 
-    private let store: any StorePort
+    private let store: any StoreBackend
     private let nodes: [NodeView]
 
     /// - Parameter nodes: The members that gossip knows, this node first.
-    package init(store: any StorePort, nodes: [NodeView]) {
+    package init(store: any StoreBackend, nodes: [NodeView]) {
         self.store = store
         self.nodes = nodes
     }

@@ -10,7 +10,7 @@ import SwiftProtobuf
 /// Runs operations across the cluster: locally on this node and by RPC on the others, with a result for each node.
 package struct ClusterOperations: Sendable {
     package var own: Node
-    package var gossip: any GossipPort
+    package var gossip: any GossipBackend
     package var keyring: KeyringKeeper
     package var store: ReplicatedStore
     package var clients: NodeClients
@@ -20,7 +20,7 @@ package struct ClusterOperations: Sendable {
 
     package init(
         own: Node,
-        gossip: any GossipPort,
+        gossip: any GossipBackend,
         keyring: KeyringKeeper,
         store: ReplicatedStore,
         clients: NodeClients,

@@ -14,14 +14,14 @@ package struct ForgottenNodes: Sendable {
     /// How long a member without a status stays visible, so that an operator can investigate it.
     static let limitWithoutStatus = Duration.seconds(3600)
 
-    package var store: any StorePort
-    package var gossip: any GossipPort
+    package var store: any StoreBackend
+    package var gossip: any GossipBackend
     /// Forgets a node locally.
     package var forget: @Sendable (String) async throws -> Void
 
     package init(
-        store: any StorePort,
-        gossip: any GossipPort,
+        store: any StoreBackend,
+        gossip: any GossipBackend,
         forget: @escaping @Sendable (String) async throws -> Void
     ) {
         self.store = store

@@ -12,10 +12,10 @@ package actor KeyringKeeper {
 
     private var keyring: Keyring?
     private let file: KeyringFile
-    private let gossip: any GossipPort
+    private let gossip: any GossipBackend
     private let turn = AsyncLock()
 
-    package init(_ keyring: Keyring?, file: KeyringFile, gossip: any GossipPort) {
+    package init(_ keyring: Keyring?, file: KeyringFile, gossip: any GossipBackend) {
         self.keyring = keyring
         self.file = file
         self.gossip = gossip

@@ -7,7 +7,7 @@ package import StellarSystem
 import SwiftProtobuf
 
 /// Requests leases from the other nodes through their APIs.
-package struct NodeLeases: LeasePort {
+package struct NodeLeases: LeaseBackend {
     /// The timeout is short because nodes respond from memory, and one slow node delays the renewal of all leases.
     private static let limit = Duration.seconds(1)
     /// The timeout for the most distant nodes. A request and the pause before it must fit into a quarter of the shortest

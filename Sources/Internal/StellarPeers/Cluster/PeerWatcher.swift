@@ -18,12 +18,12 @@ package struct PeerWatcher: Sendable {
     private static let period = Duration.seconds(5)
     private static let reconnectDelay = Duration.seconds(1)
 
-    package var gossip: any GossipPort
+    package var gossip: any GossipBackend
     /// Dedicated connections for these calls.
     package var clients: NodeClients
     package var clock = HostClock.system
 
-    package init(gossip: any GossipPort, clients: NodeClients, clock: HostClock = HostClock.system) {
+    package init(gossip: any GossipBackend, clients: NodeClients, clock: HostClock = HostClock.system) {
         self.gossip = gossip
         self.clients = clients
         self.clock = clock

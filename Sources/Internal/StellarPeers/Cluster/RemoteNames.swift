@@ -21,9 +21,9 @@ package struct RemoteNames: Sendable {
     package static let period = Duration.seconds(5)
 
     package var own: String
-    package var store: any StorePort
+    package var store: any StoreBackend
     package var directory: ServiceDirectory
-    package var gossip: any GossipPort
+    package var gossip: any GossipBackend
     package var cache: LiveAppCache
     /// Receives the subnets of all nodes whose machines do not respond.
     package var setUnreachable: @Sendable ([IPv4Subnet]) async -> Void
@@ -32,9 +32,9 @@ package struct RemoteNames: Sendable {
 
     package init(
         own: String,
-        store: any StorePort,
+        store: any StoreBackend,
         directory: ServiceDirectory,
-        gossip: any GossipPort,
+        gossip: any GossipBackend,
         cache: LiveAppCache,
         setUnreachable: @escaping @Sendable ([IPv4Subnet]) async -> Void,
         probe: @escaping @Sendable (String, Duration) async -> HostPresence

@@ -17,7 +17,7 @@ package import StellarSystem
 /// gossip key, each node manages its own certificates.
 package actor SharedCertificates {
     private let storage: CaddyStorage
-    private let store: any StorePort
+    private let store: any StoreBackend
     private let keys: @Sendable () async -> [GossipKey]
     /// The names of the live nodes.
     private let nodes: @Sendable () async -> [String]
@@ -45,7 +45,7 @@ package actor SharedCertificates {
 
     package init(
         storage: CaddyStorage,
-        store: any StorePort,
+        store: any StoreBackend,
         keys: @escaping @Sendable () async -> [GossipKey],
         nodes: @escaping @Sendable () async -> [String],
         clock: HostClock = .system,
@@ -134,7 +134,7 @@ package actor SharedCertificates {
     }
 
     /// Makes all nodes discard the CA for private names. Their proxies restart and agree on a new one.
-    package static func replaceAuthority(in store: any StorePort) async throws {
+    package static func replaceAuthority(in store: any StoreBackend) async throws {
         var random = RandomSource.system
         try await store.write([Tables.proxyGeneration.put(random.bytes(16).hexadecimal, at: .only)])
     }

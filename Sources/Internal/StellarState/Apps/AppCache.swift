@@ -38,14 +38,14 @@ package struct AppCache: Sendable {
 
 /// Keeps an ``AppCache`` in step with the store, and publishes the names of the apps that change.
 package final class LiveAppCache: Sendable {
-    package let store: any StorePort
+    package let store: any StoreBackend
     let state = Mutex(AppCache())
     private let feeds: [TableFeed]
     private let readers = FeedReaders<AppFeed.Backlog>()
     private let clock: HostClock
     private let logger: Logger
 
-    package init(store: any StorePort, clock: HostClock = .system, logger: Logger) {
+    package init(store: any StoreBackend, clock: HostClock = .system, logger: Logger) {
         self.store = store
         self.clock = clock
         self.logger = logger

@@ -48,7 +48,7 @@ package struct AppHistory {
     /// Newest first.
     package let revisions: [Revision]
 
-    package init(of name: String, in store: any StorePort) {
+    package init(of name: String, in store: any StoreBackend) {
         revisions = store.rows(in: Tables.history, under: name).map(\.value)
             .sorted { ($0.number, $0.time, $0.node) > ($1.number, $1.time, $1.node) }
     }
@@ -124,7 +124,7 @@ package struct AppHistory {
     }
 
     /// The writes that delete an app's history.
-    package static func removal(of name: String, in store: any StorePort) -> [StoreChange] {
+    package static func removal(of name: String, in store: any StoreBackend) -> [StoreChange] {
         store.entries(in: Tables.history, prefix: name + "/").map { StoreChange($0.key, nil) }
     }
 

@@ -197,7 +197,7 @@ package struct ReplicaPlacement: StoredValue {
     }
 }
 
-extension StorePort {
+extension StoreBackend {
     /// The records of an app; nil if the store has neither a revision nor a tombstone for it.
     package func records(of app: String) -> AppRecords? {
         guard let revision = entry(app, in: Tables.apps) else { return nil }

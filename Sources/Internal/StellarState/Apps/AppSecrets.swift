@@ -31,14 +31,14 @@ package struct AppSecrets {
 
     private let app: String
     private let desired: DesiredApp?
-    private let store: any StorePort
+    private let store: any StoreBackend
     /// The current version of each secret, by name, including the ``changes``.
     package private(set) var versions: [String: String]
     /// The changes so far. The caller writes them in one transaction.
     package private(set) var changes: [StoreChange] = []
 
     /// - Parameter desired: the app's state; nil if the app does not exist.
-    package init(of app: String, desired: DesiredApp?, in store: any StorePort) {
+    package init(of app: String, desired: DesiredApp?, in store: any StoreBackend) {
         self.app = app
         self.desired = desired
         self.store = store
@@ -141,7 +141,7 @@ package struct AppSecrets {
     }
 }
 
-extension StorePort {
+extension StoreBackend {
     /// One version of an app's secret; nil if it was deleted or has not reached this node.
     package func secret(_ name: String, version: String, of app: String) -> SecretValue? {
         get(NestedKey(app, "\(name)/\(version)"), from: Tables.secretValues)

@@ -11,11 +11,11 @@ package struct RevisionIDs {
     /// The HMAC key. It is nil in a cluster without access control, where clients see the plain hash.
     package let key: GossipKey?
 
-    package init(_ store: any StorePort) {
+    package init(_ store: any StoreBackend) {
         key = store.get(.only, from: Tables.revisionKey).flatMap { GossipKey($0) }
     }
 
-    package static func createKey(in store: any StorePort) async throws {
+    package static func createKey(in store: any StoreBackend) async throws {
         var random = RandomSource.system
         try await store.write([Tables.revisionKey.put(GossipKey(using: &random).bytes, at: .only)])
     }

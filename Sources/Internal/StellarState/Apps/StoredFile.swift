@@ -27,7 +27,7 @@ package struct StoredFile: Sendable {
     }
 }
 
-extension StorePort {
+extension StoreBackend {
     /// The content that was uploaded for an app; nil if this node has no copy that matches the digest.
     package func fileTree(digest: String, app: String) -> FileTree? {
         for row in rows(in: Tables.files, under: app) where row.value.digest == digest {

@@ -40,7 +40,7 @@ package struct BackupStatus: Sendable {
     package init(outcomes: [BackupOutcome.Kind: BackupOutcome]) { self.outcomes = outcomes }
 
     /// Returns nil if the cluster makes no nightly backups.
-    package init?(in store: any StorePort) {
+    package init?(in store: any StoreBackend) {
         guard let settings = store.backupSettings, !settings.isOff, !settings.isRehearsal else { return nil }
         outcomes = [.setup: BackupOutcome(time: settings.series)]
         predatesRotation = settings.predatesRotation
@@ -95,7 +95,7 @@ package struct BackupStatus: Sendable {
     }
 }
 
-extension StorePort {
+extension StoreBackend {
     package var backupSettings: BackupSettings? { self.get(.only, from: Tables.backupSettings) }
 
     package func backupOutcome(_ kind: BackupOutcome.Kind) -> BackupOutcome? {

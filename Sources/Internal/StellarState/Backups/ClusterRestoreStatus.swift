@@ -14,7 +14,7 @@ package struct ClusterRestoreStatus: Sendable, Hashable, Codable {
     }
 }
 
-extension StorePort {
+extension StoreBackend {
     /// Whether this cluster is a rehearsal of a restore. It then sends no alerts, orders no certificates and runs no schedules.
     package var isRehearsal: Bool { backupSettings?.isRehearsal == true }
 

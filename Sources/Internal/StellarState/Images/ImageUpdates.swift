@@ -32,7 +32,7 @@ package struct ImageUpdates: StoredValue {
     }
 }
 
-extension StorePort {
+extension StoreBackend {
     /// The services of an app whose tags have moved, each with the digest that its tag names now.
     package func imageUpdates(of desired: DesiredApp) -> [(service: Service, digest: String)] {
         guard let updates = get(desired.app.name, from: Tables.imageUpdates) else { return [] }

@@ -26,7 +26,7 @@ package struct RegistryLogin: StoredValue {
     }
 }
 
-extension StorePort {
+extension StoreBackend {
     /// All pushed images, by their tags.
     package var pushedImages: [ImageReference: PushedImage] {
         let pairs = rows(in: Tables.pushedImages).compactMap { row in ImageReference(row.key).map { ($0, row.value) } }

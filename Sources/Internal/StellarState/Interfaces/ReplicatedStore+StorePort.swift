@@ -1,3 +1,3 @@
 import StellarStore
 
-extension ReplicatedStore: StorePort {}
+extension ReplicatedStore: StoreBackend {}

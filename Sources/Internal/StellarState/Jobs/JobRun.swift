@@ -64,7 +64,7 @@ package struct JobRun: StoredValue {
     package var key: NestedKey<String> { NestedKey(container.description, node) }
 }
 
-extension StorePort {
+extension StoreBackend {
     /// The recent runs of an app's jobs and `pre_start` steps on all nodes, oldest first.
     package func jobRuns(of app: String) -> [JobRun] {
         rows(in: Tables.jobRuns, prefix: app + ".").map(\.value).filter { $0.replica.app == app }
@@ -75,7 +75,7 @@ extension StorePort {
 extension DesiredApp {
     /// When a scheduled job is next due, in seconds since 1970. A time in the past means that the run is late.
     ///
-    /// - Parameter runs: the app's runs, from ``StorePort/jobRuns(of:)``.
+    /// - Parameter runs: the app's runs, from ``StoreBackend/jobRuns(of:)``.
     /// - Parameter now: the current time, in seconds since 1970.
     /// - Returns: nil if the service has no schedule, or is stopped.
     /// - Throws: `StellarError` if this node does not know the job's time zone.

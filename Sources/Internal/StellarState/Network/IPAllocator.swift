@@ -9,7 +9,7 @@ import Synchronization
 ///
 /// The keys match the original Stellar's: `ips.<node>.<container id>`. A service's id is `service:<app>.<service>`.
 package actor IPAllocator {
-    private let store: any StorePort
+    private let store: any StoreBackend
     private let database: Database
     private let node: String
     private var pool: AddressPool? {
@@ -37,7 +37,7 @@ package actor IPAllocator {
     private static let releasesBucket = "stellar.v1.released-addresses"
 
     /// Creates an allocator for the local node, whose name it takes from `store`. Allocations are kept in `database`.
-    package init(store: any StorePort, database: Database) {
+    package init(store: any StoreBackend, database: Database) {
         self.store = store
         self.database = database
         node = store.node

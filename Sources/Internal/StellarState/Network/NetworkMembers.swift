@@ -56,7 +56,7 @@ package actor NetworkMembers {
 
     package nonisolated var problems: [String] { controller.problems }
 
-    private var store: any StorePort { cache.store }
+    private var store: any StoreBackend { cache.store }
 
     /// Follows apps and containers until cancelled. The addresses of this node's running containers must be known.
     package func run() async {

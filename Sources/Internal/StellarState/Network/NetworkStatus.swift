@@ -25,7 +25,7 @@ package struct NetworkStatus: StoredValue {
     }
 }
 
-extension StorePort {
+extension StoreBackend {
     package func network(of node: String) -> NetworkStatus? { get(node, from: Tables.nodeNetwork) }
 
     /// The subnet that each node claims for its containers, including claims that conflict with an older claim and are not

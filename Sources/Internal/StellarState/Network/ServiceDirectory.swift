@@ -117,12 +117,12 @@ package final class ServiceDirectory: Sendable {
     /// The DNS zone that the nameserver serves.
     package let zone: LiveZone
     private let state = Mutex(State())
-    private let store: any StorePort
+    private let store: any StoreBackend
     private let changes: TableFeed
     private let networkChanges: TableFeed
     private let listeners = Mutex<[AsyncStream<Void>.Continuation]>([])
 
-    package init(store: any StorePort) {
+    package init(store: any StoreBackend) {
         self.store = store
         zone = LiveZone()
         changes = store.changes(in: Tables.dnsRecords)

@@ -39,7 +39,7 @@ package struct LabelOverrides: StoredValue {
     }
 }
 
-extension StorePort {
+extension StoreBackend {
     /// Applies the stored label changes to the nodes that gossip reports.
     package func labeled(_ nodes: [NodeView]) -> [NodeView] {
         nodes.map { view in

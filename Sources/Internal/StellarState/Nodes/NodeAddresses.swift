@@ -20,7 +20,7 @@ package struct NodeAddresses: StoredValue {
     }
 }
 
-extension StorePort {
+extension StoreBackend {
     package func addresses(of node: String) -> NodeAddresses? { get(node, from: Tables.nodeAddresses) }
 
     /// A node's API addresses for hosts that are not nodes, and so cannot reach a tunnel address. The main one is first.

@@ -28,7 +28,7 @@ package enum ProxyReadiness: String, StoredValue {
 
 extension NodeCapacity: StoredValue {}
 
-extension StorePort {
+extension StoreBackend {
     /// The names of all nodes that have published their hardware capacity and were not removed with `sctl node remove`.
     package var machines: [String] { keys(in: Tables.nodeInfo) }
 

@@ -91,7 +91,7 @@ package struct ReplicaStatus: StoredValue {
     }
 }
 
-extension StorePort {
+extension StoreBackend {
     /// The status that a node reports for one of its replicas.
     package func status(of id: ContainerID, on node: String) -> ReplicaStatus? {
         get(NestedKey(node, id), from: Tables.replicas)

@@ -53,7 +53,7 @@ package struct Table<Key: TableKey, Value: Sendable>: Sendable {
 
     // MARK: Writing
 
-    /// Builds the change that stores `value` at `key`. Pass it to ``StorePort/write(_:durability:)``, which can write
+    /// Builds the change that stores `value` at `key`. Pass it to ``StoreBackend/write(_:durability:)``, which can write
     /// changes to several tables in one transaction.
     ///
     /// - Parameter value: nil deletes the record.

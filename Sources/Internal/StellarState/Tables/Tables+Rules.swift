@@ -70,7 +70,7 @@ extension Tables {
     }
 }
 
-extension StorePort {
+extension StoreBackend {
     /// The store changes that delete every record owned by `node`, for `sctl node remove`.
     package func deletesOfRecords(ownedBy node: String) -> [StoreChange] {
         Tables.all.filter { $0.owner == .node }.flatMap { table in

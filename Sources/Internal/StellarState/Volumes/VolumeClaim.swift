@@ -139,7 +139,7 @@ extension VolumeCatalog: Codable {
     package func encode(to encoder: any Encoder) throws { try claims.encode(to: encoder) }
 }
 
-extension StorePort {
+extension StoreBackend {
     /// The volume claims in this node's copy of the store, for one app or (if nil) all apps. Prefer
     /// ``LiveAppCache/volumeCatalog(of:)``, which also includes the claims embedded in app records.
     package func volumeCatalog(of app: String?) -> VolumeCatalog {

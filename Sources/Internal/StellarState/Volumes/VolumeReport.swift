@@ -34,7 +34,7 @@ package struct VolumeReport: Sendable {
         catalog: VolumeCatalog,
         holders: [NodeVolume],
         available: Set<String>,
-        store: any StorePort
+        store: any StoreBackend
     ) {
         self.volume = volume
         claims = catalog.claims(of: volume)
@@ -90,7 +90,7 @@ package struct VolumeReport: Sendable {
                 + "\(sizeHint). Choose one (the other is kept): sctl volumes promote \(volume) --node NODE"
         case .unreachable where isOnForgottenNode:
             return "volume \(volume) is on \(node), which was removed from the cluster. "
-                + choices("If you have a backup, restore it: sctl volumes restore \(volume) --node NODE", now: now)
+                + choices("If you have a backup, restore it: sctl volumes import \(volume) --node NODE", now: now)
         case .unreachable:
             return "volume \(volume) is on \(node), which is unreachable. " + choices("Wait for \(node)", now: now)
         case .missing:
@@ -137,7 +137,7 @@ package struct VolumeReport: Sendable {
             let effect = standby == nil ? "" : rule
             return "\(holder.node) has diverged data for volume \(volume)\(origin), "
                 + "which may contain writes that the primary lacks. \(effect)"
-                + "\(sizeHint). To save the diverged data: sctl volumes backup \(volume) --node \(holder.node). "
+                + "\(sizeHint). To save the diverged data: sctl volumes export \(volume) --node \(holder.node). "
                 + "To delete it: sctl volumes delete \(volume) --node \(holder.node)"
         }
         return warnings + [standbyWarning(standby, now: now)].compactMap(\.self)

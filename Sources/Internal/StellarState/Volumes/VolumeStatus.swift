@@ -120,7 +120,7 @@ package struct NodeVolume: Sendable, Hashable {
     package var id: VolumeID { status.volume }
 }
 
-extension StorePort {
+extension StoreBackend {
     /// The primaries, copies and diverged data on all nodes, for one app or (if nil) all apps. Sorted by volume, then newest
     /// first.
     package func volumes(of app: String? = nil) -> [NodeVolume] {
@@ -136,7 +136,7 @@ extension StorePort {
     }
 }
 
-extension StorePort {
+extension StoreBackend {
     /// The names of an app's volumes whose primaries have ``VolumeStatus/isUnchanged`` set.
     package func unchangedVolumes(of app: String) -> Set<String> {
         let primaries = volumes(of: app).filter { $0.status.role == .primary }

@@ -1,4 +1,4 @@
-import CSQLite
+import CStellarSQLite
 import Glibc
 
 /// A value of a SQLite column or parameter.

@@ -1,4 +1,4 @@
-import CCurl
+import CStellarCurl
 package import FoundationEssentials
 import NIOPosix
 import Synchronization

@@ -1,4 +1,4 @@
-import CCurl
+import CStellarCurl
 import FoundationEssentials
 import Glibc
 

@@ -1,4 +1,4 @@
-import CCurl
+import CStellarCurl
 
 /// Stops a request before it is sent to a loopback or link-local address, where services and cloud metadata trust any caller.
 ///

@@ -1,4 +1,4 @@
-import CCurl
+import CStellarCurl
 
 /// The parts of an absolute URL. libcurl's own parser splits it, so that decisions about its host are about the host
 /// that libcurl connects to.

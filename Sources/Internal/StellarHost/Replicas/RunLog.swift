@@ -1,0 +1,96 @@
+import FoundationEssentials
+package import StellarAPI
+import StellarCore
+package import StellarState
+import StellarStore
+package import StellarSystem
+import SwiftProtobuf
+import Synchronization
+
+/// Reads the output of a job run on this node.
+///
+/// The log file moves whenever an attempt's container is created or removed. So the reader looks for the
+/// file repeatedly, and continues after the time of the last record that it sent.
+package struct RunLog {
+    package typealias Send = (JobsLogsResponse) async throws -> Void
+
+    private static let period = Duration.milliseconds(50)
+    private static let maximumReaders = 200
+    private static let readers = Atomic(0)
+
+    private var run: JobRun
+    private let files: HostFiles
+    private var file: (path: String, attempt: Int, reader: ReplicaLog)?
+    /// The time of the last record sent, in nanoseconds since 1970.
+    private var lastSent: Int64?
+
+    package init(of run: JobRun, files: HostFiles) {
+        self.run = run
+        self.files = files
+    }
+
+    /// Sends the output so far, and then the run's state.
+    ///
+    /// - Parameter follows: whether to continue until the run has finished.
+    package mutating func read(follows: Bool, store: any StoreBackend, clock: HostClock, to send: Send) async throws {
+        defer { Self.readers.subtract(1, ordering: .relaxed) }
+        guard Self.readers.add(1, ordering: .relaxed).newValue <= Self.maximumReaders else {
+            throw StellarError(
+                .resourceExhausted,
+                "\(Self.maximumReaders) clients are already reading job logs on this node"
+            )
+        }
+        try await sendNewRecords(follows: follows, to: send)
+        while follows, run.state == .running {
+            try await clock.sleep(for: Self.period)
+            guard let latest = store.get(run.key, from: Tables.jobRuns) else {
+                throw StellarError(.aborted, "the job was deleted during run \(run.number)")
+            }
+            run = latest
+            try await sendNewRecords(follows: follows, to: send)
+        }
+        // Look once more, in case the file moved between finding it and opening it.
+        try await sendNewRecords(follows: follows, to: send)
+        if lastSent == nil, !run.output.isEmpty {
+            return try await send(JobsLogsResponse(storedLinesOf: run, because: "the log has been deleted"))
+        }
+        try await send(.with { $0.run = JobsRun(run) })
+    }
+
+    private mutating func sendNewRecords(follows: Bool, to send: Send) async throws {
+        try await drain(to: send)
+        let container = run.container.description
+        guard let path = try files.logs()[container]?.path, path != file?.path || run.attempt != file?.attempt else {
+            return
+        }
+        // A deleted app of the same name may have left an older log with this container id.
+        let start = min(max(run.startedAt, 0), 9_000_000_000) * 1_000_000_000
+        let reader = ReplicaLog(container, on: run.node, at: path, .init(since: lastSent.map { $0 + 1 } ?? start))
+        if follows { reader.goOn() }
+        file = (path, run.attempt, reader)
+        try await drain(to: send)
+    }
+
+    private mutating func drain(to send: Send) async throws {
+        while let records = try await file?.reader.next(), let last = records.last {
+            lastSent = last.nanoseconds
+            try await send(.with { $0.records = records })
+        }
+    }
+}
+
+extension JobsLogsResponse {
+    /// The final response for a run whose log cannot be read. It has the last lines, which every node stores.
+    package init(storedLinesOf run: JobRun, because reason: String) {
+        self.init()
+        self.run = JobsRun(run)
+        warning = run.output.isEmpty ? reason : "\(reason); showing only the last lines"
+        records = run.output.map { line in
+            .with { record in
+                record.replica = run.container.description
+                record.node = run.node
+                record.text = .init(line.utf8)
+            }
+        }
+    }
+}
