@@ -108,20 +108,22 @@ public struct ClusterClient: Sendable {
         AppStatus(try await query { try await $0.application.get(app) })
     }
 
-    /// Waits until an app is healthy. A replica without a check must have run for five seconds, because it may keep crashing.
+    /// Waits until an app is healthy. A replica without a check is watched for five more seconds, because it may keep crashing.
     ///
     /// - Returns: false if that has not happened within `timeout`.
     public func waitUntilHealthy(_ app: String, timeout: Duration) async throws -> Bool {
         let start = ContinuousClock.now
+        var steady: (processes: [Date], since: ContinuousClock.Instant)?
         while true {
             let status = try await status(of: app)
-            let starts = status.replicas.filter { $0.state == .running && $0.health == nil }.compactMap(\.startTime)
-            if status.state == .healthy,
-                starts.allSatisfy({ .seconds(-$0.timeIntervalSinceNow) >= UpdatePolicy.defaultMinHealthyTime })
-            {
+            let unchecked = status.replicas.filter { $0.state == .running && $0.health == nil }.compactMap(\.startTime)
+            if status.state != .healthy || steady?.processes != unchecked {
+                if steady != nil || status.state != .healthy, .now - start >= timeout { return false }
+                steady = status.state == .healthy ? (unchecked, .now) : nil
+            }
+            if let steady, unchecked.isEmpty || .now - steady.since >= UpdatePolicy.defaultMinHealthyTime {
                 return true
             }
-            guard .now - start < timeout else { return false }
             try await Task.sleep(for: .milliseconds(250))
         }
     }

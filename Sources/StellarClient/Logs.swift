@@ -214,7 +214,7 @@ public struct LogStream<Element: Sendable>: AsyncSequence, Sendable {
 }
 
 /// How far a log has been read, so that another node can continue it without gaps or repeats.
-private struct LogPosition {
+struct LogPosition {
     /// The time of a stream's last record, and the number of records with that time.
     private typealias Mark = (time: Google_Protobuf_Timestamp, count: Int)
 

@@ -113,16 +113,23 @@ public struct Deployment: Sendable {
         project?.app = spec.app
         imported = try await findImports?(self)
         try await compareSeeds(with: deployed, adopting: imported ?? [])
-        // Only the node knows which host directories it allows.
-        if let deployed, !options.isOriginalCreate, !spec.app.privileges.isSubset(of: deployed.privileges),
-            let gained = try await check().newPrivileges.nonEmpty
-        {
-            try await answers.confirm(
-                .newPrivileges,
-                of: name,
-                "\(name) could control its node through: \(gained.joined(separator: ", "))"
-            )
+        if let deployed, !options.isOriginalCreate {
+            try await confirmPrivileges(since: deployed, isOldNode: current?.version == 0)
         }
+    }
+
+    private mutating func confirmPrivileges(since old: App, isOldNode: Bool) async throws {
+        var gained = spec.app.newPrivileges(since: old) { $0.privileges(allowedMounts: []) }
+        // Only the node knows which host directories it allows, and which ports are its own.
+        if !isOldNode, !gained.isEmpty || spec.app.services.flatMap(\.ports) != old.services.flatMap(\.ports) {
+            gained = try await check().newPrivileges
+        }
+        guard !gained.isEmpty else { return }
+        try await answers.confirm(
+            .newPrivileges,
+            of: name,
+            "this deploy would let \(name) control its node, through \(gained.joined(separator: ", "))"
+        )
     }
 
     private mutating func confirmChanges(since old: App) async throws {

@@ -232,7 +232,7 @@ extension SeedManifest {
 }
 
 extension App {
-    var privileges: Set<String> {
+    fileprivate var privileges: Set<String> {
         Set(
             services.flatMap { service in
                 var service = service

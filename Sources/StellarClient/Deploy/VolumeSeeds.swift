@@ -98,7 +98,7 @@ struct VolumeSeeds: Sendable {
             guard path != top else { continue }
             guard choice == .once else {
                 throw invalid(
-                    "is only a part of a mount, so the choice must be once. To have \(choice) remembered, give it its own mount"
+                    "is only a part of a mount, so the choice must be once. To use \"\(choice)\", give it its own mount"
                 )
             }
             guard access(path, F_OK) == 0 else { throw invalid("does not exist") }
@@ -250,6 +250,16 @@ struct VolumeSeeds: Sendable {
         } else {
             let groups = Dictionary(grouping: selection.skipped) { seed.git?.ignores($0.path) == true }
             if let ignored = groups[true] { await prompts.note("Skipped local data: \(seed.list(ignored))") }
+            // A text file that was sent before is more likely to be configuration than data.
+            let sent = base.manifest?.entriesByPath ?? [:]
+            if let edited = groups[true]?.first(where: {
+                sent[$0.path]?.size ?? 0 > 0 && !isBinary(file: seed.local.open($0))
+            }) {
+                let name = seed.name(of: edited.displayPath)
+                await prompts.warn(
+                    "\(name) has changed since it was deployed. To send it again: \(UntrackedFiles.once.flag(for: name))"
+                )
+            }
             if let others = groups[false] {
                 let advice = seed.git == nil ? "name each file or directory in --untracked PATH=once" : "run git add"
                 await prompts.warn(
@@ -260,7 +270,9 @@ struct VolumeSeeds: Sendable {
         if let ignored = selection.sentIgnored.nonEmpty {
             await prompts.note("Including files that Git ignores: \(seed.list(ignored))")
         }
-        if let kept = selection.retained.filter({ $0.isTracked || seed.untracked != .never }).nonEmpty {
+        if let kept = selection.retained.filter({ !$0.isPlaceholder && ($0.isTracked || seed.untracked != .never) })
+            .nonEmpty
+        {
             await prompts.warn("this checkout lacks files that stay in the cluster: \(seed.list(kept))")
         }
         let tracked = (seed.git?.tracked ?? []).filter { !LocalSeed.placeholders.contains($0.name) }

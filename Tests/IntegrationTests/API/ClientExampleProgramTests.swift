@@ -80,6 +80,13 @@ struct ClientExampleProgramTests {
         try await client.generateSecret("shop.other")
         try await client.deleteSecret("shop.other")
         try await expectEqual(client.secrets(of: "shop"), ["shop.token"])
+
+        let job = #"{"name": "dump", "image": "\#(app.services[0].image)", "process": {"args": ["true"]}, "job": {}}"#
+        try await client.deploy(app: AppFile.parse(#"{"name": "cron", "services": [\#(job)]}"#))
+        let run = try await client.runJob("cron.dump")
+        #expect(run.state == .succeeded)
+        try await expectEqual(client.jobRuns(of: "cron").first, run)
+        try await client.delete("cron")
     }
 
     @Test func aVolumeIsKeptAndMisuseThrows() async throws {

@@ -248,6 +248,27 @@ struct DataDeployRuleTests {
         }
     }
 
+    @Test(arguments: [false, true]) func aMigrationInMountedCodeIsNotInterrupted(helperFails: Bool) async throws {
+        @Sendable func app(_ version: Int, _ behaviour: Behaviour) -> Service {
+            var service = Self.service("app", version, behaviour, volume: true)
+            service.image = Self.service("app", 1).image
+            service.mounts = [
+                Mount(
+                    type: Mount.contentType,
+                    source: "shop.pushed.stellar/src:1@" + SimulatedHost.digest("src", push: version),
+                    destination: "/src"
+                )
+            ]
+            return service
+        }
+        try await Self.with(Self.shop(app(1, .works), Self.service("helper", 1))) { test in
+            test.cluster.after(22_000_000_000) { test.expect(test.programs.contains("app 2"), true) }
+            let helper = Self.service("helper", 2, helperFails ? .crashes : .works)
+            test.deploy(Self.shop(app(2, .startsSlowly), helper), refusal: helperFails ? "was rolled back" : nil)
+            test.wait(25)
+        }
+    }
+
     @Test func aMovedTagIsFoundWithoutADeploy() async throws {
         let service = Self.service("app", 1)
         let found = try await ClusterSimulation.with(1) { cluster in

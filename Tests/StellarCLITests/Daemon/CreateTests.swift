@@ -1,8 +1,10 @@
+import FoundationEssentials
 import StellarAPI
 import StellarRPC
 import StellarRPCProtobuf
 import StellarTestKit
 import SwiftProtobuf
+import Synchronization
 import Testing
 
 @testable import StellarCLI
@@ -136,17 +138,24 @@ struct CreateTests {
         }
     }
 
-    @Test("Falls back to Create if the daemon has no CreateStream")
-    func original() async throws {
+    @Test func aDeployUsesOneConnectionAndIsNotRepeated() async throws {
+        let socket = Mutex("")
         try await ScriptedDaemon.with { daemon in
-            [daemon.accepts(StellarMethods.Application.create, ApplicationCreateRequest.self)]
+            [
+                daemon.unary(StellarMethods.Application.get) { (_: ApplicationGetRequest) -> ApplicationGetResponse in
+                    // No second connection is possible after this.
+                    try FileManager.default.removeItem(atPath: socket.withLock { $0 })
+                    throw RPCError(.notFound, "no such app")
+                },
+                daemon.streaming(StellarMethods.Application.createStream, ApplicationCreateRequest.self) { writer in
+                    try await writer.send(Self.progress { $0.state = "creating" })
+                    throw RPCError(.unavailable, "shutting down")
+                },
+            ]
         } _: { address, daemon in
-            let transcript = Transcript(input: Self.file)
-            await expectEqual(transcript.sctl("-a", address, "apps", "create", "-f", "-"), .ok)
-            #expect(transcript.out == "")
-            #expect(transcript.error == "")
-            #expect(daemon.requests.map { $0.prefix(7) } == ["Create:"])
-            #expect(daemon.requests.allSatisfy { $0.contains(#"services { name: "redis""#) && !$0.contains("spec:") })
+            socket.withLock { $0 = String(address.trimmingPrefix("unix://")) }
+            await expectEqual(Transcript(input: Self.file).sctl("-a", address, "deploy", "-f", "-"), .unavailable)
+            #expect(daemon.requests.map { $0.prefix { $0 != ":" } } == ["Get", "CreateStream"])
         }
     }
 

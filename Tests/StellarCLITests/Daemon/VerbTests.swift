@@ -14,8 +14,8 @@ struct VerbTests {
     @Test(
         "Verbs without a table: their requests and their output",
         arguments: [
-            (["apps", "delete", "example.redis"], #"Delete: name: "example.redis""#, "example.redis deleted\n"),
-            (["apps", "restart", "example"], #"Restart: name: "example""#, ""),
+            (["apps", "delete", "example.redis"], #"DeleteStream: name: "example.redis""#, "example.redis deleted\n"),
+            (["apps", "restart", "example"], #"RestartStream: name: "example""#, ""),
             (["node", "containers", "delete", "a.b.0"], #"DeleteContainer: id: "a.b.0""#, "a.b.0 deleted\n"),
             (["node", "containers", "restart", "a.b.0"], #"RestartContainer: id: "a.b.0""#, "a.b.0 restarted\n"),
             (["images", "delete", "r/x:1"], #"Delete: name: "r/x:1""#, "r/x:1 deleted\n"),
@@ -33,8 +33,8 @@ struct VerbTests {
     func commands(_ arguments: [String], _ request: String, _ out: String) async throws {
         try await ScriptedDaemon.with { daemon in
             [
-                daemon.accepts(StellarMethods.Application.delete, ApplicationDeleteRequest.self),
-                daemon.accepts(StellarMethods.Application.restart, ApplicationRestartRequest.self),
+                daemon.accepts(StellarMethods.Application.deleteStream, ApplicationDeleteRequest.self),
+                daemon.accepts(StellarMethods.Application.restartStream, ApplicationRestartRequest.self),
                 daemon.accepts(StellarMethods.Node.deleteContainer, RuntimeDeleteContainerRequest.self),
                 daemon.accepts(StellarMethods.Node.restartContainer, RuntimeRestartContainerRequest.self),
                 daemon.accepts(StellarMethods.Images.delete, ImagesDeleteRequest.self),

@@ -78,18 +78,21 @@ package actor ClusterConnection {
         do {
             return try await body(APIClient(session.node.rpc, options: options))
         } catch let error as RPCError where error.mayBeNodeFailure {
-            await abandon(session)
+            await distrust()
             guard let tunnel = session.node.tunnel, error.message.contains(tunnel.socket) else { throw error }
             throw StellarError(.unavailable, "no daemon responds at \(tunnel.host)")
         }
     }
+
+    /// The node itself may have failed, or only another one that it needed.
+    private func distrust() { lastUse = .now - Self.idleLimit }
 
     private func session() async throws -> Session {
         let idle = .now - exchange(&lastUse, with: .now)
         if let session = current {
             do {
                 let client = APIClient(session.node.rpc, options: .init(timeout: Self.testTimeout))
-                if idle > Self.idleLimit { _ = try await client.version() } else { try await client.rpc.connect() }
+                if idle >= Self.idleLimit { _ = try await client.version() } else { try await client.rpc.connect() }
             } catch let error as RPCError {
                 if error.mayBeNodeFailure { abandon(session) }
             }

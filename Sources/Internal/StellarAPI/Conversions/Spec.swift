@@ -95,3 +95,13 @@ extension JSONNode {
         )
     }
 }
+
+extension App {
+    /// The value of a plan's `new_privileges`.
+    package func newPrivileges(since old: App, of privileges: (Service) -> [String]) -> [String] {
+        services.flatMap { service in
+            let before = old.service(named: service.name).map(privileges) ?? []
+            return privileges(service).filter { !before.contains($0) }.map { "\($0) in \(service.name)" }
+        }
+    }
+}

@@ -114,6 +114,7 @@ extension AppOutcome {
         }
         if let superseded { message.superseded = superseded.message }
         message.statuses = statuses.map { PeerAppRecord($0) }
+        message.mountsContent = mountsContent
         message.imageVolumes = imageVolumes.mapValues { paths in .with { $0.paths = paths } }
         message.imagePlatforms = imagePlatforms.mapValues { platforms in .with { $0.platforms = platforms } }
         return message
@@ -133,6 +134,7 @@ extension AppOutcome {
         }
         self.init(failures: failures, statuses: message.statuses.map(\.entry))
         if message.hasSuperseded { superseded = AppVersion.Write(message.superseded) }
+        mountsContent = message.mountsContent
         imageVolumes = message.imageVolumes.mapValues { Array($0.paths.prefix(Volume.maximumPerImage)) }
         imagePlatforms = message.imagePlatforms.mapValues { Array($0.platforms.prefix(Self.maximumPlatforms)) }
     }

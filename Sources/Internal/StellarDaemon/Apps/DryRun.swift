@@ -24,10 +24,9 @@ extension Orchestrator {
         response.warnings = preview.warnings
         response.changes = preview.changes
         if let before = preview.before, let after = preview.after {
-            let privileges = [before, after].map {
-                Set($0.app.services.flatMap { Requester.current.policy.privileges(of: $0) })
+            response.newPrivileges = after.app.newPrivileges(since: before.app) {
+                Requester.current.policy.privileges(of: $0)
             }
-            response.newPrivileges = privileges[1].subtracting(privileges[0]).sorted()
             response.unchanged =
                 before.rollout == nil && before.pinned == after.pinned && before.assignment == after.assignment
         }

@@ -94,7 +94,8 @@ struct CommandChecks {
             let id = VolumeID(app: app.name, name: volume.name)
             guard volume.scope != .replica, !catalog.exists(id) else { continue }
             var problem =
-                "volume \(id) needs the files of \(volume.source); deploy the project with sctl, without \"seed\""
+                "volume \(id) does not exist, and needs the files of \(volume.source). If you renamed it, rename it back. "
+                + "Otherwise run sctl deploy in the project (in an exported app file, remove \"seed\" first)"
             if volume.isExternal {
                 problem =
                     "external volume \(id) does not exist. To copy it from Docker: sctl deploy --from-docker. "

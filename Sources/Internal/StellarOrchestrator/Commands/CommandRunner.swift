@@ -127,14 +127,7 @@ package struct CommandRunner: Sendable {
         if let spec = command.newSpec {
             try AppFiles(app: spec.name, store: context.store).contents(of: spec, uploads: files)
         }
-        var digests = current?.images ?? [:]
-        do {
-            digests = try await images.digests(for: command, given: current, pulls: pulls) { _ in }
-        } catch let failure as SlotFailure where failure.code == .notFound {
-            throw AppError(of: failure)
-        } catch {
-            // A dry run works without the registry, and before the app's own images are built.
-        }
+        let digests = try await images.digests(for: command, given: current, pulls: pulls, isDryRun: true) { _ in }
         let inputs = AppCommand.Inputs(
             digests: digests,
             placement: await context.scheduler.input(for: command.app, spec: command.spec(given: current)),
@@ -289,7 +282,9 @@ package struct CommandRunner: Sendable {
             // Send the new revision to the nodes, unless the command started or changed a rollout. In that case the rollout
             // controller sends each batch.
             let hasSpec = record.command.spec(given: previous) != nil
-            let leavesRollout = desired.rollout == previous?.rollout || desired.rollout?.state == .paused
+            var before = previous?.rollout
+            before?.fallback = nil
+            let leavesRollout = desired.rollout == before || desired.rollout?.state == .paused
             guard desired.rollout == nil || leavesRollout && !hasSpec else {
                 return (records.version.command, nil)
             }

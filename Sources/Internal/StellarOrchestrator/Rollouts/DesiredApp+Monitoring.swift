@@ -70,6 +70,7 @@ extension DesiredApp {
                         && rollout?.longRunning?.contains(service.name) == true,
                     startedDependencies: dependencies,
                     getsWholeDeadline: getsWholeDeadline,
+                    isReplacedAtOnce: isReplacedAtOnce,
                     isRollingBack: !rollbackReason.isEmpty
                 )
             }

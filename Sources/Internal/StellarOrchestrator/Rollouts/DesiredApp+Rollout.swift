@@ -306,7 +306,7 @@ extension DesiredApp {
         let resume = "sctl apps rollout resume \(app.name)"
         guard !hasFailedRollback else {
             return
-                "The previous version fails too, perhaps because the data was migrated. Deploy a version that works, or try again: \(resume)"
+                "The previous version fails too, perhaps because the data was migrated. To return to the newer version, run sctl deploy again. To retry the old one: \(resume)"
         }
         guard rollout?.migrated != nil else {
             let undo = rollout?.isFirstDeploy == true ? "To remove the app: sctl rm" : "To roll back: sctl rollback"

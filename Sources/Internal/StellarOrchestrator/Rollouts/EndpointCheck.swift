@@ -38,7 +38,9 @@ struct EndpointCheck {
     private static let shortTimeout = Duration.seconds(3)
 
     /// How long an app may keep answering with a server error, or not at all. Some errors mean "try again" (RFC 9110, 15.6).
-    static func grace(after status: Int?) -> Duration { .seconds((502...504).contains(status ?? 503) ? 30 : 3) }
+    static func grace(after status: Int?) -> Duration { .seconds(meansTryAgain(status) ? 30 : 3) }
+
+    private static func meansTryAgain(_ status: Int?) -> Bool { (502...504).contains(status ?? 503) }
 
     private let context: OrchestratorContext
     private var passes: [ContainerID: Pass] = [:]
@@ -113,6 +115,16 @@ struct EndpointCheck {
             return .failed(replica.id, "\(route.name) \(problem)\(advice)")
         }
         return .passed
+    }
+
+    /// Whether a replica answers on one of its URLs, with any status but "try again". It has then finished any migration.
+    func hasStarted(_ service: Service, _ status: ReplicaStatus?) async -> Bool {
+        guard let address = status?.replica?.address else { return false }
+        for case .http(let endpoint) in service.routes {
+            let code = await context.environment.httpStatus(of: endpoint, at: address, within: Self.shortTimeout)
+            if !Self.meansTryAgain(code) { return true }
+        }
+        return false
     }
 
     /// The service and address through which clients reach a replica. For a sidecar, those are its owner's.

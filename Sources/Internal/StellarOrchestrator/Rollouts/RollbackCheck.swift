@@ -36,12 +36,22 @@ struct RollbackCheck {
         }
     }
 
-    /// The services that are running a new image, which a rollback would take away although they have not failed.
+    /// The services that are running new code, which a rollback would take away although they have not failed.
     var working: Set<String> {
         let upgraded = replicas.filter {
-            $0.service.update.onFailure != .rollback && mayBeWorking($0) && desired.downgrade(of: $0.service) != nil
+            $0.service.update.onFailure != .rollback && mayBeWorking($0) && desired.hasNewCode($0.service)
         }
         return Set(upgraded.map(\.id.service)).subtracting([failed])
+    }
+
+    /// The replicas of other services that are starting on their data with new code. A rollback could interrupt a migration.
+    var starting: [Slot] {
+        replicas.filter { replica in
+            guard replica.id.service != failed, desired.upgradesOwnData(replica.service), mayBeWorking(replica),
+                let status = statuses[replica.id], status.restartsInARow == nil
+            else { return false }
+            return status.health == .known(.starting) || status.mayStillStart
+        }
     }
 
     /// The replicas that must not be downgraded if they have written to their volumes.
@@ -61,12 +71,12 @@ struct RollbackCheck {
                 )
             }
             let isBystander = hasData && culprit?.hasImage(of: service) != true && mayBeWorking(replica)
-            if isBystander || desired.rollout?.migrated?.contains(service.name) == true,
-                desired.downgrade(of: service) != nil
+            if isBystander && desired.downgrade(of: service) != nil
+                || desired.rollout?.migrated?.contains(service.name) == true && desired.hasNewCode(service)
             {
                 return Objection(
                     service: service.name,
-                    reason: "the new image of \(name) has started, and may have migrated the app's data"
+                    reason: "the new version of \(name) has started, and may have migrated the app's data"
                 )
             }
             guard service.update.onFailure == .pause, updated.contains(replica.id),
@@ -129,21 +139,28 @@ extension DesiredApp {
         guard case .failedDeploy(var paused) = rollout?.fallback else { return nil }
         let culprit = paused.failedReplica.flatMap { paused.app.service(named: $0.service) }
         guard paused.rollout?.migrated?.contains(service) == true || culprit?.readinessPort == nil else { return nil }
+        // A replica may have left a failed node meanwhile.
+        for (id, node) in assignment.entries
+        where placementVersions[id] != paused.placementVersions[id] && paused.assignment[id] != nil {
+            paused.assignment[id] = node
+            paused.moves[id] = moves[id]
+        }
+        paused.placementVersions = placementVersions
         paused.rollout?.reason +=
-            ". Stellar tried the previous version, and went back to the new one, because \(reason)"
+            ". The previous version no longer works (\(reason)), so Stellar went back to the new one"
         return paused
     }
 
-    /// Whether a service gets a new image, and has data of its own that is not declared safe to downgrade.
+    /// Whether a service gets new code, and has data of its own that is not declared safe to downgrade.
     func upgradesOwnData(_ service: Service) -> Bool {
         (service.volumes.contains { !$0.readOnly } || !service.writableFolders.isEmpty)
-            && service.update.onFailure != .rollback && downgrade(of: service) != nil
+            && service.update.onFailure != .rollback && hasNewCode(service)
     }
 
     /// Whether writes to a service's volumes count as a migration. Those of the user's own builds do not.
     fileprivate func mayMigrateOwnData(_ service: Service) -> Bool {
         // The old version is still using the same volumes, and its writes cannot be told from those of the new one.
         let isBesideOldVersion = service.startsFirst && rollout?.isChanging(service.name) == true
-        return service.isPulled && !isBesideOldVersion && upgradesOwnData(service)
+        return service.isPulled && downgrade(of: service) != nil && !isBesideOldVersion && upgradesOwnData(service)
     }
 }

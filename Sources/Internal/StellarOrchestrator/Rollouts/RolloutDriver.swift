@@ -122,7 +122,7 @@ struct RolloutDriver {
                     let next = "The deploy continues when the node is back, and rolls back if it fails then"
                     throw AppError(
                         outcome: .waitingForNode,
-                        "\(rollout.reason). \(next). To cancel it: sctl rollback \(name)"
+                        "\(rollout.reason). \(next). If that node cannot have migrated any data, you can cancel it: sctl rollback \(name)"
                     )
                 }
                 var resumed = desired
@@ -158,7 +158,10 @@ struct RolloutDriver {
         }
         guard !rollout.reason.isEmpty else { return AppError(outcome: .paused, "the rollout of \(name) is paused") }
         guard rollout.isFirstDeploy else {
-            let start = desired.rollbackReason.isEmpty ? "the rollout" : "\(desired.rollbackReason). The rollback"
+            let start =
+                desired.rollbackReason.isEmpty
+                ? "the rollout"
+                : desired.isRollbackRequested ? "the rollback" : "\(desired.rollbackReason). The rollback"
             return AppError(
                 outcome: .paused,
                 "\(start) of \(name) is paused: \(rollout.reason). \(desired.choicesWhilePaused)"
@@ -353,7 +356,7 @@ struct RolloutDriver {
     ) async throws {
         failures = []
         hasAborted = true
-        let check = desired.canRollBack ? await RollbackCheck(of: desired, failed: service, context: context) : nil
+        let check = desired.canRollBack ? try await checkRollback(of: desired, version, failed: service) : nil
         let objections = check?.objections ?? []
         try Task.checkCancellation()
         if let fallback = desired.fallback(afterFailureOf: service, because: reason) {
@@ -384,6 +387,37 @@ struct RolloutDriver {
             } catch {
                 return desired.paused(because: "\(reason); cannot roll back: \(error)")
             }
+        }
+    }
+
+    /// If nothing else speaks against a rollback, first lets the ``RollbackCheck/starting`` replicas become ready or fail.
+    private func checkRollback(
+        of desired: DesiredApp,
+        _ version: AppVersion,
+        failed: String
+    ) async throws -> RollbackCheck {
+        let start = context.clock.now
+        while true {
+            let check = await RollbackCheck(of: desired, failed: failed, context: context)
+            var migrating: ContainerID?
+            for replica in check.starting where context.clock.now - start < replica.service.update.progressDeadline {
+                if await !EndpointCheck(context: context).hasStarted(replica.service, check.statuses[replica.id]) {
+                    migrating = replica.id
+                }
+            }
+            guard let migrating, check.objections.isEmpty, context.cache.current.versions[name] == version else {
+                return check
+            }
+            let message = "the rollback waits until it has started, because it may be migrating its data"
+            progress(
+                SlotProgress(
+                    id: migrating,
+                    node: desired.assignment[migrating] ?? "",
+                    state: .running,
+                    message: message
+                )
+            )
+            try await context.clock.sleep(for: .seconds(1))
         }
     }
 

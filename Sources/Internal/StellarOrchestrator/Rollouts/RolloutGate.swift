@@ -28,6 +28,8 @@ struct RolloutGate: Sendable {
         /// Whether it may take until `progress_deadline` to pass its health check. That costs nothing while other replicas
         /// serve, and lets a migration finish.
         var getsWholeDeadline = false
+        /// Whether its service is down until it is ready.
+        var isReplacedAtOnce = false
         var isRollingBack = false
     }
 
@@ -242,7 +244,7 @@ extension RolloutGate.Replica {
     }
 
     /// The status, once the node has reported one for the new spec. An earlier status describes the old container.
-    fileprivate var currentStatus: ReplicaStatus? {
+    var currentStatus: ReplicaStatus? {
         status?.describes(specification) == true ? status : nil
     }
 }

@@ -37,11 +37,13 @@ struct ImageResolver {
 
     /// The digests of the images that a command needs, by image name. Services without replicas only keep theirs.
     ///
+    /// - Parameter isDryRun: works without the registry, and before the app's own images are built.
     /// - Throws: `SlotFailure` for the first replica of a service whose image no node can resolve.
     func digests(
         for command: AppCommand,
         given current: DesiredApp?,
         pulls: ImagePulls,
+        isDryRun: Bool = false,
         _ progress: @escaping ProgressHandler
     ) async throws -> [String: String] {
         let app = command.app
@@ -54,13 +56,17 @@ struct ImageResolver {
             ImageReference($0.image)?.digest == nil
                 && ($0.replicas > 0 || $0.isPulled && known[$0.image] != nil && pulls.keepsDigest(of: [$0]))
         }
-        return try await withThrowingTaskGroup(of: (String, String).self) { group in
+        return try await withThrowingTaskGroup(of: (String, String?).self) { group in
             for (image, services) in Dictionary(grouping: wanted, by: \.image).sorted(by: { $0.key < $1.key }) {
                 let policy = pulls.policy(of: services)
                 let id = ContainerID(app: app, service: services[0].name, replica: 0)
                 group.addTask {
                     if ImageReference(image)?.isPushed == true {
-                        return (image, try digest(ofPushed: image, isPrivileged: isPrivileged))
+                        do { return (image, try digest(ofPushed: image, isPrivileged: isPrivileged)) } catch
+                            where isDryRun
+                        {
+                            return (image, known[image])
+                        }
                     }
                     if pulls.keepsDigest(of: services), let digest = known[image] { return (image, digest) }
                     do {
@@ -72,6 +78,10 @@ struct ImageResolver {
                     } catch {
                         try Task.checkCancellation()
                         let failure = SlotFailure(id, error)
+                        let isBuilt = allServices.contains {
+                            $0.image == ImageReference(image)?.pushed(for: app)?.description
+                        }
+                        if isDryRun, failure.code != .notFound || isBuilt { return (image, known[image]) }
                         progress(SlotProgress(id: id, node: context.node.id, state: .failed, message: failure.reason))
                         throw failure
                     }

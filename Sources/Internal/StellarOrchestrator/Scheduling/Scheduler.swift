@@ -156,6 +156,18 @@ struct Scheduler {
                 group.addTask {
                     do {
                         let outcome = try await context.agent(of: node).prepare(images) { progress($0.at(node.id)) }
+                        if !outcome.mountsContent,
+                            let step = plan.steps.first(where: {
+                                $0.node == node.id && $0.action != .remove && $0.slot.service.requiredImages.count > 1
+                            })
+                        {
+                            let reason =
+                                "\(node.id) is too old for a read-only mount above 1 MB; run: sctl cluster upgrade"
+                            return (
+                                node.id,
+                                .failed(SlotFailure(id: step.slot.id, code: .failedPrecondition, reason: reason))
+                            )
+                        }
                         return (
                             node.id,
                             outcome.failures.first.map(Pull.failed)

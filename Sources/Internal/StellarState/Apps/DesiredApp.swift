@@ -77,7 +77,7 @@ package struct DesiredApp: StoredValue {
     /// Each side of a network partition can drive a rollout, and the status that wins may be the one that got less far.
     package func keepingUpgrade(of slot: Slot, status: @autoclosure () -> ReplicaStatus?) -> Slot {
         guard canRollBack, slot.service.hasDataOnNodes, let new = pinned.service(named: slot.id.service),
-            !new.hasImage(of: slot.service), status()?.specification == SpecificationHash(of: new)
+            !new.hasCode(of: slot.service), status()?.specification == SpecificationHash(of: new)
         else { return slot }
         return Slot(id: slot.id, service: new)
     }
@@ -86,10 +86,16 @@ package struct DesiredApp: StoredValue {
     ///
     /// - Parameter service: a service whose image name has a digest.
     package func downgrade(of service: Service) -> String? {
+        predecessor(of: service).flatMap { $0.hasImage(of: service) ? nil : $0.image }
+    }
+
+    /// Whether a rollback would change a service's image or mounted files. Its image name must have a digest.
+    package func hasNewCode(_ service: Service) -> Bool { predecessor(of: service)?.hasCode(of: service) == false }
+
+    private func predecessor(of service: Service) -> Service? {
         guard canRollBack, let target = rollout?.former.first.map({ $0.app.pinned(to: $0.images) }) else { return nil }
-        let renamed = target.services.first { app.service(named: $0.name) == nil && $0.sharesFolders(with: service) }
-        guard let old = target.service(named: service.name) ?? renamed, !old.hasImage(of: service) else { return nil }
-        return old.image
+        return target.service(named: service.name)
+            ?? target.services.first { app.service(named: $0.name) == nil && $0.sharesFolders(with: service) }
     }
 
     /// ``app`` with a digest in each image name.
@@ -189,6 +195,13 @@ extension Service {
     /// Whether two services with pinned images run the same one, under whatever names.
     package func hasImage(of other: Service) -> Bool {
         ImageReference(image)?.digest ?? image == ImageReference(other.image)?.digest ?? other.image
+    }
+
+    /// Whether two services also mount the same files of their project, which may be its source code.
+    fileprivate func hasCode(of other: Service) -> Bool {
+        hasImage(of: other) && files == other.files
+            && mounts.compactMap(\.contentImage) == other.mounts.compactMap(\.contentImage)
+            && volumes.compactMap(\.seed.nonEmpty) == other.volumes.compactMap(\.seed.nonEmpty)
     }
 
     package func writtenVolumes(of replica: ContainerID) -> [VolumeID] {

@@ -104,6 +104,8 @@ package struct AppOutcome: Sendable, Hashable {
     package var unreachable: Set<ContainerID> = []
     /// The paths that each pulled image declares as volumes.
     package var imageVolumes: [String: [String]] = [:]
+    /// Whether the node can mount content images. Version 0.4.0 fails only after it has stopped the old container.
+    package var mountsContent = true
     /// The nodes' platforms on which each pulled image can run.
     package var imagePlatforms: [String: [String]] = [:]
 

@@ -1,0 +1,25 @@
+import FoundationEssentials
+import StellarAPI
+import SwiftProtobuf
+import Testing
+
+@testable import StellarClient
+
+@Suite struct LogPositionTests {
+    @Test(arguments: 0...5) func aResumedLogHasEachLineOnce(cut: Int) {
+        let lines: [(String, Int64)] = [("a.b.0", 1), ("a.b.1", 2), ("a.b.0", 3), ("a.b.0", 3), ("a.b.1", 4)]
+        let records = lines.map { name, time in ReplicaLogRecord.with { ($0.replica, $0.time.seconds) = (name, time) } }
+        let now = Date(timeIntervalSince1970: 0)
+        var position = LogPosition()
+        var received = position.advance(
+            over: .with { ($0.live, $0.records) = (true, Array(records[..<cut])) },
+            now: now
+        )
+        let request = position.resume(.with { $0.last = 0 })
+        received += position.advance(
+            over: .with { $0.records = records.filter { $0.time.seconds >= request.since.seconds } },
+            now: now
+        )
+        #expect(received == records && !request.hasLast)
+    }
+}
