@@ -55,10 +55,9 @@ extension ContainerRuntime {
             await removeUnrecorded(id, of: service)
             try await ContainerFile.remove(specification.files.map(\.path))
         }
-        let parent = image.chainID?.description ?? ""
         async let snapshot = prepareSnapshot(
             id,
-            on: parent,
+            on: image.chainID?.description ?? "",
             snapshotter: service.snapshotter,
             image: specification.image
         )
@@ -70,8 +69,8 @@ extension ContainerRuntime {
         let mounts = try await snapshot
         let prepared = clock.now
         do {
-            if !specification.isReplica, specification.hosts == nil, let root = LayeredRoot(mounts: mounts) {
-                try await NIOThreadPool.singleton.runIfActive { try root.addDefaultHosts() }
+            if !specification.isReplica, specification.hosts == nil {
+                try await NIOThreadPool.singleton.runIfActive { try LayeredRoot(mounts: mounts)?.addDefaultHosts() }
             }
             let owner = if let user { user } else { try await lookUp(service, image, in: mounts) }
             var record = ContainerdContainersContainer()

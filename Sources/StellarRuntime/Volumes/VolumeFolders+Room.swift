@@ -36,7 +36,11 @@ extension VolumeFolders {
                 } catch let error as SpecError where error.code == .resourceExhausted {
                     throw Self.noRoom(for: name, because: error.description)
                 } catch {
-                    // Programs such as tar and rsync report no error number, so measure the disk.
+                    // Programs such as tar and rsync report no error number, and may have deleted their partial file.
+                    let full = "no space left on device"
+                    if !(error is SpecError), "\(error)".lowercased().contains(full) {
+                        throw Self.noRoom(for: name, because: full)
+                    }
                     try await checkRoom(for: 0, describedAs: name)
                     throw error
                 }

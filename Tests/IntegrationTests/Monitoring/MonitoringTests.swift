@@ -55,7 +55,8 @@ struct MonitoringTests {
 
             // An app may publish the same port as the gateway.
             let console = Self.app + "\n    ports: [\"9001:80\"]"
-            try await nodes[0].sctl("deploy", "-f", nodes[0].file("shop.yaml", console))
+            try await nodes[0].refuses("deploy", "-f", nodes[0].file("shop.yaml", console), saying: "control its node")
+            try await nodes[0].sctl("deploy", "--yes", "-f", nodes[0].file("shop.yaml", console))
             try await eventually("the app answers on port 9001", every: .milliseconds(300)) {
                 let page = try await watcher.inside("curl", "-s", "--noproxy", "*", "http://\(nodes[0].address):9001/")
                 return page.output == "hello\n"

@@ -97,8 +97,7 @@ struct ClusterNetworkTests {
             try await cluster.nodes[0].create("probe", image, replicas: 1)
             let own = try await cluster.runs("probe", 1)[0].node
             let other = try #require(cluster.nodes.first { $0 !== own })
-            let bridge = try await other.inside("ip", "-4", "-brief", "address", "show", "stellar0").output
-            let gateway = try #require(bridge.split(separator: " ").dropFirst(2).first?.prefix { $0 != "/" })
+            let gateway = try #require(try await other.gateway()).prefix { $0 != "/" }
             // An open cluster has no HTTP gateway.
             let numbers = flags.contains("--insecure") ? [9000, 7946] : [9000, 9001, 7946]
             let ports = [own, other].flatMap { node in numbers.map { "\(node.address) \($0)" } } + ["\(gateway) 9000"]

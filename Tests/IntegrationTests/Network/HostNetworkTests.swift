@@ -51,7 +51,7 @@ struct HostNetworkTests {
             try await cluster.haveRoutes()
             let node = cluster.nodes[0]
             let remote = try #require(try await cluster.nodes[1].gateway()).prefix { $0 != "/" }
-            let device = overlay == "wireguard" ? "wg-stellar0" : "eth0"
+            let device = overlay == "wireguard" ? "wg-\(node.tunnelBridge)" : "eth0"
             // The kernel does not report the routes that the second command removes.
             let faults = ["ip route flush proto 83", "ip link set \(device) down; ip link set \(device) up"]
             var remaining = faults.flatMap { Array(repeating: $0, count: 4) }

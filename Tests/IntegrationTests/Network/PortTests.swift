@@ -204,7 +204,7 @@ struct PortTests {
         }
     }
 
-    private static let guardCheck = "iptables-save -t mangle | grep STELLAR-stellar0-lo"
+    private static let guardCheck = "iptables-save -t mangle | grep 'STELLAR-[^ ]*-lo'"
 
     /// An app that serves the replica's name, and the client's address at `/cgi-bin/who`.
     private static func app(_ name: String, _ image: String, _ port: String, node: String = "") -> String {
@@ -231,7 +231,7 @@ extension StellarCluster.Node {
     }
 
     fileprivate func routesLoopback() async throws -> String {
-        let file = "/proc/sys/net/ipv4/conf/stellar0/route_localnet"
+        let file = "/proc/sys/net/ipv4/conf/\(bridge)/route_localnet"
         return try await inside("cat", file).output.filter { !$0.isNewline }
     }
 

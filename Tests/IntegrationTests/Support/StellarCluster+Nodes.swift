@@ -71,7 +71,7 @@ extension StellarCluster.Node {
 
     /// The address and prefix of the bridge in the kernel; nil without one.
     func gateway() async throws -> String? {
-        let words = try await inside("ip", "-o", "-4", "address", "show", "dev", "stellar0").output.split(
+        let words = try await inside("ip", "-o", "-4", "address", "show", "dev", bridge).output.split(
             separator: " "
         )
         return words.firstIndex(of: "inet").map { String(words[$0 + 1]) }
@@ -150,4 +150,8 @@ extension StellarCluster.Node {
         try await approver.sctl("cluster", "admit", name, code)
         try await responds()
     }
+}
+
+extension StellarCluster.Node {
+    var bridge: String { flags.contains("wireguard") ? tunnelBridge : "stellar0" }
 }

@@ -101,7 +101,7 @@ extension App {
     package func newPrivileges(since old: App, of privileges: (Service) -> [String]) -> [String] {
         services.flatMap { service in
             let before = old.service(named: service.name).map(privileges) ?? []
-            return privileges(service).filter { !before.contains($0) }.map { "\($0) in \(service.name)" }
+            return privileges(service).filter { !before.contains($0) }.map { "\($0) (service \(service.name))" }
         }
     }
 }
