@@ -121,7 +121,7 @@ struct ClusterNetworkTests {
                 // An app cannot publish the overlay's port.
                 let thief = shellApp("thief", image, "sleep 600", #", "ports": ["51820:51820/udp"]"#)
                 let refused = try await own.run("apps", "create", "-f", own.file("thief.json", thief))
-                #expect(refused.errors.contains("in use by stellar"), "\(refused)")
+                #expect(refused.errors.contains("is in use by"), "\(refused)")
                 // The remaining checks need a gossip port outside the tunnels.
                 return
             }
