@@ -158,6 +158,7 @@ struct AppWriter {
                 "is rolling back to the previous version: \(desired.rollbackReason)",
                 fields: ["reason": desired.rollbackReason]
             )
+            if desired.rollout == nil { events.add(.rollbackFinished, of: name, "was rolled back") }
         } else if desired.rollout == nil {
             events.add(
                 desired.rollbackReason.isEmpty ? .rolloutSucceeded : .rollbackFinished,

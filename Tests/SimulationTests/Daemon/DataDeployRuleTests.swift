@@ -269,6 +269,24 @@ struct DataDeployRuleTests {
         }
     }
 
+    /// The simulated app answers on its URL all the time.
+    @Test(arguments: [false, true]) func onlyAChangedCheckIsOverruledByTheURL(isMistyped: Bool) async throws {
+        @Sendable func app(_ version: Int, _ behaviour: Behaviour) -> Service {
+            var service = Self.service("app", version, behaviour, volume: true)
+            service.endpoints = [Endpoint(service: "http", protocol: .http, host: "shop.test", port: 80)]
+            return service
+        }
+        try await Self.with(Self.shop(app(1, .works))) { test in
+            var next = app(2, .works)
+            if isMistyped {
+                next.healthCheck?.probe = .exec(command: ["typo"])
+            } else {
+                next.process.args += ["starts-in=50"]
+            }
+            test.deploy(Self.shop(next), refusal: isMistyped ? "its new health check fails" : nil)
+        }
+    }
+
     @Test func aMovedTagIsFoundWithoutADeploy() async throws {
         let service = Self.service("app", 1)
         let found = try await ClusterSimulation.with(1) { cluster in

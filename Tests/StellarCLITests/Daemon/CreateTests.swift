@@ -159,6 +159,15 @@ struct CreateTests {
         }
     }
 
+    @Test func aBuilderInheritsNoSocket() async throws {
+        try await ScriptedDaemon.with { _ in
+            []
+        } _: { _, _ in
+            let open = try Program("ls").output(of: ["-l", "/proc/self/fd/"], input: []).output
+            #expect(open.contains("pipe:") && !open.contains("socket:"), "\(open)")
+        }
+    }
+
     @Test("A pull shows each layer and the result")
     func pull() async throws {
         try await ScriptedDaemon.with { daemon in

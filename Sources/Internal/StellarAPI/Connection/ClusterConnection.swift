@@ -28,7 +28,7 @@ package actor ClusterConnection {
     }
 
     /// After this long without a call, such as during a build, the connection is tested before it is trusted with a change.
-    private static let idleLimit = Duration.seconds(10)
+    private static let idleLimit = Duration.seconds(1)
     private static let testTimeout = Duration.seconds(5)
 
     /// Whether there may be other nodes to try.

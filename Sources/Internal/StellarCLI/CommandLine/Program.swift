@@ -107,6 +107,7 @@ struct Program {
     }
 
     private func spawn(_ arguments: [String], actions: inout SpawnActions) throws -> pid_t {
+        Self.hideSockets()
         let words = ([name] + arguments).map { strdup($0) }
         defer { for word in words { free(word) } }
         var pid = pid_t()
@@ -120,5 +121,16 @@ struct Program {
         while waitpid(pid, &status, 0) < 0 && errno == EINTR {}
         // WIFEXITED and WEXITSTATUS of wait(2), which are macros.
         return status & 0x7F == 0 ? Int(status >> 8 & 0xFF) : -1
+    }
+
+    /// SwiftNIO's sockets survive an exec, and a build must not inherit the connection to the cluster.
+    private static func hideSockets() {
+        for name in (try? FileManager.default.contentsOfDirectory(atPath: "/dev/fd/")) ?? [] {
+            var status = stat()
+            guard let descriptor = CInt(name), descriptor > STDERR_FILENO, fstat(descriptor, &status) == 0,
+                status.st_mode & S_IFMT == S_IFSOCK
+            else { continue }
+            _ = fcntl(descriptor, F_SETFD, FD_CLOEXEC)
+        }
     }
 }

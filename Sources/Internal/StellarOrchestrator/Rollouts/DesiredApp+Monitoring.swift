@@ -57,6 +57,8 @@ extension DesiredApp {
                 && slots.count <= service.update.maxParallel
             let getsWholeDeadline =
                 canRollBack && started.contains(service.name) && (!isReplacedAtOnce || upgradesOwnData(service))
+            let hasNewCheck =
+                former.first?.service(named: service.name)?.healthCheck?.probe != service.healthCheck?.probe
             let dependencies = started.intersection(app.dependencies(of: service.name))
             return slots.map {
                 RolloutGate.Replica(
@@ -70,7 +72,7 @@ extension DesiredApp {
                         && rollout?.longRunning?.contains(service.name) == true,
                     startedDependencies: dependencies,
                     getsWholeDeadline: getsWholeDeadline,
-                    isReplacedAtOnce: isReplacedAtOnce,
+                    isDownForNewCheck: isReplacedAtOnce && hasNewCheck && service.update.onFailure != .proceed,
                     isRollingBack: !rollbackReason.isEmpty
                 )
             }

@@ -38,12 +38,11 @@ struct EndpointCheck {
     private static let shortTimeout = Duration.seconds(3)
 
     /// How long an app may keep answering with a server error, or not at all. Some errors mean "try again" (RFC 9110, 15.6).
-    static func grace(after status: Int?) -> Duration { .seconds(meansTryAgain(status) ? 30 : 3) }
-
-    private static func meansTryAgain(_ status: Int?) -> Bool { (502...504).contains(status ?? 503) }
+    static func grace(after status: Int?) -> Duration { .seconds((502...504).contains(status ?? 503) ? 30 : 3) }
 
     private let context: OrchestratorContext
     private var passes: [ContainerID: Pass] = [:]
+    private var firstAnswers: [ContainerID: ContinuousClock.Instant] = [:]
     private var firstRequests: [ContainerID: ContinuousClock.Instant] = [:]
 
     init(context: OrchestratorContext) { self.context = context }
@@ -117,14 +116,21 @@ struct EndpointCheck {
         return .passed
     }
 
-    /// Whether a replica answers on one of its URLs, with any status but "try again". It has then finished any migration.
-    func hasStarted(_ service: Service, _ status: ReplicaStatus?) async -> Bool {
-        guard let address = status?.replica?.address else { return false }
-        for case .http(let endpoint) in service.routes {
-            let code = await context.environment.httpStatus(of: endpoint, at: address, within: Self.shortTimeout)
-            if !Self.meansTryAgain(code) { return true }
+    /// Whether a changed health check is probably wrong: it has given up, and has failed again while the replica's URLs worked.
+    ///
+    /// An unchanged check is trusted, because an app may serve a page while it migrates.
+    mutating func contradictsNewCheck(of replica: RolloutGate.Replica) async -> Bool {
+        let routes = replica.service.routes.filter { !replica.service.portRoutes.contains($0) }
+        guard replica.isDownForNewCheck, let check = replica.service.healthCheck, !routes.isEmpty,
+            let status = replica.currentStatus, status.mayStillStart, let address = status.replica?.address,
+            await failures(of: routes, at: address, within: Self.shortTimeout).isEmpty
+        else {
+            firstAnswers[replica.id] = nil
+            return false
         }
-        return false
+        let start = firstAnswers[replica.id] ?? context.clock.now
+        firstAnswers[replica.id] = start
+        return context.clock.now - start > check.interval + check.timeout + Self.shortTimeout
     }
 
     /// The service and address through which clients reach a replica. For a sidecar, those are its owner's.

@@ -399,12 +399,7 @@ struct RolloutDriver {
         let start = context.clock.now
         while true {
             let check = await RollbackCheck(of: desired, failed: failed, context: context)
-            var migrating: ContainerID?
-            for replica in check.starting where context.clock.now - start < replica.service.update.progressDeadline {
-                if await !EndpointCheck(context: context).hasStarted(replica.service, check.statuses[replica.id]) {
-                    migrating = replica.id
-                }
-            }
+            let migrating = check.starting.first { context.clock.now - start < $0.service.update.progressDeadline }?.id
             guard let migrating, check.objections.isEmpty, context.cache.current.versions[name] == version else {
                 return check
             }

@@ -28,8 +28,8 @@ struct RolloutGate: Sendable {
         /// Whether it may take until `progress_deadline` to pass its health check. That costs nothing while other replicas
         /// serve, and lets a migration finish.
         var getsWholeDeadline = false
-        /// Whether its service is down until it is ready.
-        var isReplacedAtOnce = false
+        /// Whether its service is down until it passes a health check that this deploy has changed.
+        var isDownForNewCheck = false
         var isRollingBack = false
     }
 

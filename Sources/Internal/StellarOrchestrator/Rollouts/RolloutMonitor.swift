@@ -91,12 +91,11 @@ struct RolloutMonitor {
         if case .failed(let id, let reason) = readiness { return .failed(id, reason) }
         if case .wait(let ids) = readiness {
             for replica in replicas where ids.contains(replica.id) {
-                // Only a migration is worth keeping a service down after its check has given up.
-                if replica.isReplacedAtOnce, replica.service.update.onFailure != .proceed,
-                    let status = replica.currentStatus, status.mayStillStart,
-                    await endpoints.hasStarted(replica.service, status)
-                {
-                    return .failed(replica.id, "its health check failed: \(status.healthReason ?? "")")
+                if await endpoints.contradictsNewCheck(of: replica) {
+                    return .failed(
+                        replica.id,
+                        "it answers on its URL, but its new health check fails: \(replica.status?.healthReason ?? "")"
+                    )
                 }
                 report(waiting: replica.id, in: desired, gate.waitMessage(for: replica, now: now))
             }
