@@ -65,7 +65,7 @@ struct ManyCommandsTests {
                 (try? String(contentsOfFile: output, encoding: .utf8))?.contains("ready") ?? false
             }
             host.kill()
-            try await expectEqual(shell.value, "5\n")
+            try await expectEqual(shell.value, "125\n")
             let errors = try String(contentsOfFile: output, encoding: .utf8)
             #expect(errors.contains("Error: "), "\(errors)")
 
