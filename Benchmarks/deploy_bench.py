@@ -1,10 +1,11 @@
-"""deploy_bench.py PORT VERSION COMMAND...: times a deploy, for compare.sh.
+"""deploy_bench.py PORT VERSION COMMAND...: times a deploy, for compare.sh and edit.sh.
 
 Runs the command, and polls http://web.test on a local port until the page is VERSION. Prints the milliseconds until that
 response, and until the command exits.
 """
 
 import http.client
+import os
 import subprocess
 import sys
 import time
@@ -14,9 +15,10 @@ if sys.argv[1:] == ["--help"]:
     print(__doc__)
     sys.exit()
 
-DEADLINE_SECONDS = 60
+DEADLINE_SECONDS = int(os.environ.get("DEADLINE_SECONDS", 60))
 
 port, version, *command = sys.argv[1:]
+has_failed = False
 
 
 def page():
@@ -31,7 +33,7 @@ def page():
 
 
 def wait_for_version():
-    while page() != version:
+    while not has_failed and page() != version:
         if time.monotonic() - start > DEADLINE_SECONDS:
             sys.exit(f"version {version} did not answer within {DEADLINE_SECONDS} seconds")
         time.sleep(0.01)
@@ -47,5 +49,6 @@ with ThreadPoolExecutor() as pool:
         sys.exit(f"{error}\n{(error.stdout or b'').decode()}")
     exited = time.monotonic()
     if result.returncode != 0:
+        has_failed = True
         sys.exit(result.stdout)
     print(round((answered.result() - start) * 1000), round((exited - start) * 1000))

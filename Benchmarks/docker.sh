@@ -11,7 +11,7 @@ start_docker() {
     ip netns add "$netns"
     inside ip link set lo up
     start_containerd moby
-    echo {} > "$work/docker/daemon.json"
+    echo '{"insecure-registries": ["10.77.0.0/24"]}' > "$work/docker/daemon.json"
     background dockerd env PATH="$programs/sbin:$programs/libexec/docker:$PATH" dockerd --config-file "$work/docker/daemon.json" \
         --host "unix://$work/docker.sock" --containerd "$work/containerd.sock" --pidfile "$work/docker/pid" \
         --data-root "$work/docker/data" --exec-root "$work/docker/run"

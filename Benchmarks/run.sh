@@ -7,7 +7,11 @@ cd "$root"
 [ "$(id -u)" = 0 ] || fail "needs root for containers and network namespaces; run: sudo make bench"
 scripts/build/packages.sh build run bench
 quietly scripts/build/release.sh || fail "cannot build the release"
-for script in create compare cluster pull images rpc gossip overlay nat names proxy healing volumes idle backups stalls; do
+for builder in docker docker-classic podman buildah; do
+    printf '\n== edit with %s\n' "$builder"
+    Benchmarks/edit.sh $builder
+done
+for script in node create compare cluster pull images rpc gossip overlay nat names proxy healing volumes idle backups stalls; do
     [ -x "Benchmarks/$script.sh" ] || continue
     printf '\n== %s\n' "$script"
     "Benchmarks/$script.sh"
