@@ -121,8 +121,8 @@ let publicLibraries = [
     library(
         "StellarClient",
         [
-            "StellarAPI", "StellarCompose", "StellarCore", "StellarPlatform", "StellarRPC", "StellarRPCProtobuf",
-            "StellarTransfer", logging, protobuf,
+            "CStellarZlib", "StellarAPI", "StellarCompose", "StellarCore", "StellarPlatform", "StellarRPC",
+            "StellarRPCProtobuf", "StellarTransfer", logging, nioCore, nioPosix, protobuf, swiftSystem,
         ]
     ),
     library("StellarCompose", ["CStellarYAML", "StellarCore", "StellarPlatform", "StellarTransfer", swiftSystem]),

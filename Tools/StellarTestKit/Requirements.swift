@@ -83,6 +83,8 @@ extension Requirement {
 
     package static let buildah = Requirement("buildah", remedy: "apt-get install buildah") { finds(["buildah"]) }
 
+    package static let podman = Requirement("podman", remedy: "apt-get install podman") { finds(["podman"]) }
+
     /// The redis server of the example image.
     package static let redis = Requirement("redis", remedy: "apt-get install redis-server") { finds(["redis-server"]) }
 

@@ -21,7 +21,7 @@ servers="$demo apt-utils dnsmasq-base e2fsprogs iproute2 jq mmdebstrap nginx ope
 test="$unit $run $demo buildah e2fsprogs fish libprotobuf-dev nghttp2-client openssh-server postgresql python3-croniter python3-grpcio
     python3-grpc-tools python3-jsonschema python3-pkg-resources python3-protobuf sqlite3 wireguard-go wireguard-tools zsh"
 full="$test $servers $package chromium chromium-driver golang-github-hashicorp-memberlist-dev golang-go golang-golang-x-net-dev
-    gunicorn knot knot-dnsutils ldnsutils lego libnss3-tools lintian musl-tools prometheus protobuf-compiler
+    gunicorn knot knot-dnsutils ldnsutils lego libnss3-tools lintian musl-tools podman prometheus protobuf-compiler
     protobuf-compiler-grpc python3-flask python3-pip python3-psycopg2 rsyslog serf systemd"
 vm="apt-utils buildah busybox-static curl e2fsprogs mmdebstrap nftables openssh-client openssl python3 qemu-system-x86 qemu-utils
     redis-server redis-tools"

@@ -9,8 +9,12 @@ import FoundationEssentials
     let paths = ["manifest.json", "config.json", "layer.tar", "index.json", "blobs/sha256/a"]
     let parts = input.split(separator: 0, omittingEmptySubsequences: false).map { Data($0) }
     if let archive = try? ImageArchive(files: Dictionary(uniqueKeysWithValues: zip(paths, parts))), parts.count < 4 {
-        require((try? archive.blob(archive.digest, size: archive.size)) != nil, "a Docker archive gets a manifest")
+        require(
+            (try? archive.blob(archive.target.digest, size: archive.target.size)) != nil,
+            "a Docker archive gets a manifest"
+        )
     }
+    try? TemporaryFile().append(gzip: Data(input))
     var request = ImagesPushRequest(id: 1, chunk: Data(input))
     require(request.chunk == Data(input), "a chunk survives its compression")
     request.data = Data(input)

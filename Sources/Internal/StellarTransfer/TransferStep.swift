@@ -41,10 +41,13 @@ package enum TransferStep: String, Sendable, CaseIterable {
 
     /// The options that connect the sending rsync to its descriptors 5 (input) and 6 (output) in place of ssh. The relay
     /// ignores the host and command that rsync appends.
-    package static let senderOptions = [
-        "--no-inc-recursive", "--blocking-io",
+    package static let senderOptions = ["--no-inc-recursive"] + relayOptions
+    static let relayOptions = [
+        "--blocking-io",
         "--rsh=sh -c 'exec 3<&0 <&5 2>/dev/null; cat <&3 >&6 & exec cat 3<&-' sh",
     ]
+    /// The options of the receiving rsync. `-e` lists the sender's features: those of rsync 3.2, without incremental recursion.
+    package static let receiverOptions = ["--server", "-e.LsfxCIvu"]
     /// The options that make the sending rsync read the list of files from its standard input.
     package static let listOptions = ["--files-from=-", "--from0", "--ignore-missing-args"]
 

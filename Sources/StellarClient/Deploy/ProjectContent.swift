@@ -199,20 +199,17 @@ struct ProjectContent: Sendable {
     func upload(
         for app: inout App,
         _ api: APIClient,
-        progress: VolumeSeeds.Progress
+        progress: @escaping VolumeSeeds.Progress
     ) async throws {
         for (name, (source, files)) in pending {
-            let image = try ContentImage(files)
-            var start = image.start
-            start.name = name.unpinned.description
-            _ = try await api.push(start) {
-                image.blobs[$0.digest] ?? Data()
-            } progress: { blob, offset, _ in
-                if blob.size >= files.manifest.size { await progress(source, UInt64(offset), UInt64(blob.size)) }
+            let image = try ImageArchive(content: files)
+            var upload = ImageUpload(of: image) { [total = files.manifest.size] _, sent, size in
+                if size >= total { await progress(source, UInt64(sent), UInt64(size)) }
             }
+            _ = try await upload.run(.with { $0.name = name.unpinned.description }, api)
             for (number, service) in app.services.enumerated() {
                 for (index, mount) in service.mounts.enumerated() where mount.contentImage == name {
-                    app.services[number].mounts[index].source = name.pinned(to: start.digest).description
+                    app.services[number].mounts[index].source = name.pinned(to: image.target.digest).description
                 }
             }
         }

@@ -1,24 +1,31 @@
+import StellarAPI
 import StellarCompose
-import StellarCore
-import StellarPlatform
+package import StellarCore
+package import StellarPlatform
 import StellarRPC
+import SwiftProtobuf
 
 /// One image in an OCI image layout (OCI image specification, "Image Layout"), or in the format of `docker save`.
 public struct ImageArchive: Sendable {
     private static let maximumDocumentSize = 4 << 20
+    /// The first bytes of compressed data (RFC 1952 and RFC 8878).
+    static let gzipMagic: [UInt8] = [0x1F, 0x8B]
+    private static let zstdMagic: [UInt8] = [0x28, 0xB5, 0x2F, 0xFD]
 
     /// The name that the archive gives the image, if any.
     public private(set) var name: String?
     /// The descriptor of the image's manifest or index.
-    private(set) var mediaType = ""
-    private(set) var digest = ""
-    private(set) var size: Int64 = 0
+    var target = ImagesDescriptor()
+    /// Whether blobs were left out because the cluster has them.
+    var isPartial = false
     private var blobs: [String: Data] = [:]
+
+    init() {}
 
     /// Reads the archive's table of contents. The daemon parses and verifies everything else.
     ///
     /// - Parameter files: the content of the archive's regular files, by relative path.
-    init(files: [String: Data]) throws(StellarError) {
+    package init(files: [String: Data]) throws(StellarError) {
         for (path, content) in files {
             let parts = path.pathParts
             if parts.count == 3, parts[0] == "blobs" { blobs["\(parts[1]):\(parts[2])"] = content }
@@ -34,6 +41,8 @@ public struct ImageArchive: Sendable {
             )
         }
     }
+
+    func contains(_ digest: String) -> Bool { blobs[digest] != nil }
 
     /// The bytes of a manifest, a configuration or a layer.
     func blob(_ digest: String, size: Int64) throws(StellarError) -> Data {
@@ -57,9 +66,9 @@ public struct ImageArchive: Sendable {
         guard let mediaType = entry["mediaType"]?.scalar, let digest = entry["digest"]?.scalar,
             let size = entry["size"]?.scalar.flatMap({ Int64($0) })
         else { throw StellarError(.invalidArgument, "its index.json is malformed") }
-        self.mediaType = mediaType
-        self.digest = digest
-        self.size = size
+        target.mediaType = mediaType
+        target.digest = digest
+        target.size = size
         // The standard annotation often has only a tag.
         let standardName = entry["annotations"]?["org.opencontainers.image.ref.name"]?.scalar
         name =
@@ -79,35 +88,46 @@ public struct ImageArchive: Sendable {
             return content
         }
         let configuration = try file(image["Config"])
-        let diffIDs = try Self.document(configuration)["rootfs"]?["diff_ids"]?.arrayElements?.compactMap(\.scalar) ?? []
-        var layers: [String] = []
+        let diffIDs = try Self.diffIDs(in: configuration)
+        var layers: [ImagesDescriptor] = []
         for (index, path) in (image["Layers"]?.arrayElements ?? []).enumerated() {
-            let content = try file(path)
-            let isGzip = content.starts(with: [0x1F, 0x8B])
-            // The configuration has the digests of uncompressed layers, which saves reading the layers that are not sent.
-            let known = !isGzip && diffIDs.indices.contains(index) ? diffIDs[index] : nil
-            layers.append(add(content, as: "layer.v1.tar" + (isGzip ? "+gzip" : ""), digest: known))
+            layers.append(add(layer: try file(path), diffID: diffIDs.dropFirst(index).first))
         }
-        mediaType = "application/vnd.oci.image.manifest.v1+json"
-        let manifest = """
-            {"schemaVersion":2,"mediaType":"\(mediaType)","config":\(add(configuration, as: "config.v1+json")),\
-            "layers":[\(layers.joined(separator: ","))]}
-            """
-        digest = Self.digest(of: Data(manifest.utf8))
-        size = Int64(manifest.utf8.count)
-        blobs[digest] = Data(manifest.utf8)
+        target = addManifest(configuration: configuration, layers: layers)
         name = image["RepoTags"]?.arrayElements?.first?.scalar
     }
 
-    /// Adds a blob, and returns its descriptor as JSON.
-    private mutating func add(_ content: Data, as type: String, digest known: String? = nil) -> String {
-        let digest = known ?? Self.digest(of: content)
-        blobs[digest] = content
-        let text = JSONNode(.string(digest)).text(indented: false)
-        return #"{"mediaType":"application/vnd.oci.image.\#(type)","digest":\#(text),"size":\#(content.count)}"#
+    /// The digests of an image's uncompressed layers.
+    package static func diffIDs(in configuration: Data) throws(StellarError) -> [String] {
+        try document(configuration)["rootfs"]?["diff_ids"]?.arrayElements?.compactMap(\.scalar) ?? []
     }
 
-    private static func digest(of content: Data) -> String {
+    /// - Parameter diffID: The digest of the uncompressed layer. It saves reading a layer that may not be sent.
+    mutating func add(layer: Data, diffID: String?) -> ImagesDescriptor {
+        let suffix = layer.starts(with: Self.gzipMagic) ? "+gzip" : layer.starts(with: Self.zstdMagic) ? "+zstd" : ""
+        return add(layer, as: "layer.v1.tar" + suffix, digest: suffix.isEmpty ? diffID : nil)
+    }
+
+    mutating func addManifest(configuration: Data, layers: [ImagesDescriptor]) -> ImagesDescriptor {
+        let configuration = add(configuration, as: "config.v1+json").jsonMembers
+        let layers = layers.map { "{\($0.jsonMembers)}" }.joined(separator: ",")
+        return addDocument(#""config":{\#(configuration)},"layers":[\#(layers)]"#, as: "manifest.v1+json")
+    }
+
+    mutating func addDocument(_ members: String, as type: String) -> ImagesDescriptor {
+        add(Data(#"{"schemaVersion":2,"mediaType":"application/vnd.oci.image.\#(type)",\#(members)}"#.utf8), as: type)
+    }
+
+    private mutating func add(_ content: Data, as type: String, digest: String? = nil) -> ImagesDescriptor {
+        var descriptor = ImagesDescriptor()
+        descriptor.mediaType = "application/vnd.oci.image.\(type)"
+        descriptor.digest = digest ?? Self.digest(of: content)
+        descriptor.size = Int64(content.count)
+        blobs[descriptor.digest] = content
+        return descriptor
+    }
+
+    static func digest(of content: Data) -> String {
         "sha256:" + content.withUnsafeBytes { Digest.sha256(buffer: $0) }.hexadecimal
     }
 
@@ -117,11 +137,19 @@ public struct ImageArchive: Sendable {
         }
     }
 
-    private static func document(_ content: Data) throws(StellarError) -> JSONNode {
+    package static func document(_ content: Data) throws(StellarError) -> JSONNode {
         guard content.count <= maximumDocumentSize,
             let document = try? JSONReader.read(Array(content), maximumSize: maximumDocumentSize)
         else { throw StellarError(.invalidArgument, "it has a JSON file that is malformed or larger than 4 MiB") }
         return document
+    }
+}
+
+extension ImagesDescriptor {
+    /// The descriptor as JSON, without its braces.
+    var jsonMembers: String {
+        func string(_ text: String) -> String { JSONNode(.string(text)).text(indented: false) }
+        return #""mediaType":\#(string(mediaType)),"digest":\#(string(digest)),"size":\#(size)"#
     }
 }
 
@@ -132,7 +160,7 @@ extension ImageArchive {
     public init(directory: String) throws { try self.init(files: Self.files(in: directory)) }
 
     /// Maps a directory's regular files into memory, where they stay readable after the directory is deleted.
-    private static func files(in directory: String) throws -> [String: Data] {
+    package static func files(in directory: String) throws -> [String: Data] {
         let root = directory.realPath ?? directory
         var files: [String: Data] = [:]
         for path in try FileManager.default.subpathsOfDirectory(atPath: root) {

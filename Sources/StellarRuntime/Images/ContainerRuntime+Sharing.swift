@@ -40,6 +40,12 @@ extension ContainerRuntime {
         try await ContentStore(runtime: self, lease: nil).info(digest)?.isAvailable(to: domain) == true
     }
 
+    /// Reads a manifest or configuration; nil unless this node has it for `domain`.
+    package func document(_ digest: ContentDigest, for domain: String) async throws -> Data? {
+        guard try await hasBlob(digest, for: domain) else { return nil }
+        return try await ContentStore(runtime: self).read(digest, limit: ManifestDocument.maximumSize)
+    }
+
     /// The blobs of an image, starting with its manifest or index; nil unless this node has all of them for some platform.
     package func blobs(ofImage name: String) async throws -> [Descriptor]? {
         let store = ContentStore(runtime: self, lease: nil)

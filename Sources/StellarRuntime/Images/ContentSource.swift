@@ -13,6 +13,23 @@ package protocol ContentSource: Sendable {
         idle: () -> Void,
         _ sink: (Data) async throws -> Void
     ) async throws
+
+    /// Whether to try ``rsync(_:to:)`` first, given whether this node has an older version of the layer.
+    func prefersRsync(hasBase: Bool) -> Bool
+
+    /// Has the source send a layer with rsync, and connects that to `receiver`.
+    func rsync(_ descriptor: Descriptor, to receiver: RsyncReceiver) async throws
+}
+
+/// Runs the receiving rsync. It reads `input` to its end, and marks the end of `output` with an empty buffer.
+package typealias RsyncReceiver = (_ input: @escaping ByteSource, _ output: @escaping ByteSink) async throws -> Void
+
+extension ContentSource {
+    package func prefersRsync(hasBase: Bool) -> Bool { false }
+
+    package func rsync(_ descriptor: Descriptor, to receiver: RsyncReceiver) async throws {
+        throw ImageError(.unsupported, "the source cannot run rsync")
+    }
 }
 
 /// The other nodes, as a source of blobs for one pull or push.

@@ -8,6 +8,8 @@ public struct PullOptions: Sendable {
     public var registry: RegistryOptions
     /// The nodes to ask before the registry.
     package var peers: (any ImagePeers)?
+    /// If set, only the changes to a pushed image's layers are fetched.
+    package var deltas: LayerDeltas?
     /// Called with the size of the missing layers, in bytes, before they are fetched. It throws if they do not fit.
     package var makeRoom: (@Sendable (UInt64) async throws -> Void)?
 

@@ -1,6 +1,7 @@
 import FoundationEssentials
 import StellarCore
 import StellarRPC
+import SwiftProtobuf
 
 /// Performs one pull under a containerd lease, from the resolved name to the unpacked image.
 struct Puller: Sendable {
@@ -104,11 +105,12 @@ struct Puller: Sendable {
 
     /// Brings a blob into the content store and under the lease, unless it is there already.
     ///
-    /// - Parameter number: The blob's index in `order`.
+    /// - Parameter number: The blob's index in `layers` and in `order`.
     private func fetch(
         _ descriptor: Descriptor,
         _ kind: PullProgress.Kind,
         number: Int = 0,
+        of layers: [Descriptor] = [],
         in order: LayerOrder = LayerOrder()
     ) async throws {
         defer { order.rest(number) }
@@ -116,6 +118,9 @@ struct Puller: Sendable {
             let outcome = try await ingest(descriptor, kind).write(
                 from: { offset, sink in
                     guard let source else { throw ImageError.notOnAnyNode(reference) }
+                    if kind == .layer, offset == 0, try await readDelta(number, of: layers, from: source, sink) {
+                        return
+                    }
                     try await source.read(descriptor, from: offset, idle: { order.rest(number) }) { bytes in
                         try await order.turn(of: number)
                         try await sink(bytes)
@@ -173,6 +178,33 @@ struct Puller: Sendable {
 
     // MARK: Layers
 
+    /// Rebuilds a layer from its previous version. Returns false, without calling `sink`, if it must be fetched whole.
+    private func readDelta(
+        _ number: Int,
+        of layers: [Descriptor],
+        from source: any ContentSource,
+        _ sink: (Data) async throws -> Void
+    ) async throws -> Bool {
+        let layer = layers[number]
+        guard let deltas = options.deltas, reference.isPushed, LayerDeltas.applies(to: layer) else { return false }
+        let base = LayerDeltas.base(for: number, of: layers, among: (try? await previousLayers()) ?? [])
+        guard source.prefersRsync(hasBase: base != nil) else { return false }
+        return try await deltas.read(layer, over: base, from: source, for: reference.domain, sink)
+    }
+
+    /// The layers of the newest image with this name. The name includes the app, so no other app's layer becomes a base.
+    private func previousLayers() async throws -> [Descriptor] {
+        func rank(_ image: ContainerdImagesImage) -> (Int, Int64, Int32) {
+            (ImageReference(image.name)?.tag == reference.tag ? 1 : 0, image.updatedAt.seconds, image.updatedAt.nanos)
+        }
+        let versions = try await store.runtime.imageRecords().filter { $0.name.hasPrefix(reference.repository + ":") }
+        guard let newest = versions.max(by: { rank($0) < rank($1) }), let target = Descriptor(newest.target) else {
+            return []
+        }
+        return try await store.image(target, platform: options.platforms.first ?? .current, name: name)?.manifest.layers
+            ?? []
+    }
+
     private func makeRoom(for layers: [Descriptor]) async throws {
         guard let makeRoom = options.makeRoom else { return }
         var bytes: UInt64 = 0
@@ -198,7 +230,7 @@ struct Puller: Sendable {
                     switch action {
                     case .download(let number):
                         group.addTask {
-                            try await fetch(layers[number], .layer, number: number, in: order)
+                            try await fetch(layers[number], .layer, number: number, of: layers, in: order)
                             return .downloaded(number)
                         }
                     case .unpack(let number):

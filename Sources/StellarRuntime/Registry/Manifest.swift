@@ -122,7 +122,7 @@ package enum ManifestDocument: Sendable, Hashable {
     }
 
     /// Infers a document's media type from its `mediaType` field or its structure.
-    static func mediaType(of bytes: Data) -> String? {
+    package static func mediaType(of bytes: Data) -> String? {
         struct Outline: Decodable {
             var mediaType: String?
             var manifests: [Raw.Ignored]?

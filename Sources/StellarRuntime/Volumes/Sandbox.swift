@@ -13,6 +13,10 @@ struct Sandbox {
     var readable: [String] = []
     /// Additional sandbox settings for a backup program; nil for other programs.
     var client: StorageClient.Launch?
+    /// Whether the program may read and set all attributes of files.
+    var hasCapabilities = true
+    /// The size to which a file may grow, in bytes.
+    var maximumFileSize: Int64?
 
     /// The address space of each process, in bytes: a quarter of the node's memory, and at least 256 MiB.
     static let memoryLimit = max(sysconf(Int32(_SC_PHYS_PAGES)) * sysconf(Int32(_SC_PAGESIZE)) / 4, 256 << 20)
@@ -47,6 +51,7 @@ struct Sandbox {
         var script = name == "rsync" ? "umask 0; " : ""
         // If the node runs out of memory, the kernel should end this program before any container.
         script += "echo 1000 >/proc/self/oom_score_adj; "
+        if let maximumFileSize { script += "ulimit -c 0 && ulimit -f \(maximumFileSize / 512 + 1) && " }
         script += (client?.setup ?? "ulimit -v \(Self.memoryLimit >> 10)") + " && exec \"$@\""
         script += " 7<\(ShimPipe.path(filter))"
         if let pipes { script += " <\(pipes.input.path) >\(pipes.output.path)" }
@@ -79,7 +84,7 @@ struct Sandbox {
 
     private var options: [String] {
         var options = ["--unshare-pid", "--unshare-ipc", "--unshare-uts", "--cap-drop", "ALL"]
-        if getuid() == 0 { options += Self.capabilities.flatMap { ["--cap-add", "CAP_\($0)"] } }
+        if getuid() == 0, hasCapabilities { options += Self.capabilities.flatMap { ["--cap-add", "CAP_\($0)"] } }
         options += Self.systemPaths.flatMap { ["--ro-bind-try", $0, $0] }
         options += writable.flatMap { ["--bind", $0, $0] }
         options += readable.flatMap { ["--ro-bind", $0, $0] }

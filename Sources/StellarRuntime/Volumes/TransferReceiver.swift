@@ -48,8 +48,7 @@ extension VolumeFolders {
         let copy = data(id)
         let (target, hasCopy) = try await Self.blocking { (try stage(id, token: token), Self.isDirectory(copy)) }
         func rsync(into target: String, _ options: [String] = [], in sandbox: Sandbox) async throws {
-            // -e lists the client's protocol features, here those of rsync 3.2 without incremental recursion.
-            let arguments = ["--server", "-e.LsfxCIvu"] + step.options + options + [".", "\(target)/"]
+            let arguments = TransferStep.receiverOptions + step.options + options + [".", "\(target)/"]
             let pipes = try await HostProgram.Pipes()
             defer { pipes.close() }
             async let end = sandbox.run("rsync", arguments, pipes: pipes)

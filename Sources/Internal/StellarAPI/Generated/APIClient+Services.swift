@@ -437,6 +437,11 @@ extension APIClient {
             try await client.withCall(StellarMethods.Images.push, body)
         }
 
+        /// Describes the app's latest pushed images, so that a client can leave out their layers. Uses only the name and the app.
+        public func versions(_ request: ImagesPushStart) async throws -> ImagesVersionsResponse {
+            try await client.call(StellarMethods.Images.versions, request)
+        }
+
         /// Returns the platforms of the nodes.
         public func platforms(_ request: Google_Protobuf_Empty = .init()) async throws -> ImagesPlatformsResponse {
             try await client.call(StellarMethods.Images.platforms, request)
@@ -790,6 +795,11 @@ extension APIClient {
         /// Streams a blob. If the called node is still downloading it, messages without data report its progress first.
         package func read(_ request: PeerBlob, _ body: (PeerBlobChunk) async throws -> Void) async throws {
             try await client.stream(StellarMethods.PeerImages.read, request, body)
+        }
+
+        /// Sends a blob with rsync. The messages carry its input and output.
+        package func rsync<Result: Sendable>(_ body: (RPCTypedCall<PeerBlobRsyncInput, PeerBlobChunk>) async throws -> Result) async throws -> Result {
+            try await client.withCall(StellarMethods.PeerImages.rsync, body)
         }
 
         /// Makes the called node pull a pushed image from the other nodes.

@@ -124,6 +124,7 @@ public enum StellarMethods {
         public static let packageName = "stellar.services.image.v1"
         public static let serviceName = "stellar.services.image.v1.Images"
         public static let push = RPCMethod(serviceName, "Push")
+        public static let versions = RPCMethod(serviceName, "Versions")
         public static let platforms = RPCMethod(serviceName, "Platforms")
         public static let list = RPCMethod(serviceName, "List")
         public static let delete = RPCMethod(serviceName, "Delete")
@@ -230,6 +231,7 @@ public enum StellarMethods {
         package static let find = RPCMethod(serviceName, "Find")
         package static let claim = RPCMethod(serviceName, "Claim")
         package static let read = RPCMethod(serviceName, "Read")
+        package static let rsync = RPCMethod(serviceName, "Rsync")
         package static let keep = RPCMethod(serviceName, "Keep")
         package static let remove = RPCMethod(serviceName, "Remove")
     }

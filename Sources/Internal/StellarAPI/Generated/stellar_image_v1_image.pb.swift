@@ -46,7 +46,7 @@ public nonisolated struct ImagesPushRequest: Sendable {
   /// The id of the BlobRequest that this message answers.
   public var id: UInt32 = 0
 
-  /// The next bytes of the blob, at most 256 KiB.
+  /// The next bytes of the blob, at most 256 KiB. For an rsync request, the next output of rsync, or empty at its end.
   public var data: Data = Data()
 
   /// Whether data is in the zlib format (RFC 1950). The limit applies to the uncompressed bytes.
@@ -81,6 +81,75 @@ public nonisolated struct ImagesPushStart: Sendable {
   /// The size of the manifest or index, from 1 byte to 4 MiB.
   public var size: Int64 = 0
 
+  /// Whether the client can answer requests with BlobRequest.rsync.
+  public var supportsRsync: Bool = false
+
+  /// Only stores the image on the called node, to prepare a later push. The name keeps its current image.
+  public var uploadOnly: Bool = false
+
+  public var unknownFields = SwiftProtobuf.UnknownStorage()
+
+  public init() {}
+}
+
+/// The response from Images.Versions.
+public nonisolated struct ImagesVersionsResponse: Sendable {
+  // SwiftProtobuf.Message conformance is added in an extension below. See the
+  // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
+  // methods supported on all messages.
+
+  /// At most 8 images. Those with the requested name come first. Images with an index are left out.
+  public var versions: [ImagesVersion] = []
+
+  public var unknownFields = SwiftProtobuf.UnknownStorage()
+
+  public init() {}
+}
+
+/// The parts of a pushed image.
+public nonisolated struct ImagesVersion: Sendable {
+  // SwiftProtobuf.Message conformance is added in an extension below. See the
+  // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
+  // methods supported on all messages.
+
+  /// Whether the image has the requested name, with any tag.
+  public var sameName: Bool = false
+
+  public var manifest: ImagesDescriptor {
+    get {_manifest ?? ImagesDescriptor()}
+    set {_manifest = newValue}
+  }
+  /// Returns true if `manifest` has been explicitly set.
+  public var hasManifest: Bool {self._manifest != nil}
+  /// Clears the value of `manifest`. Subsequent reads from it will return its default value.
+  public mutating func clearManifest() {self._manifest = nil}
+
+  /// The digest of the configuration, which most builders use as the image's ID.
+  public var configuration: String = String()
+
+  /// The layers, by the digests of their uncompressed forms.
+  public var layers: Dictionary<String,ImagesDescriptor> = [:]
+
+  public var unknownFields = SwiftProtobuf.UnknownStorage()
+
+  public init() {}
+
+  fileprivate var _manifest: ImagesDescriptor? = nil
+}
+
+/// Identifies a blob (OCI image specification, "Content Descriptors").
+public nonisolated struct ImagesDescriptor: Sendable {
+  // SwiftProtobuf.Message conformance is added in an extension below. See the
+  // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
+  // methods supported on all messages.
+
+  public var mediaType: String = String()
+
+  public var digest: String = String()
+
+  /// In bytes.
+  public var size: Int64 = 0
+
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
   public init() {}
@@ -112,12 +181,23 @@ public nonisolated struct ImagesPushResponse: Sendable {
   /// Clears the value of `result`. Subsequent reads from it will return its default value.
   public mutating func clearResult() {self._result = nil}
 
+  /// The next input for the client's rsync, or empty at its end.
+  public var rsyncInput: Data {
+    get {_rsyncInput ?? Data()}
+    set {_rsyncInput = newValue}
+  }
+  /// Returns true if `rsyncInput` has been explicitly set.
+  public var hasRsyncInput: Bool {self._rsyncInput != nil}
+  /// Clears the value of `rsyncInput`. Subsequent reads from it will return its default value.
+  public mutating func clearRsyncInput() {self._rsyncInput = nil}
+
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
   public init() {}
 
   fileprivate var _request: ImagesBlobRequest? = nil
   fileprivate var _result: ImagesPushResult? = nil
+  fileprivate var _rsyncInput: Data? = nil
 }
 
 /// Asks for a manifest, a configuration or a layer, from an offset to its end.
@@ -137,6 +217,10 @@ public nonisolated struct ImagesBlobRequest: Sendable {
 
   /// The size of the whole blob in bytes, including the part before offset.
   public var size: Int64 = 0
+
+  /// Asks the client to send the blob with rsync, because the daemon has a similar one. If that fails, the daemon asks again
+  /// without this field.
+  public var rsync: Bool = false
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
@@ -374,7 +458,7 @@ nonisolated extension ImagesPushRequest: SwiftProtobuf.Message, SwiftProtobuf._M
 
 nonisolated extension ImagesPushStart: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".PushStart"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0\u{1}app\0\u{3}media_type\0\u{1}digest\0\u{1}size\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0\u{1}app\0\u{3}media_type\0\u{1}digest\0\u{1}size\0\u{3}supports_rsync\0\u{3}upload_only\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -387,6 +471,8 @@ nonisolated extension ImagesPushStart: SwiftProtobuf.Message, SwiftProtobuf._Mes
       case 3: try { try decoder.decodeSingularStringField(value: &self.mediaType) }()
       case 4: try { try decoder.decodeSingularStringField(value: &self.digest) }()
       case 5: try { try decoder.decodeSingularInt64Field(value: &self.size) }()
+      case 6: try { try decoder.decodeSingularBoolField(value: &self.supportsRsync) }()
+      case 7: try { try decoder.decodeSingularBoolField(value: &self.uploadOnly) }()
       default: break
       }
     }
@@ -408,12 +494,139 @@ nonisolated extension ImagesPushStart: SwiftProtobuf.Message, SwiftProtobuf._Mes
     if self.size != 0 {
       try visitor.visitSingularInt64Field(value: self.size, fieldNumber: 5)
     }
+    if self.supportsRsync != false {
+      try visitor.visitSingularBoolField(value: self.supportsRsync, fieldNumber: 6)
+    }
+    if self.uploadOnly != false {
+      try visitor.visitSingularBoolField(value: self.uploadOnly, fieldNumber: 7)
+    }
     try unknownFields.traverse(visitor: &visitor)
   }
 
   public static func ==(lhs: ImagesPushStart, rhs: ImagesPushStart) -> Bool {
     if lhs.name != rhs.name {return false}
     if lhs.app != rhs.app {return false}
+    if lhs.mediaType != rhs.mediaType {return false}
+    if lhs.digest != rhs.digest {return false}
+    if lhs.size != rhs.size {return false}
+    if lhs.supportsRsync != rhs.supportsRsync {return false}
+    if lhs.uploadOnly != rhs.uploadOnly {return false}
+    if lhs.unknownFields != rhs.unknownFields {return false}
+    return true
+  }
+}
+
+nonisolated extension ImagesVersionsResponse: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
+  public static let protoMessageName: String = _protobuf_package + ".VersionsResponse"
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}versions\0")
+
+  public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
+    while let fieldNumber = try decoder.nextFieldNumber() {
+      // The use of inline closures is to circumvent an issue where the compiler
+      // allocates stack space for every case branch when no optimizations are
+      // enabled. https://github.com/apple/swift-protobuf/issues/1034
+      switch fieldNumber {
+      case 1: try { try decoder.decodeRepeatedMessageField(value: &self.versions) }()
+      default: break
+      }
+    }
+  }
+
+  public func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
+    if !self.versions.isEmpty {
+      try visitor.visitRepeatedMessageField(value: self.versions, fieldNumber: 1)
+    }
+    try unknownFields.traverse(visitor: &visitor)
+  }
+
+  public static func ==(lhs: ImagesVersionsResponse, rhs: ImagesVersionsResponse) -> Bool {
+    if lhs.versions != rhs.versions {return false}
+    if lhs.unknownFields != rhs.unknownFields {return false}
+    return true
+  }
+}
+
+nonisolated extension ImagesVersion: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
+  public static let protoMessageName: String = _protobuf_package + ".Version"
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{3}same_name\0\u{1}manifest\0\u{1}configuration\0\u{1}layers\0")
+
+  public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
+    while let fieldNumber = try decoder.nextFieldNumber() {
+      // The use of inline closures is to circumvent an issue where the compiler
+      // allocates stack space for every case branch when no optimizations are
+      // enabled. https://github.com/apple/swift-protobuf/issues/1034
+      switch fieldNumber {
+      case 1: try { try decoder.decodeSingularBoolField(value: &self.sameName) }()
+      case 2: try { try decoder.decodeSingularMessageField(value: &self._manifest) }()
+      case 3: try { try decoder.decodeSingularStringField(value: &self.configuration) }()
+      case 4: try { try decoder.decodeMapField(fieldType: SwiftProtobuf._ProtobufMessageMap<SwiftProtobuf.ProtobufString,ImagesDescriptor>.self, value: &self.layers) }()
+      default: break
+      }
+    }
+  }
+
+  public func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
+    // The use of inline closures is to circumvent an issue where the compiler
+    // allocates stack space for every if/case branch local when no optimizations
+    // are enabled. https://github.com/apple/swift-protobuf/issues/1034 and
+    // https://github.com/apple/swift-protobuf/issues/1182
+    if self.sameName != false {
+      try visitor.visitSingularBoolField(value: self.sameName, fieldNumber: 1)
+    }
+    try { if let v = self._manifest {
+      try visitor.visitSingularMessageField(value: v, fieldNumber: 2)
+    } }()
+    if !self.configuration.isEmpty {
+      try visitor.visitSingularStringField(value: self.configuration, fieldNumber: 3)
+    }
+    if !self.layers.isEmpty {
+      try visitor.visitMapField(fieldType: SwiftProtobuf._ProtobufMessageMap<SwiftProtobuf.ProtobufString,ImagesDescriptor>.self, value: self.layers, fieldNumber: 4)
+    }
+    try unknownFields.traverse(visitor: &visitor)
+  }
+
+  public static func ==(lhs: ImagesVersion, rhs: ImagesVersion) -> Bool {
+    if lhs.sameName != rhs.sameName {return false}
+    if lhs._manifest != rhs._manifest {return false}
+    if lhs.configuration != rhs.configuration {return false}
+    if lhs.layers != rhs.layers {return false}
+    if lhs.unknownFields != rhs.unknownFields {return false}
+    return true
+  }
+}
+
+nonisolated extension ImagesDescriptor: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
+  public static let protoMessageName: String = _protobuf_package + ".Descriptor"
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{3}media_type\0\u{1}digest\0\u{1}size\0")
+
+  public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
+    while let fieldNumber = try decoder.nextFieldNumber() {
+      // The use of inline closures is to circumvent an issue where the compiler
+      // allocates stack space for every case branch when no optimizations are
+      // enabled. https://github.com/apple/swift-protobuf/issues/1034
+      switch fieldNumber {
+      case 1: try { try decoder.decodeSingularStringField(value: &self.mediaType) }()
+      case 2: try { try decoder.decodeSingularStringField(value: &self.digest) }()
+      case 3: try { try decoder.decodeSingularInt64Field(value: &self.size) }()
+      default: break
+      }
+    }
+  }
+
+  public func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
+    if !self.mediaType.isEmpty {
+      try visitor.visitSingularStringField(value: self.mediaType, fieldNumber: 1)
+    }
+    if !self.digest.isEmpty {
+      try visitor.visitSingularStringField(value: self.digest, fieldNumber: 2)
+    }
+    if self.size != 0 {
+      try visitor.visitSingularInt64Field(value: self.size, fieldNumber: 3)
+    }
+    try unknownFields.traverse(visitor: &visitor)
+  }
+
+  public static func ==(lhs: ImagesDescriptor, rhs: ImagesDescriptor) -> Bool {
     if lhs.mediaType != rhs.mediaType {return false}
     if lhs.digest != rhs.digest {return false}
     if lhs.size != rhs.size {return false}
@@ -424,7 +637,7 @@ nonisolated extension ImagesPushStart: SwiftProtobuf.Message, SwiftProtobuf._Mes
 
 nonisolated extension ImagesPushResponse: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".PushResponse"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}request\0\u{1}result\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}request\0\u{1}result\0\u{3}rsync_input\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -434,6 +647,7 @@ nonisolated extension ImagesPushResponse: SwiftProtobuf.Message, SwiftProtobuf._
       switch fieldNumber {
       case 1: try { try decoder.decodeSingularMessageField(value: &self._request) }()
       case 2: try { try decoder.decodeSingularMessageField(value: &self._result) }()
+      case 3: try { try decoder.decodeSingularBytesField(value: &self._rsyncInput) }()
       default: break
       }
     }
@@ -450,12 +664,16 @@ nonisolated extension ImagesPushResponse: SwiftProtobuf.Message, SwiftProtobuf._
     try { if let v = self._result {
       try visitor.visitSingularMessageField(value: v, fieldNumber: 2)
     } }()
+    try { if let v = self._rsyncInput {
+      try visitor.visitSingularBytesField(value: v, fieldNumber: 3)
+    } }()
     try unknownFields.traverse(visitor: &visitor)
   }
 
   public static func ==(lhs: ImagesPushResponse, rhs: ImagesPushResponse) -> Bool {
     if lhs._request != rhs._request {return false}
     if lhs._result != rhs._result {return false}
+    if lhs._rsyncInput != rhs._rsyncInput {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }
@@ -463,7 +681,7 @@ nonisolated extension ImagesPushResponse: SwiftProtobuf.Message, SwiftProtobuf._
 
 nonisolated extension ImagesBlobRequest: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".BlobRequest"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}id\0\u{1}digest\0\u{1}offset\0\u{1}size\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}id\0\u{1}digest\0\u{1}offset\0\u{1}size\0\u{1}rsync\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -475,6 +693,7 @@ nonisolated extension ImagesBlobRequest: SwiftProtobuf.Message, SwiftProtobuf._M
       case 2: try { try decoder.decodeSingularStringField(value: &self.digest) }()
       case 3: try { try decoder.decodeSingularInt64Field(value: &self.offset) }()
       case 4: try { try decoder.decodeSingularInt64Field(value: &self.size) }()
+      case 5: try { try decoder.decodeSingularBoolField(value: &self.rsync) }()
       default: break
       }
     }
@@ -493,6 +712,9 @@ nonisolated extension ImagesBlobRequest: SwiftProtobuf.Message, SwiftProtobuf._M
     if self.size != 0 {
       try visitor.visitSingularInt64Field(value: self.size, fieldNumber: 4)
     }
+    if self.rsync != false {
+      try visitor.visitSingularBoolField(value: self.rsync, fieldNumber: 5)
+    }
     try unknownFields.traverse(visitor: &visitor)
   }
 
@@ -501,6 +723,7 @@ nonisolated extension ImagesBlobRequest: SwiftProtobuf.Message, SwiftProtobuf._M
     if lhs.digest != rhs.digest {return false}
     if lhs.offset != rhs.offset {return false}
     if lhs.size != rhs.size {return false}
+    if lhs.rsync != rhs.rsync {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }

@@ -158,7 +158,7 @@ struct Deploy: Verb {
                         .singleLine
                 )
             }
-            var options = options(for: project.app.name)
+            var options = options(for: project.app.name, client: client)
             options.isOriginalCreate = likeOriginal
             if let fromDocker {
                 let deployment = try Deployment(
@@ -182,11 +182,11 @@ struct Deploy: Verb {
         for deployment in deployments { try await run(deployment) }
     }
 
-    private func options(for app: String) -> DeployOptions {
+    private func options(for app: String, client: ClusterClient) -> DeployOptions {
         var options = DeployOptions()
         options.expectedVersion = ifVersion
-        options.builds =
-            noBuild ? .skip : .using { try await buildAndPush($0, platform: $1, app: app, progress: progress.progress) }
+        let pusher = ImagePusher(client: client, app: app, console: console, progress: progress.progress)
+        options.builds = noBuild ? .skip : .using { try await pusher.buildAndPush($0, platform: $1) }
         options.pull = Set((pull ?? "").split(separator: ",").map(String.init))
         options.acceptedRisks = yes ? Set(DeployRisk.Kind.allCases) : []
         options.allowsEmptyVolumes = volumes.allowEmptyVolumes

@@ -1,9 +1,7 @@
-import NIOCore
-import NIOPosix
 import StellarAPI
+import StellarClient
 import StellarCore
 import StellarPlatform
-import StellarRPC
 import Synchronization
 import SystemPackage
 
@@ -41,7 +39,7 @@ struct Program {
     /// Runs the program like ``run(_:isQuiet:)``, but returns up to 2 MiB of its output.
     ///
     /// - Parameter input: Written before any output is read, so the program must consume it first.
-    func output(of arguments: [String], input: [UInt8]) throws -> (status: Int, output: String) {
+    func output(of arguments: [String], input: [UInt8], isQuiet: Bool = false) throws -> (status: Int, output: String) {
         var (inward, outward): ([CInt], [CInt]) = ([-1, -1], [-1, -1])
         defer { for descriptor in inward + outward where descriptor >= 0 { close(descriptor) } }
         guard pipe(&inward) == 0, pipe(&outward) == 0 else { throw Failure("cannot run \(name): too many open files") }
@@ -50,6 +48,7 @@ struct Program {
         defer { posix_spawn_file_actions_destroy(&actions) }
         posix_spawn_file_actions_adddup2(&actions, inward[0], STDIN_FILENO)
         posix_spawn_file_actions_adddup2(&actions, outward[1], STDOUT_FILENO)
+        if isQuiet { posix_spawn_file_actions_addopen(&actions, STDERR_FILENO, "/dev/null", O_WRONLY, 0) }
         var output: [UInt8]?
         let status = try supervise(arguments, actions: &actions) {
             close(inward[0])
@@ -66,7 +65,7 @@ struct Program {
 
     /// Starts the program, calls `body`, and returns the exit status, or -1 if a signal killed the program.
     private func supervise(_ arguments: [String], actions: inout SpawnActions, _ body: () -> Void) throws -> Int {
-        let pid = try spawn(arguments, actions: &actions)
+        let pid = try LocalProgram.spawn(name, arguments, actions: &actions)
         Self.child.store(pid, ordering: .relaxed)
         Self.forwardedSignal.store(0, ordering: .relaxed)
         let signals = [SIGINT, SIGTERM, SIGHUP]
@@ -77,60 +76,11 @@ struct Program {
             }
         }
         body()
-        let status = Self.wait(for: pid)
+        let status = LocalProgram.wait(for: pid)
         for (number, handler) in zip(signals, previous) { signal(number, handler) }
         guard Self.forwardedSignal.load(ordering: .relaxed) == 0 else {
             throw Failure("interrupted", status: .interrupted)
         }
         return status
-    }
-
-    /// Runs the program with its input and output connected to `body`, and returns its exit status.
-    func connect(_ arguments: [String], _ body: (ForwardedConnection) async throws -> Void) async throws -> Int {
-        guard let (own, other) = makeSocketPair() else { throw Failure("cannot run \(name): too many open files") }
-        var actions = makeSpawnActions()
-        defer { posix_spawn_file_actions_destroy(&actions) }
-        for target in [STDIN_FILENO, STDOUT_FILENO] { posix_spawn_file_actions_adddup2(&actions, other, target) }
-        let reader = ByteReader()
-        let channel = try await ClientBootstrap(group: Connection.eventLoop)
-            .channelOption(.autoRead, value: false)
-            .channelOption(.recvAllocator, value: FixedSizeRecvByteBufferAllocator(capacity: 256 << 10))
-            .channelInitializer { $0.pipeline.addHandler(reader) }
-            .withConnectedSocket(own).get()
-        defer { channel.close(promise: nil) }
-        let spawned = Result { try spawn(arguments, actions: &actions) }
-        close(other)
-        let pid = try spawned.get()
-        try await body(ForwardedConnection(channel: channel, reader: reader))
-        try? await channel.close()
-        return Self.wait(for: pid)
-    }
-
-    private func spawn(_ arguments: [String], actions: inout SpawnActions) throws -> pid_t {
-        Self.hideSockets()
-        let words = ([name] + arguments).map { strdup($0) }
-        defer { for word in words { free(word) } }
-        var pid = pid_t()
-        let error = posix_spawnp(&pid, name, &actions, nil, words + [nil], environ)
-        guard error == 0 else { throw Failure("cannot run \(name): \(Errno(rawValue: error))") }
-        return pid
-    }
-
-    private static func wait(for pid: pid_t) -> Int {
-        var status: CInt = -1
-        while waitpid(pid, &status, 0) < 0 && errno == EINTR {}
-        // WIFEXITED and WEXITSTATUS of wait(2), which are macros.
-        return status & 0x7F == 0 ? Int(status >> 8 & 0xFF) : -1
-    }
-
-    /// SwiftNIO's sockets survive an exec, and a build must not inherit the connection to the cluster.
-    private static func hideSockets() {
-        for name in (try? FileManager.default.contentsOfDirectory(atPath: "/dev/fd/")) ?? [] {
-            var status = stat()
-            guard let descriptor = CInt(name), descriptor > STDERR_FILENO, fstat(descriptor, &status) == 0,
-                status.st_mode & S_IFMT == S_IFSOCK
-            else { continue }
-            _ = fcntl(descriptor, F_SETFD, FD_CLOEXEC)
-        }
     }
 }

@@ -1,5 +1,6 @@
 import NIOCore
 import StellarAPI
+import StellarClient
 import StellarCore
 import StellarPlatform
 import StellarTransfer
@@ -145,11 +146,11 @@ struct DockerHost {
             cd /tmp; \(list) \(rsync.map(\.shellQuoted).joined(separator: " "))
             """
         let words = command("exec unshare --mount sh -ec \(script.shellQuoted)")
-        let status = try await Program(words[0]).connect(Array(words.dropFirst())) { connection in
+        let status = try await LocalProgram.withChannel(words[0], Array(words.dropFirst())) { channel, reader in
             if let password = remote?.password.nonEmpty {
-                try await connection.channel.writeAndFlush(ByteBuffer(bytes: password))
+                try await channel.writeAndFlush(ByteBuffer(bytes: password))
             }
-            try await body(connection)
+            try await body(ForwardedConnection(channel: channel, reader: reader))
         }
         guard step.accepts(status: Int32(status)) else {
             throw Failure("cannot read \(data.path) on \(name)".singleLine)

@@ -33,8 +33,7 @@ extension ImageArchive {
 
 /// Runs `body` with a new private directory for large files, and then deletes the directory.
 func withTemporaryDirectory<Result>(_ body: (String) throws -> Result) throws -> Result {
-    // /tmp is often in memory.
-    var template = Array("\(environmentVariable("TMPDIR") ?? "/var/tmp")/sctl-XXXXXX".utf8CString)
+    var template = Array("\(TemporaryFile.directory)/sctl-XXXXXX".utf8CString)
     guard
         let path = template.withUnsafeMutableBufferPointer({
             $0.baseAddress.flatMap { mkdtemp($0) }.map { String(cString: $0) }

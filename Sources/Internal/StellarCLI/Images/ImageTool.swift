@@ -6,8 +6,8 @@ import StellarPlatform
 
 /// The user's Docker, Podman or Buildah.
 struct ImageTool {
-    private let program: Program
-    private var isBuildah: Bool { program.name.hasSuffix("buildah") }
+    let program: Program
+    var isBuildah: Bool { program.name.hasSuffix("buildah") }
     private var isDocker: Bool { program.name.hasSuffix("docker") }
 
     /// The installed tools, in order of preference. `STELLAR_BUILDER` selects one.
@@ -24,7 +24,12 @@ struct ImageTool {
     /// The first tool that works. Docker, for example, is often installed without a running daemon.
     static func forBuilding() throws -> Self {
         let tools = try installed()
-        if let tool = try tools.first(where: { try $0.program.run(["info"], isQuiet: true) }) { return tool }
+        // Docker's attestations differ in every build, so an unchanged image would get a new digest.
+        setenv("BUILDX_NO_DEFAULT_ATTESTATIONS", "1", 1)
+        // `docker info` would start every plugin.
+        for tool in tools where try tool.program.run([tool.isDocker ? "version" : "info"], isQuiet: true) {
+            return tool
+        }
         let name = tools[0].program.name
         throw Failure("\(name) does not work; run \"\(name) info\" to see why, or install Podman or Buildah")
     }
@@ -32,10 +37,7 @@ struct ImageTool {
     /// The first tool that has an image.
     static func having(_ image: String) throws -> Self {
         let tools = try installed()
-        for tool in tools {
-            let inspect = tool.isBuildah ? ["inspect", "--type", "image"] : ["image", "inspect"]
-            if try tool.program.run(inspect + [image], isQuiet: true) { return tool }
-        }
+        for tool in tools where try tool.inspect(image) != nil { return tool }
         let names = tools.map(\.program.name).joined(separator: " or ")
         throw Failure(
             "\(quoted(image)) is not an archive, an OCI layout directory, or an image of \(names) on this machine",
@@ -47,12 +49,13 @@ struct ImageTool {
     func build(_ service: ServiceBuild, tags: [String], platform: String) throws {
         let build = service.settings
         var arguments = ["build", "--platform=\(platform)"] + tags.map { "--tag=\($0)" }
+        let help = isDocker ? try program.output(of: ["build", "--help"], input: [], isQuiet: true).output : ""
+        // Podman is often installed under the name docker.
+        let isBuildx = help.contains("--load") && !help.contains("--layers")
         // The OCI format, which is the default of Podman and Buildah, drops HEALTHCHECK.
         if !isDocker {
             arguments += ["--layers", "--format=docker"]
-        } else if environmentVariable("DOCKER_BUILDKIT") != "0",
-            try program.run(["build", "--load", "--help"], isQuiet: true)
-        {
+        } else if isBuildx {
             // Some buildx drivers otherwise leave the image in their cache. The legacy builder rejects this flag.
             arguments.append("--load")
         }
@@ -66,15 +69,13 @@ struct ImageTool {
         // The cache of Buildah 1.28 misses changes in a mounted context.
         let mountsContext = build.additionalContexts.keys.contains { service.dockerfile?.contents.mounts($0) ?? true }
         if build.ignoresCache || mountsContext && !isDocker { arguments.append("--no-cache") }
-        // Docker's attestations differ in every build, so an unchanged image would get a new digest.
-        setenv("BUILDX_NO_DEFAULT_ATTESTATIONS", "1", 1)
         let isBuilt = try withTemporaryDirectory { directory in
             // Only this user can enter the directory.
             for (id, value) in service.secrets {
                 try Data(value).write(to: URL(filePath: "\(directory)/secret-\(id)"))
                 arguments.append("--secret=id=\(id),src=\(directory)/secret-\(id)")
             }
-            arguments += try fileOptions(for: service, in: directory) + policyOptions(in: directory)
+            arguments += try fileOptions(for: service, in: directory) + (isBuildx ? [] : policyOptions(in: directory))
             return try program.run(arguments + ["--", build.context])
         }
         guard isBuilt else {
@@ -104,7 +105,6 @@ struct ImageTool {
     /// of the user's policy that allows only registries and the image store (containers-policy.json(5)).
     private func policyOptions(in directory: String) throws -> [String] {
         let option = "--signature-policy=\(directory)/policy.json"
-        // Podman is often installed under the name docker.
         guard try isBuildah || program.run(["build", option, "--help"], isQuiet: true) else { return [] }
         let paths = ["\(environmentVariable("HOME") ?? "")/.config", "/etc", "/usr/share"].map {
             "\($0)/containers/policy.json"
@@ -127,61 +127,4 @@ struct ImageTool {
 
     /// Removes tags, if they exist. An image stays while it has another one.
     func untag(_ tags: [String]) { _ = try? program.run(["rmi"] + tags, isQuiet: true) }
-
-    /// Exports an image, with uncompressed layers. Compressing all of them would take longer than sending the new ones.
-    func export(_ image: String) throws -> ImageArchive {
-        try withTemporaryDirectory { directory in
-            let path = "\(directory)/image.tar"
-            let arguments =
-                isBuildah ? ["push", "--quiet", image, "docker-archive:\(path)"] : ["save", "-o", path, image]
-            guard try program.run(arguments) else { throw Failure("\(program.name) could not export \(image)") }
-            return try ImageArchive.open(path)
-        }
-    }
-}
-
-extension Verb {
-    /// Builds an app's images, and pushes them.
-    func buildAndPush(
-        _ builds: [ServiceBuild],
-        platform: String,
-        app: String,
-        progress: ProgressReporter.Mode
-    ) async throws -> [PushResult] {
-        let tool = try ImageTool.forBuilding()
-        // Services with the same settings share a build. Two builds could differ, and would count as different code.
-        var groups: [[ServiceBuild]] = []
-        for build in builds where !groups.contains(where: { $0[0].settings == build.settings }) {
-            groups.append(builds.filter { $0.settings == build.settings })
-        }
-        // A tag of its own identifies each result, even if another build moves the image's name meanwhile.
-        let tags = groups.map { _ in "stellar-build:\(UInt64.random(in: 0 ... .max))" }
-        defer { tool.untag(tags) }
-        for (group, tag) in zip(groups, tags) {
-            var build = group[0]
-            console.note("Building \(build.image) for \(platform)".singleLine)
-            // Pulling would replace the project's own base image with a registry's image of the same name.
-            if build.settings.pullsBaseImages, builds.contains(where: { !build.names(for: $0).isEmpty }) {
-                console.note("Not pulling its base images, because this project builds one of them")
-                build.settings.pullsBaseImages = false
-            }
-            // For Buildah and Podman, a short name and its full form are different names.
-            let names = Set(builds.flatMap { group.flatMap($0.names) }).flatMap {
-                [$0, ImageReference($0)?.description ?? $0]
-            }
-            // Only Docker's default builder sees local images.
-            if !names.isEmpty { unsetenv("BUILDX_BUILDER") }
-            try tool.build(build, tags: group.map(\.image) + [tag] + names, platform: platform)
-        }
-        var results: [PushResult] = []
-        for (group, tag) in zip(groups, tags) {
-            let archive = try tool.export(tag)
-            for build in group {
-                let result = try await push(archive, as: build.image, app: app, progress: progress)
-                console.note(result.summary)
-                results.append(result)
-            }
-        }
-        return results
-    }
 }

@@ -10,7 +10,7 @@ struct ImagesPush: Verb {
         abstract: "Push a local image to the cluster, without a registry.",
         usage: "sctl [global options] images push <image|archive> [--app <app>] [--name <name>]",
         discussion: """
-            Uploads only the layers that the cluster does not have. If a push is interrupted, run it again to resume. \
+            Uploads only what the cluster does not have. If a push is interrupted, run it again to resume. \
             Later deploys use the pushed image instead of a registry image with the same name.
 
             EXAMPLES:
@@ -50,41 +50,26 @@ struct ImagesPush: Verb {
             var status = stat()
             return stat(source + suffix, &status) == 0 && status.st_mode & S_IFMT == S_IFREG
         }
-        let archive = try isArchive ? ImageArchive.open(source) : ImageTool.having(source).export(source)
-        guard let name = name ?? (isArchive ? archive.name : source) else {
-            throw Failure("\(source) does not name its image; add --name NAME:TAG")
-        }
-        let result = try await push(archive, as: name, app: app, progress: progress.progress)
-        render(result) { result.summary + "\n" }
-    }
-}
-
-extension Verb {
-    /// Sends an image to the cluster, and shows the progress.
-    ///
-    /// - Parameter app: empty for all apps.
-    func push(
-        _ archive: ImageArchive,
-        as name: String,
-        app: String,
-        progress: ProgressReporter.Mode
-    ) async throws -> PushResult {
-        let reporter = ProgressReporter(console: console, mode: progress)
-        let result = try await withCluster { client in
-            try await connect()
-            return try await reporter.run(outlivesUs: false) {
-                try await client.push(archive, as: name, for: app.nonEmpty) { layer, offset, size in
-                    var event = ProgressEvent(layer: "layer " + layer.drop { $0 != ":" }.dropFirst().prefix(12))
-                    event.total = size
-                    event.offset = offset
-                    event.layerStatus = offset < size ? "uploading" : "done"
-                    // Manifests and other small blobs are not worth a line.
-                    if size >= 64 << 10 { reporter.report(event) }
-                }
+        if isArchive {
+            let archive = try ImageArchive.open(source)
+            guard let name = name ?? archive.name else {
+                throw Failure("\(source) does not name its image; add --name NAME:TAG")
             }
+            try await withPusher { try await $0.push(archive, as: name) }
+        } else {
+            let tool = try ImageTool.having(source)
+            try await withPusher { try await $0.push(source, of: tool, as: name ?? source) }
         }
-        if let warning = result.warning { console.note("warning: \(warning)".singleLine) }
-        return result
+    }
+
+    private func withPusher(_ push: (ImagePusher) async throws -> PushResult) async throws {
+        try await withOneConnection { client in
+            try await connect()
+            let result = try await push(
+                ImagePusher(client: client, app: app.nonEmpty, console: console, progress: progress.progress)
+            )
+            render(result) { result.summary + "\n" }
+        }
     }
 }
 

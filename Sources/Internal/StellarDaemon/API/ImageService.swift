@@ -35,6 +35,9 @@ struct ImageService: Sendable {
                     let push = ImagePush(keeper: keeper, requests: requests, responses: responses)
                     try await permissions.acting(for: call) { try await push.run(start) }
                 },
+                .unary(Methods.versions) { (start: ImagesPushStart, call) -> ImagesVersionsResponse in
+                    try await permissions.acting(for: call) { try await exchange.versions(for: start) }
+                },
                 .unary(Methods.platforms) { (_: Google_Protobuf_Empty, _) in
                     ImagesPlatformsResponse.with { $0.platforms = exchange.platforms.map(\.description) }
                 },
@@ -211,6 +214,10 @@ struct PeerImagesService: Sendable {
                 },
                 .serverStreaming(Methods.read) { (blob: PeerBlob, writer: RPCResponseWriter<PeerBlobChunk>, _) in
                     try await exchange.send(blob) { try await writer.send($0) }
+                },
+                .bidirectional(Methods.rsync) {
+                    (requests: RPCRequests<PeerBlobRsyncInput>, writer: RPCResponseWriter<PeerBlobChunk>, _) in
+                    try await exchange.rsync(requests) { try await writer.send($0) }
                 },
                 .unary(Methods.keep) { (request: PeerImageName, _) in
                     guard let image = ImageReference(request.name), image.isPushed else {

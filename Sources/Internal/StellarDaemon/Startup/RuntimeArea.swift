@@ -88,7 +88,8 @@ struct RuntimeArea: Sendable {
             cluster: traffic.cluster,
             runtime: runtime,
             cache: traffic.cache,
-            registry: registry
+            registry: registry,
+            deltas: LayerDeltas(runtime: runtime, directory: "\(context.configuration.dataDirectory)/layers")
         )
         let keeper = ImageKeeper(exchange: exchange, reserve: context.reserve, logger: context.logger("images"))
         context.problems.register(.node) { keeper.problems }

@@ -1,7 +1,9 @@
 import FoundationEssentials
+import NIOCore
 package import StellarAPI
 import StellarCore
 package import StellarPeers
+package import StellarRPCProtobuf
 package import StellarRuntime
 package import StellarState
 import StellarSystem
@@ -49,16 +51,23 @@ package final class ImageExchange: Sendable {
     package let cluster: ClusterOperations
     package let runtime: ContainerRuntime
     package let cache: LiveAppCache
+    let deltas: LayerDeltas
     private let registry: RegistryOptions
     private let downloads = Mutex<[ContentDigest: Download]>([:])
     private let claims = Mutex(LayerClaims())
 
-    package init(cluster: ClusterOperations, runtime: ContainerRuntime, cache: LiveAppCache, registry: RegistryOptions)
-    {
+    package init(
+        cluster: ClusterOperations,
+        runtime: ContainerRuntime,
+        cache: LiveAppCache,
+        registry: RegistryOptions,
+        deltas: LayerDeltas
+    ) {
         self.cluster = cluster
         self.runtime = runtime
         self.cache = cache
         self.registry = registry
+        self.deltas = deltas
     }
 
     package func options(for image: String) -> PullOptions {
@@ -67,6 +76,7 @@ package final class ImageExchange: Sendable {
             options.registry.logins[row.key] = .basic(user: row.value.user, password: row.value.password)
         }
         options.peers = ImageReference(image).map { PeerContent(exchange: self, image: $0, domain: $0.domain) }
+        options.deltas = deltas
         return options
     }
 
@@ -128,6 +138,22 @@ package final class ImageExchange: Sendable {
             try await cluster.clock.sleep(for: Self.reportInterval)
         }
         try await runtime.readBlob(digest, from: blob.offset) { bytes in try await sink(.with { $0.data = bytes }) }
+    }
+
+    /// Sends the blob that the first request names, with rsync.
+    package func rsync(
+        _ requests: RPCRequests<PeerBlobRsyncInput>,
+        to sink: (PeerBlobChunk) async throws -> Void
+    ) async throws {
+        let next = { @Sendable in try await requests.first { _ in true } }
+        guard let blob = try await next()?.blob, try await has(blob) else {
+            throw StellarError(.notFound, "blob not found")
+        }
+        try await deltas.send(try Self.digest(of: blob)) {
+            try await next().map { ByteBuffer(bytes: $0.data) }
+        } output: { bytes in
+            try await sink(.with { $0.data = Data(bytes.readableBytesView) })
+        }
     }
 
     private static func digest(of blob: PeerBlob) throws -> ContentDigest {

@@ -1,4 +1,5 @@
 package import FoundationEssentials
+import NIOCore
 package import StellarAPI
 import StellarCore
 import StellarPeers
@@ -13,8 +14,6 @@ import Synchronization
 
 /// Receives one image from a client. A push is a pull in which the client takes the place of the registry.
 package final class ImagePush: ContentSource {
-    /// The maximum number of tags for each app, and of tags shared by all apps.
-    private static let maximumTags = 1000
     private static let stallLimit = Duration.seconds(60)
 
     private let keeper: ImageKeeper
@@ -39,7 +38,7 @@ package final class ImagePush: ContentSource {
 
     /// Stores the image on this node and on a second one, and points its tag to it.
     package func run(_ start: ImagesPushStart) async throws {
-        let tag = try checkedTag(of: start)
+        let tag = try exchange.checkedTag(of: start)
         guard let digest = ContentDigest(start.digest), (1...Int64(ManifestDocument.maximumSize)).contains(start.size)
         else { throw StellarError(.invalidArgument, "the image's manifest has an invalid digest or size") }
         let image = tag.pinned(to: start.digest)
@@ -47,6 +46,10 @@ package final class ImagePush: ContentSource {
         var options = PullOptions(platforms: exchange.platforms)
         options.peers = PeerContent(exchange: exchange, image: tag, domain: isAdmin ? "" : tag.domain)
         options.makeRoom = { [keeper] in try await keeper.makeRoom(forLayers: $0) }
+        if start.supportsRsync {
+            options.deltas = exchange.deltas
+            await fetchPreviousVersion(of: tag)
+        }
         let target = Descriptor(mediaType: start.mediaType, digest: digest, size: start.size)
         var result = ImagesPushResult()
         try await keeper.protecting([image]) {
@@ -57,6 +60,7 @@ package final class ImagePush: ContentSource {
                 isTrusted: isAdmin,
                 options: options
             ).size
+            guard !start.uploadOnly else { return }
             let record = PushedImage(digest: start.digest, time: cluster.clock.unixSeconds, isRestricted: !isAdmin)
             try await cluster.store.writeAndReplicate([Tables.pushedImages.put(record, at: tag.description)])
         }
@@ -64,7 +68,7 @@ package final class ImagePush: ContentSource {
         result.image.digest = start.digest
         result.image.nodes = [cluster.own.id]
         do {
-            result.image.nodes += [try await makeSecondCopy(of: image)].compactMap(\.self)
+            if !start.uploadOnly, let node = try await makeSecondCopy(of: image) { result.image.nodes.append(node) }
         } catch {
             result.warning =
                 "only \(cluster.own.id) has the image until another node can copy it: \(StellarError(of: error).message)"
@@ -72,26 +76,14 @@ package final class ImagePush: ContentSource {
         try await responses.send(.with { $0.result = result })
     }
 
-    private func checkedTag(of start: ImagesPushStart) throws -> ImageReference {
-        // A name that was copied from the list of images includes its app.
-        let app = start.app.isEmpty ? ImageReference(start.name)?.owner : start.app
-        if let app {
-            if let problem = Name.problem(with: app) { throw StellarError(.invalidArgument, "app: \(problem)") }
-            try Requester.current.checkAccess(to: App(name: app))
-            try Requester.current.checkAccess(toExisting: exchange.cache.current.apps[app])
-        } else if !Requester.current.isAdmin {
-            let advice = "to push it for one app, add --app NAME"
-            throw StellarError(.permissionDenied, "pushing an image for all apps requires the admin role; \(advice)")
-        }
-        guard let name = ImageReference(start.name), name.digest == nil, let tag = name.pushed(for: app) else {
-            throw StellarError(.invalidArgument, "invalid image name \(quoted(start.name)); use NAME or NAME:TAG")
-        }
-        let tags = cluster.store.entries(in: Tables.pushedImages, prefix: tag.domain + "/")
-        guard tags.count < Self.maximumTags || cluster.store.contains(tag.description, in: Tables.pushedImages) else {
-            let advice = "remove some with sctl images prune"
-            throw StellarError(.resourceExhausted, "\(Self.maximumTags) images have already been pushed; \(advice)")
-        }
-        return tag
+    /// Gets the base for rsync from the other nodes, if the last push went to one of them.
+    private func fetchPreviousVersion(of tag: ImageReference) async {
+        guard let previous = exchange.images(like: tag).first, previous.repository == tag.repository,
+            let digest = previous.digest.flatMap({ ContentDigest($0) }),
+            (try? await exchange.runtime.hasBlob(digest, for: tag.domain)) == false,
+            (try? await exchange.runtime.imageDisk())?.isUnderPressure == false
+        else { return }
+        try? await keeper.keep(previous)
     }
 
     /// - Returns: the node with the second copy; nil if the cluster has only this node.
@@ -121,19 +113,10 @@ package final class ImagePush: ContentSource {
     ) async throws {
         idle()
         try await turn.withLock(true) {
-            var request = ImagesBlobRequest()
-            request.id = lastID.add(1, ordering: .relaxed).newValue
-            request.digest = descriptor.digest.description
-            request.offset = offset
-            request.size = descriptor.size
-            try await withClient { try await responses.send(.with { $0.request = request }) }
+            let id = try await request(descriptor, from: offset, withRsync: false)
             var position = offset
             while position < descriptor.size {
-                let message = try await withClient {
-                    try await requests.next(before: cluster.clock.now + Self.stallLimit, on: cluster.clock)
-                }
-                // Skip the rest of a blob that an earlier read gave up on.
-                guard message.id == request.id else { continue }
+                let message = try await nextMessage(answering: id)
                 guard let chunk = message.chunk, (1...descriptor.size - position).contains(Int64(chunk.count)) else {
                     throw ImageError(.corrupt, "the client sent a malformed part of \(descriptor.digest)")
                 }
@@ -141,6 +124,43 @@ package final class ImagePush: ContentSource {
                 position += Int64(chunk.count)
                 idle()
             }
+        }
+    }
+
+    package func prefersRsync(hasBase: Bool) -> Bool { hasBase }
+
+    package func rsync(_ descriptor: Descriptor, to receiver: RsyncReceiver) async throws {
+        try await turn.withLock(true) {
+            let id = try await request(descriptor, from: 0, withRsync: true)
+            try await receiver { [self] in
+                try await nextMessage(answering: id).chunk.flatMap { $0.isEmpty ? nil : ByteBuffer(bytes: $0) }
+            } _: { [self] bytes in
+                try await withClient {
+                    try await responses.send(.with { $0.rsyncInput = Data(bytes.readableBytesView) })
+                }
+            }
+        }
+    }
+
+    /// Asks for a blob, and returns the request's ID.
+    private func request(_ descriptor: Descriptor, from offset: Int64, withRsync: Bool) async throws -> UInt32 {
+        var request = ImagesBlobRequest()
+        request.id = lastID.add(1, ordering: .relaxed).newValue
+        request.digest = descriptor.digest.description
+        request.offset = offset
+        request.size = descriptor.size
+        request.rsync = withRsync
+        try await withClient { try await responses.send(.with { $0.request = request }) }
+        return request.id
+    }
+
+    /// Skips the rest of any blob that an earlier read gave up on.
+    private func nextMessage(answering id: UInt32) async throws -> ImagesPushRequest {
+        while true {
+            let message = try await withClient {
+                try await requests.next(before: cluster.clock.now + Self.stallLimit, on: cluster.clock)
+            }
+            if message.id == id { return message }
         }
     }
 

@@ -1,4 +1,5 @@
 import FoundationEssentials
+import NIOCore
 import StellarAPI
 import StellarCore
 import StellarPeers
@@ -37,11 +38,17 @@ final class PeerContent: ImagePeers {
 
     private var cluster: ClusterOperations { exchange.cluster }
 
-    func manifest(_ digest: ContentDigest) async -> Data? {
+    /// A manifest or configuration, if a node has it that responds quickly. The bytes are verified.
+    func document(_ digest: ContentDigest) async -> Data? {
         for node in await holders(of: digest, isLastResort: false) {
             if let bytes = await manifest(digest, from: source(node, isLastResort: false)) { return bytes }
             failedNodes.withLock { _ = $0.insert(node.id) }
         }
+        return nil
+    }
+
+    func manifest(_ digest: ContentDigest) async -> Data? {
+        if let bytes = await document(digest) { return bytes }
         guard image.isPushed else { return nil }
         for node in await holders(of: digest, isLastResort: true) {
             if let bytes = await manifest(digest, from: source(node, isLastResort: true)) { return bytes }
@@ -187,6 +194,18 @@ private struct CountedSource: ContentSource {
             try await sink(bytes)
         }
     }
+
+    func prefersRsync(hasBase: Bool) -> Bool { source.prefersRsync(hasBase: hasBase) }
+
+    func rsync(_ descriptor: Descriptor, to receiver: RsyncReceiver) async throws {
+        try await source.rsync(descriptor) { [exchange] input, output in
+            let counted: ByteSource = {
+                exchange.didReceive()
+                return try await input()
+            }
+            try await receiver(counted, output)
+        }
+    }
 }
 
 /// Reads blobs from one node.
@@ -213,6 +232,28 @@ private struct PeerSource: ContentSource {
         _ sink: (Data) async throws -> Void
     ) async throws {
         try await read(descriptor.digest, range: min(offset, descriptor.size)..<descriptor.size, idle: idle, sink)
+    }
+
+    /// Without a base, rsync still compresses.
+    func prefersRsync(hasBase: Bool) -> Bool { hasBase || node.distance.isDistant }
+
+    func rsync(_ descriptor: Descriptor, to receiver: RsyncReceiver) async throws {
+        var start = PeerBlobRsyncInput()
+        start.blob.digest = descriptor.digest.description
+        start.blob.domain = domain
+        let clock = exchange.cluster.clock
+        try await exchange.cluster.clients.client(node, limit: nil).peerImages.rsync { call in
+            try await call.send(start)
+            try await receiver {
+                try await call.responses.next(before: clock.now + Pace.any.period, on: clock).map {
+                    ByteBuffer(bytes: $0.data)
+                }
+            } _: { bytes in
+                guard bytes.readableBytes > 0 else { return call.finishSending() }
+                // If this fails, the call has ended, and its responses have the reason.
+                try? await call.send(.with { $0.data = Data(bytes.readableBytesView) })
+            }
+        }
     }
 
     /// Reads from the start of `range` to the end of the blob, which must be within `range`.

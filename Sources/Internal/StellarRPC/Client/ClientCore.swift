@@ -2,6 +2,7 @@ import Logging
 import NIOCore
 import NIOPosix
 import StellarInvariants
+import SystemPackage
 
 /// A command sent from a calling task to the client's event loop.
 enum ClientCommand: Sendable {
@@ -203,7 +204,12 @@ final class ClientCore: LoopMailboxReceiver {
                     } else {
                         bootstrap.connect(host: host, port: port)
                     }
-                case .unix(let path): bootstrap.connect(unixDomainSocketPath: path)
+                case .unix(let path):
+                    if let socket = configuration.connectedSocket {
+                        bootstrap.withConnectedSocket(try FileDescriptor(rawValue: socket).duplicate().rawValue)
+                    } else {
+                        bootstrap.connect(unixDomainSocketPath: path)
+                    }
                 }
             channel.whenFailure { error in bound.value.0.abandon(error) }
         } catch {

@@ -8,6 +8,9 @@ public struct RPCClientConfiguration: Sendable {
     /// clients' settings may differ only in `serverURI`.
     package var tlsSource: TLSContextSource?
 
+    /// A connected socket to use in place of the address, which must then be a Unix socket's. The caller closes it.
+    package var connectedSocket: CInt?
+
     /// The value of the `user-agent` header.
     public var userAgent = "stellar-rpc/1"
 

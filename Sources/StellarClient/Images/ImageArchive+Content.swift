@@ -4,39 +4,18 @@ import StellarPlatform
 import StellarTransfer
 import SwiftProtobuf
 
-/// A project's read-only files as an image with one layer, for nodes of any architecture (OCI image specification, 1.1).
-struct ContentImage {
-    private(set) var blobs: [String: Data] = [:]
-    /// Describes the image's index. The name and the app are not set.
-    private(set) var start = ImagesPushStart()
-
-    /// Reads the files. Blocking.
-    init(_ files: LocalSeed) throws {
-        let layer = add(try Self.layer(of: files), as: "layer.v1.tar")
-        let layerDigest = start.digest
+extension ImageArchive {
+    /// Makes an image with one layer of a project's read-only files, for nodes of any architecture. Blocking.
+    init(content files: LocalSeed) throws {
+        self.init()
+        let layer = add(layer: try Self.layer(of: files), diffID: nil)
         let manifests = ["amd64", "arm64"].map { architecture in
             let platform = #""os":"linux","architecture":"\#(architecture)""#
-            let settings = #"{\#(platform),"rootfs":{"type":"layers","diff_ids":["\#(layerDigest)"]}}"#
-            let configuration = add(Data(settings.utf8), as: "config.v1+json")
-            let manifest = addDocument(#""config":{\#(configuration)},"layers":[{\#(layer)}]"#, as: "manifest.v1+json")
-            return #"{\#(manifest),"platform":{\#(platform)}}"#
+            let settings = #"{\#(platform),"rootfs":{"type":"layers","diff_ids":["\#(layer.digest)"]}}"#
+            let manifest = addManifest(configuration: Data(settings.utf8), layers: [layer])
+            return #"{\#(manifest.jsonMembers),"platform":{\#(platform)}}"#
         }
-        _ = addDocument(#""manifests":[\#(manifests.joined(separator: ","))]"#, as: "index.v1+json")
-    }
-
-    private mutating func addDocument(_ members: String, as type: String) -> String {
-        add(Data(#"{"schemaVersion":2,"mediaType":"application/vnd.oci.image.\#(type)",\#(members)}"#.utf8), as: type)
-    }
-
-    /// Adds a blob, and makes ``start`` describe it. Returns the members of its descriptor, as JSON.
-    private mutating func add(_ blob: Data, as type: String) -> String {
-        var hasher = FileHasher()
-        hasher.update(blob)
-        start.mediaType = "application/vnd.oci.image.\(type)"
-        start.digest = "sha256:" + hasher.finish().hexadecimal
-        start.size = Int64(blob.count)
-        blobs[start.digest] = blob
-        return #""mediaType":"\#(start.mediaType)","digest":"\#(start.digest)","size":\#(start.size)"#
+        target = addDocument(#""manifests":[\#(manifests.joined(separator: ","))]"#, as: "index.v1+json")
     }
 
     // MARK: The layer
@@ -47,33 +26,21 @@ struct ContentImage {
 
     /// Writes a tar archive to a temporary file, and maps that into memory.
     private static func layer(of files: LocalSeed) throws -> Data {
-        let directory = environmentVariable("TMPDIR") ?? "/var/tmp"
-        let path = "\(directory)/sctl-\(UInt64.random(in: 0 ... .max))"
-        let archive = open(path, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, 0o600)
-        defer { close(archive) }
-        if archive >= 0 { unlink(path) }
-        func write(_ bytes: [UInt8]) throws {
-            guard (try? FileBytes.write(bytes, to: archive)) != true else { return }
-            throw StellarError(.resourceExhausted, "cannot write to \(directory); free some space there, or set TMPDIR")
-        }
+        let archive = try TemporaryFile()
         for entry in files.manifest.entries where !files.isFile || entry.kind == .file {
             let name = Array(Mount.contentName.utf8) + (files.isFile ? [] : "/".utf8 + entry.path)
-            try write(headers(of: entry, named: name))
+            try archive.append(headers(of: entry, named: name))
             guard entry.size > 0 else { continue }
             guard
-                try FileHasher.hash(ofFile: files.open(entry), size: entry.size, copyingTo: { try write(Array($0)) })
+                try FileHasher.hash(ofFile: files.open(entry), size: entry.size, copyingTo: { try archive.append($0) })
                     == entry.content
             else {
                 throw StellarError(.aborted, "\(entry.displayPath) changed during the upload; try again")
             }
-            try write(padding(after: Int(entry.size)))
+            try archive.append(padding(after: Int(entry.size)))
         }
-        try write(Array(repeating: 0, count: 2 * blockSize))
-        let size = Int(lseek(archive, 0, SEEK_CUR))
-        guard let bytes = mmap(nil, size, PROT_READ, MAP_PRIVATE, archive, 0), bytes != MAP_FAILED else {
-            throw StellarError(.resourceExhausted, "cannot map \(HumanSize.format(UInt64(size))) of files into memory")
-        }
-        return Data(bytesNoCopy: bytes, count: size, deallocator: .unmap)
+        try archive.append(Array(repeating: 0, count: 2 * blockSize))
+        return try archive.mapped()
     }
 
     /// An entry's headers in GNU's format, which allows long names and large files (GNU tar manual, "Tar Internals").

@@ -1,0 +1,127 @@
+import NIOPosix
+import StellarClient
+import StellarCore
+import StellarPlatform
+
+/// Builds and pushes images, and shows the progress.
+struct ImagePusher: Sendable {
+    /// The bytes from which an upload without rsync is worth a hint.
+    private static let largeUpload = 20_000_000
+
+    let client: ClusterClient
+    /// nil for images that all apps may use.
+    let app: String?
+    let console: Console
+    var progress: ProgressReporter.Mode
+
+    func push(_ archive: ImageArchive, as name: String, isUploadOnly: Bool = false) async throws -> PushResult {
+        let counter = ByteCounter(console: console, mode: progress)
+        defer { counter.finish() }
+        let result = try await client.push(archive, as: name, for: app, isUploadOnly: isUploadOnly) {
+            digest,
+            sent,
+            size in
+            // Manifests and other small blobs are not worth a line.
+            guard size >= 64 << 10 else { return }
+            counter.show(
+                "Uploading layer \(digest.drop { $0 != ":" }.dropFirst().prefix(12))",
+                UInt64(sent),
+                of: UInt64(size)
+            )
+        }
+        counter.finish()
+        if let warning = result.warning { console.warn(warning) }
+        if result.sentBytes >= Self.largeUpload, !Program("rsync").isInstalled {
+            console.note("To upload only the changes to a layer, install rsync on this machine")
+        }
+        return result
+    }
+
+    /// Pushes an image of Docker, Podman or Buildah.
+    ///
+    /// - Parameter exported: The result of an earlier export.
+    func push(
+        _ image: String,
+        of tool: ImageTool,
+        as name: String,
+        exported: ImageArchive? = nil
+    ) async throws -> PushResult {
+        do {
+            if let exported { return try await push(exported, as: name) }
+            return try await push(tool.export(image, over: client.versions(of: name, for: app)), as: name)
+        } catch is PushedVersions.Outdated {
+            return try await push(tool.export(image, over: .none), as: name)
+        }
+    }
+
+    /// Builds an app's images, and pushes them. Each is uploaded during the next build, but no name in the cluster changes
+    /// until all builds have succeeded.
+    func buildAndPush(_ builds: [ServiceBuild], platform: String) async throws -> [PushResult] {
+        let tool = try ImageTool.forBuilding()
+        // Services with the same settings share a build. Two builds could differ, and would count as different code.
+        var groups: [[ServiceBuild]] = []
+        for build in builds where !groups.contains(where: { $0[0].settings == build.settings }) {
+            groups.append(builds.filter { $0.settings == build.settings })
+        }
+        // Only Docker's default builder sees local images.
+        if builds.contains(where: { usesOwnBase($0, among: builds) }) { unsetenv("BUILDX_BUILDER") }
+        // A tag of its own identifies each result, even if another build moves the image's name meanwhile.
+        let tags = groups.map { _ in "stellar-build:\(UInt64.random(in: 0 ... .max))" }
+        defer { tool.untag(tags) }
+        var archives: [ImageArchive] = []
+        var uploaded: [String: UInt64] = [:]
+        for (index, group) in groups.enumerated() {
+            let previous = archives.last.map { (archive: $0, name: groups[index - 1][0].image) }
+            async let sent = upload(previous)
+            try await build(group, among: builds, with: tool, tag: tags[index], platform: platform)
+            if let previous { uploaded[previous.name] = await sent }
+            archives.append(try await tool.export(tags[index], over: client.versions(of: group[0].image, for: app)))
+        }
+        var results: [PushResult] = []
+        for (index, group) in groups.enumerated() {
+            for build in group {
+                var result = try await push(tags[index], of: tool, as: build.image, exported: archives[index])
+                result.sentBytes += uploaded[build.image] ?? 0
+                console.note(result.summary)
+                results.append(result)
+            }
+        }
+        return results
+    }
+
+    /// Returns the bytes sent. After a failure, the push tries again and reports the error.
+    private func upload(_ image: (archive: ImageArchive, name: String)?) async -> UInt64? {
+        guard let image else { return nil }
+        // The builder is drawing on the terminal.
+        var pusher = self
+        if progress == .auto { pusher.progress = .plain }
+        return try? await pusher.push(image.archive, as: image.name, isUploadOnly: true).sentBytes
+    }
+
+    private func usesOwnBase(_ build: ServiceBuild, among builds: [ServiceBuild]) -> Bool {
+        builds.contains { !build.names(for: $0).isEmpty }
+    }
+
+    private func build(
+        _ group: [ServiceBuild],
+        among builds: [ServiceBuild],
+        with tool: ImageTool,
+        tag: String,
+        platform: String
+    ) async throws {
+        var build = group[0]
+        console.note("Building \(build.image) for \(platform)".singleLine)
+        // Pulling would replace the project's own base image with a registry's image of the same name.
+        if build.settings.pullsBaseImages, usesOwnBase(build, among: builds) {
+            console.note("Not pulling its base images, because this project builds one of them")
+            build.settings.pullsBaseImages = false
+        }
+        // For Buildah and Podman, a short name and its full form are different names.
+        let names = Set(builds.flatMap { group.flatMap($0.names) }).flatMap {
+            [$0, ImageReference($0)?.description ?? $0]
+        }
+        try await NIOThreadPool.singleton.runIfActive { [build] in
+            try tool.build(build, tags: group.map(\.image) + [tag] + names, platform: platform)
+        }
+    }
+}

@@ -1,0 +1,93 @@
+import FoundationEssentials
+package import StellarAPI
+import StellarCore
+import StellarPeers
+import StellarRuntime
+import StellarState
+import StellarStore
+import SwiftProtobuf
+
+// Tells a client what it does not need to push.
+extension ImageExchange {
+    /// The maximum number of tags for each app, and of tags shared by all apps.
+    private static let maximumTags = 1000
+    /// How many images a client is told about. Each takes two reads, possibly from another node.
+    private static let maximumVersions = 8
+
+    /// The name under which the requester may push an image.
+    func checkedTag(of start: ImagesPushStart) throws -> ImageReference {
+        // A name that was copied from the list of images includes its app.
+        let app = start.app.isEmpty ? ImageReference(start.name)?.owner : start.app
+        if let app {
+            if let problem = Name.problem(with: app) { throw StellarError(.invalidArgument, "app: \(problem)") }
+            try Requester.current.checkAccess(to: App(name: app))
+            try Requester.current.checkAccess(toExisting: cache.current.apps[app])
+        } else if !Requester.current.isAdmin {
+            let advice = "to push it for one app, add --app NAME"
+            throw StellarError(.permissionDenied, "pushing an image for all apps requires the admin role; \(advice)")
+        }
+        guard let name = ImageReference(start.name), name.digest == nil, let tag = name.pushed(for: app) else {
+            throw StellarError(.invalidArgument, "invalid image name \(quoted(start.name)); use NAME or NAME:TAG")
+        }
+        let tags = cluster.store.entries(in: Tables.pushedImages, prefix: tag.domain + "/")
+        guard tags.count < Self.maximumTags || cluster.store.contains(tag.description, in: Tables.pushedImages) else {
+            let advice = "remove some with sctl images prune"
+            throw StellarError(.resourceExhausted, "\(Self.maximumTags) images have already been pushed; \(advice)")
+        }
+        return tag
+    }
+
+    /// The images of the app that owns `tag`: that tag's, then those with its name, and then the rest, newest first.
+    func images(like tag: ImageReference) -> [ImageReference] {
+        func rank(_ entry: (key: ImageReference, value: PushedImage)) -> (Int, Int64) {
+            (entry.key == tag ? 2 : entry.key.repository == tag.repository ? 1 : 0, entry.value.time)
+        }
+        return cluster.store.pushedImages.filter { $0.key.domain == tag.domain }.sorted { rank($0) > rank($1) }
+            .map { $0.key.pinned(to: $0.value.digest) }
+    }
+
+    package func versions(for start: ImagesPushStart) async throws -> ImagesVersionsResponse {
+        let tag = try checkedTag(of: start)
+        let peers = PeerContent(exchange: self, image: tag, domain: tag.domain)
+        var response = ImagesVersionsResponse()
+        for image in images(like: tag).prefix(Self.maximumVersions) {
+            guard var version = try? await version(image, peers: peers) else { continue }
+            version.sameName = image.repository == tag.repository
+            response.versions.append(version)
+        }
+        return response
+    }
+
+    /// nil if no node has the image.
+    private func version(_ image: ImageReference, peers: PeerContent) async throws -> ImagesVersion? {
+        func read(_ digest: ContentDigest) async throws -> Data? {
+            if let bytes = try await runtime.document(digest, for: image.domain) { return bytes }
+            return await peers.document(digest)
+        }
+        guard let digest = image.digest.flatMap({ ContentDigest($0) }), let bytes = try await read(digest),
+            let mediaType = ManifestDocument.mediaType(of: bytes),
+            // An index could hide other images behind the one that the client recognizes.
+            case .manifest(let manifest) = try ManifestDocument(parsing: bytes, mediaType: mediaType, name: "\(image)"),
+            let configuration = try await read(manifest.configuration.digest)
+        else { return nil }
+        var version = ImagesVersion()
+        version.manifest = ImagesDescriptor(Descriptor(mediaType: mediaType, digest: digest, size: Int64(bytes.count)))
+        version.configuration = manifest.configuration.digest.description
+        for (diffID, layer) in zip(
+            try ImageConfiguration(parsing: configuration, name: "\(image)").diffIDs,
+            manifest.layers
+        ) {
+            version.layers[diffID.description] = ImagesDescriptor(layer)
+        }
+        return version
+    }
+}
+
+extension ImagesDescriptor {
+    fileprivate init(_ descriptor: Descriptor) {
+        self.init()
+        mediaType = descriptor.mediaType
+        digest = descriptor.digest.description
+        size = descriptor.size
+    }
+}

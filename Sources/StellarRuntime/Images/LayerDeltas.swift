@@ -1,0 +1,167 @@
+import FoundationEssentials
+import Logging
+package import NIOCore
+import StellarCore
+import StellarSystem
+import StellarTransfer
+
+/// Transfers a layer as its differences from an older one, with rsync.
+///
+/// The other side and the layers are untrusted, so only sandboxed programs read them. containerd verifies the result's digest.
+package final class LayerDeltas: Sendable {
+    /// The bytes in each write to containerd.
+    private static let chunkSize = 1 << 20
+    /// About how much a compressed layer grows when it is decompressed.
+    private static let compressionRatio = 3.0
+
+    private let runtime: ContainerRuntime
+    private let directory: String
+    /// Each app receives one layer at a time, which limits its use of memory and disk.
+    private let receiving = KeyedLock<String>()
+
+    /// - Parameter directory: For temporary copies of layers. Anything that a crash has left there is deleted.
+    package init(runtime: ContainerRuntime, directory: String) {
+        self.runtime = runtime
+        self.directory = directory
+        try? FileManager.default.removeItem(atPath: directory)
+    }
+
+    /// Compressed bytes differ from the first change to the end.
+    static func applies(to layer: Descriptor) -> Bool {
+        layer.kind == .layer(.none) && (LayerRsync.minimumSize...1 << 40).contains(layer.size)
+    }
+
+    /// The layer of `previous` that the layer at `index` most likely replaces.
+    static func base(for index: Int, of layers: [Descriptor], among previous: [Descriptor]) -> Descriptor? {
+        let kept = Set(layers.map(\.digest))
+        /// The factor by which the sizes differ. The same position in the image counts as much as a factor of two.
+        func distance(_ old: (offset: Int, element: Descriptor)) -> Double {
+            let size = Double(max(old.element.size, 1)) * (old.element.kind == .layer(.none) ? 1 : compressionRatio)
+            let ratio = size / Double(layers[index].size)
+            return max(ratio, 1 / ratio) / (old.offset == index ? 2 : 1)
+        }
+        // A much smaller base saves little, and unlike a plain upload, rsync cannot resume.
+        let candidates = previous.enumerated().filter { !kept.contains($0.element.digest) && distance($0) < 4 }
+        return candidates.min { distance($0) < distance($1) }?.element
+    }
+
+    /// Receives a layer, and passes all of it to `sink`. Returns false, without calling `sink`, if rsync has failed.
+    func read(
+        _ layer: Descriptor,
+        over base: Descriptor?,
+        from source: any ContentSource,
+        for domain: String,
+        _ sink: (Data) async throws -> Void
+    ) async throws -> Bool {
+        var isReceived = false
+        do {
+            try await receiving.withLock(domain) {
+                // The old layer, the new one, and containerd's copy, which is usually on the same disk.
+                try await withFile(ofAtMost: 2 * layer.size, room: 4 * layer.size) { path, sandbox in
+                    // rsync uses the intact parts of a damaged or truncated base. zstd also reads gzip and plain files.
+                    if let base { try? await copy(base.digest, through: "zstd -dcf", to: path, in: sandbox) }
+                    var sandbox = sandbox
+                    sandbox.maximumFileSize = layer.size
+                    try await source.rsync(layer) {
+                        try await receive(
+                            LayerRsync.receiving(path, size: layer.size),
+                            in: sandbox,
+                            input: $0,
+                            output: $1
+                        )
+                    }
+                    isReceived = true
+                    try await read(path, size: layer.size, in: sandbox, sink)
+                }
+            }
+        } catch  where !isReceived && !isInterruption(error) {
+            runtime.logger.info(
+                "cannot receive a layer with rsync; fetching all of it",
+                metadata: ["layer": "\(layer.digest)", "reason": "\(String("\(error)".prefix(500)).debugDescription)"]
+            )
+        }
+        return isReceived
+    }
+
+    /// Sends a blob to the rsync of another node.
+    package func send(
+        _ digest: ContentDigest,
+        input: @escaping ByteSource,
+        output: (ByteBuffer) async throws -> Void
+    ) async throws {
+        let size = try await ContentStore(runtime: runtime).info(digest)?.size ?? 0
+        try await withFile(ofAtMost: size, room: size) { path, sandbox in
+            try await copy(digest, through: "cat", to: path, in: sandbox)
+            let pipes = try await HostProgram.Pipes()
+            defer { pipes.close() }
+            async let end = sandbox.run("rsync", LayerRsync.sending(path), channel: pipes)
+            async let _ = try? pipes.feed(input)
+            while let bytes = try await pipes.output.next() { try await output(bytes) }
+            try Self.check(try await end)
+        }
+    }
+
+    private func receive(
+        _ arguments: [String],
+        in sandbox: Sandbox,
+        input: @escaping ByteSource,
+        output: ByteSink
+    ) async throws {
+        let pipes = try await HostProgram.Pipes()
+        defer { pipes.close() }
+        async let end = sandbox.run("rsync", arguments, pipes: pipes)
+        async let fed: Void = {
+            defer { pipes.input.end() }
+            while let bytes = try await input() { try? await pipes.input.write(bytes) }
+        }()
+        while let bytes = try await pipes.output.next() { try await output(bytes) }
+        try await output(ByteBuffer())
+        try await fed
+        try Self.check(try await end)
+    }
+
+    /// Runs `body` with an empty temporary file, and a sandbox that contains only that file's directory.
+    private func withFile(
+        ofAtMost size: Int64,
+        room: Int64,
+        _ body: (String, Sandbox) async throws -> Void
+    ) async throws {
+        let home = "\(directory)/\(UUID().uuidString)"
+        try Disk.makeDirectory(home, mode: 0o700)
+        defer { try? FileManager.default.removeItem(atPath: home) }
+        if let shortage = DiskRoom(at: home)?.shortage(for: UInt64(clamping: room)) {
+            throw StellarError(.resourceExhausted, "no room for a copy of the layer: \(shortage)")
+        }
+        try Disk.replace("\(home)/layer", with: "")
+        try await body("\(home)/layer", Sandbox(writable: [home], hasCapabilities: false, maximumFileSize: size))
+    }
+
+    private func copy(_ blob: ContentDigest, through filter: String, to path: String, in sandbox: Sandbox) async throws
+    {
+        let pipes = try await HostProgram.Pipes()
+        defer { pipes.close() }
+        async let end = sandbox.run("sh", ["-c", "exec \(filter) >> \"$0\"", path], pipes: pipes)
+        try await runtime.readBlob(blob, from: 0) { try await pipes.input.write(ByteBuffer(bytes: $0)) }
+        pipes.input.end()
+        try Self.check(try await end)
+    }
+
+    private func read(
+        _ path: String,
+        size: Int64,
+        in sandbox: Sandbox,
+        _ sink: (Data) async throws -> Void
+    ) async throws {
+        var chunk = Data()
+        let end = try await sandbox.read("head", ["-c", "\(size)", path]) { bytes in
+            bytes.withUnsafeReadableBytes { chunk.append($0.assumingMemoryBound(to: UInt8.self)) }
+            if chunk.count >= Self.chunkSize { try await sink(exchange(&chunk, with: Data())) }
+        }
+        try Self.check(end)
+        if !chunk.isEmpty { try await sink(chunk) }
+    }
+
+    private static func check(_ end: HostProgram.End) throws {
+        guard end.status == 0 else { throw ImageError(.unavailable, end.reason) }
+    }
+}

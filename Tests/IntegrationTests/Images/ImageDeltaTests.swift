@@ -1,0 +1,151 @@
+import FoundationEssentials
+import StellarAPI
+import StellarRPC
+import StellarRPCProtobuf
+import StellarTestKit
+import SwiftProtobuf
+import Testing
+
+/// A push costs what has changed, and never results in a wrong image.
+@Suite(.requires(.root, .netns, .containerd, .cni, .registry, .busybox), .timeLimit(.minutes(15)))
+struct ImageDeltaTests {
+    private struct Pushed: Decodable {
+        var digest: String
+        var transferred: Int
+    }
+
+    private static let size = 3_000_000
+    private static let delta = 1...100_000
+
+    /// Builds an image whose file `/data` differs from that of the other versions in its first line.
+    private func image(version: Int, in cluster: StellarCluster) async throws -> BuiltImage {
+        let script =
+            "cd $0; [ -f random ] || head -c \(Self.size) /dev/urandom > random; echo \(version) | cat - random > data"
+        try await ChildProcess.check("sh", ["-ec", script, cluster.directory])
+        var builder = ImageBuilder(layers: [[.init("data", .copy("\(cluster.directory)/data"))]])
+        builder.compression = version == 1 ? .gzip : .none
+        return try await builder.build(in: "\(cluster.directory)/version\(version)")
+    }
+
+    private func pushed(by script: String, on host: StellarCluster.Node) async throws -> Pushed {
+        let result = try await host.asUser(script + " -o json")
+        try #require(result.status == 0, "\(script): \(result)")
+        return try JSONDecoder().decode(Pushed.self, from: Data(result.output.utf8))
+    }
+
+    @Test func onlyChangesCrossTheNetwork() async throws {
+        try await StellarCluster.with(2, containerd: .each) { cluster in
+            try await cluster.form()
+            let node = cluster.nodes[0]
+            var layer = ""
+            func push(_ version: Int, app: String = "shop", after setup: String = "true") async throws -> Int {
+                let image = try await image(version: version, in: cluster)
+                let command = "\(node.client) images push \(image.layout.directory) --name web:\(version) --app \(app)"
+                let result = try await pushed(by: "\(setup); \(command)", on: node)
+                layer = image.layers[0]
+                for node in cluster.nodes {
+                    try await ChildProcess.check("cmp", [image.layout.path(of: layer), node.path(ofBlob: layer)])
+                }
+                return result.transferred
+            }
+            func receivedByPeer() async throws -> Int {
+                let sum = "NR > 2 && $1 != \"lo:\" {sum += $2} END {printf \"%d\", sum}"
+                return try #require(Int(try await cluster.nodes[1].inside("awk", sum, "/proc/net/dev").output))
+            }
+            try await expectValue(push(1)) { $0 > Self.size }
+            let before = try await receivedByPeer()
+            for version in 2...3 { try await expectValue(push(version)) { Self.delta.contains($0) } }
+            try await expectValue(receivedByPeer() - before) { $0 < Self.size / 3 }
+
+            // A damaged base, a missing one, an rsync that fails, and another app.
+            let damage = "dd if=/dev/zero of=\(node.path(ofBlob: layer)) bs=1M count=1 conv=notrunc"
+            try await expectValue(push(4, after: damage)) { (1_000_000..<2_000_000).contains($0) }
+            try await expectValue(push(5, after: "rm \(node.path(ofBlob: layer))")) { $0 > Self.size }
+            try await expectValue(push(6, after: "mkdir broken; ln -s /bin/false broken/rsync; PATH=$PWD/broken:$PATH"))
+            { $0 > Self.size }
+            try await expectValue(push(7, app: "bank")) { $0 > Self.size }
+            let versions = try await APIClient.connected(to: StellarEndpoint(node.socket)) {
+                try await $0.images.versions(.with { ($0.name, $0.app) = ("web", "bank") }).versions
+            }
+            #expect(versions.flatMap(\.layers.keys) == [layer])
+
+            // A sender that substitutes its source. Only other bytes of the right size get as far as the digest check.
+            let hostile = try await image(version: 8, in: cluster)
+            func substitute(_ source: String) -> String {
+                """
+                mkdir -p hostile; PATH=$PWD/hostile:$PATH
+                printf '#!/bin/bash\\nexec /usr/bin/rsync "${@:1:$#-3}" \(source) node:layer' > hostile/rsync; chmod +x hostile/rsync
+                """
+            }
+            let command = "\(node.client) images push \(hostile.layout.directory) --name web:8 --app shop"
+            let forged = try await node.asUser(substitute(node.path(ofBlob: layer)) + "\n" + command)
+            #expect(forged.status != 0 && forged.errors.contains("is corrupt"), "\(forged)")
+            try await expectValue(push(9, after: "truncate -s 50M huge; " + substitute("huge"))) { $0 > Self.size }
+            try await expectValue(push(10, after: substitute("/etc/passwd /etc/group"))) { $0 > Self.size }
+            try await expectEqual(ChildProcess.check("find", [node.directory, "-path", "*/layers/*"]), "")
+        }
+    }
+
+    @Test(
+        .tags(.needsNewest),
+        .requires(.buildah, .podman),
+        .enabled(if: NewestPrograms.directory != nil, "needs STELLAR_NEWEST (the test runner sets it)")
+    )
+    func buildersExportOnlyNewLayers() async throws {
+        let programs = try #require(NewestPrograms.directory) + "/usr"
+        try await StellarCluster.with(2, containerd: .each) { cluster in
+            let (node, laptop) = (cluster.nodes[0], cluster.nodes[1])
+            try await node.start()
+            try await laptop.logIn(through: node, apps: "shop")
+            let project = """
+                mkdir site spy .docker; ln -s \(programs)/libexec/docker/cli-plugins .docker/
+                printf 'FROM scratch\\nCOPY base /\\nCOPY data /\\nHEALTHCHECK CMD probe\\n' > site/Dockerfile
+                printf '[storage]\\ndriver = "vfs"\\ngraphroot = "%s/graph"\\nrunroot = "/run/spy"\\n' ~ > storage.conf
+                printf '#!/bin/sh\\necho full >> ~/exports; exec /bin/tar "$@"' > spy/tar; chmod +x spy/tar
+                """
+            try await requireStatus(laptop.asUser(project), 0)
+
+            func check(_ tool: String, name: String, canSkipLayers: Bool = true) async throws {
+                let settings =
+                    "export STELLAR_BUILDER=\(tool) DOCKER_HOST=\(laptop.dockerHost) CONTAINERS_STORAGE_CONF=$HOME/storage.conf"
+                let build = "\(tool) build -q \(tool == "docker" ? "" : "--layers --format=docker") -t \(name) site >&2"
+                func push(after change: String) async throws -> Pushed {
+                    try await pushed(
+                        by: "\(settings); : > exports; \(change); PATH=~/spy:$PATH sctl images push \(name) --app shop",
+                        on: laptop
+                    )
+                }
+                func document(_ digest: String) throws -> String {
+                    try String(contentsOfFile: node.path(ofBlob: digest), encoding: .utf8)
+                }
+                _ = try await push(
+                    after: "for f in base data; do head -c \(Self.size) /dev/urandom > site/$f; done; \(build)"
+                )
+                let changed = try await push(after: "echo more >> site/data; \(build)")
+                #expect(Self.delta.contains(changed.transferred), "\(name)")
+                try await expectEqual(laptop.asUser("cat exports").output, canSkipLayers ? "" : "full\n")
+                let parts = try document(changed.digest).matches(of: /sha256:\w+/).map { String($0.output) }
+                #expect(try document(parts[0]).contains(#"["CMD-SHELL","probe"]"#), "\(name)")
+                try await expectStatus(
+                    laptop.asUser("tar -xOf \(node.path(ofBlob: parts[2])) data | cmp - site/data"),
+                    0
+                )
+
+                let same = try await push(after: "true")
+                #expect(same.transferred == 0 && same.digest == changed.digest, "\(name)")
+                try await expectEqual(laptop.asUser("cat exports").output, "")
+                // The cluster lists a layer that it has lost.
+                _ = try await node.ctr("content", "rm", parts[1])
+                try await expectValue(push(after: "true").transferred) { $0 > Self.size }
+            }
+            try await check("buildah", name: "buildah")
+            try await check("podman", name: "podman")
+            try await laptop.withDocker(containerdStore: true) { try await check("docker", name: "containerd") }
+            try await requireStatus(
+                laptop.asUser("mv docker old; mv docker-run old-run; rm -f docker.pid docker.sock"),
+                0
+            )
+            try await laptop.withDocker { try await check("docker", name: "classic", canSkipLayers: false) }
+        }
+    }
+}
