@@ -43,6 +43,16 @@ struct DryRunTests {
         }
     }
 
+    @Test(arguments: [StellarError.Code.unavailable, .unauthenticated])
+    func onlyAnOutageOfTheRegistryIsTolerated(code: StellarError.Code) async throws {
+        try await FakeNodes.with(["n1"]) { nodes in
+            try nodes["n1"].host.registryError = code
+            let response = try? await plan([Service(name: "web", image: "docker.io/library/private:1")], on: nodes)
+            #expect((response != nil) == (code == .unavailable))
+            _ = try await plan([Service(name: "web", image: "demo.pushed.stellar/web:latest")], on: nodes)
+        }
+    }
+
     @Test func jobsAndPreStartStepsAreRunsNotContainers() async throws {
         try await FakeNodes.with { nodes in
             var services: [Service] = [.sample("migrate"), .sample("nightly"), .sample("web")]

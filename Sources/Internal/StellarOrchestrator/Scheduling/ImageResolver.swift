@@ -37,7 +37,7 @@ struct ImageResolver {
 
     /// The digests of the images that a command needs, by image name. Services without replicas only keep theirs.
     ///
-    /// - Parameter isDryRun: works without the registry, and before the app's own images are built.
+    /// - Parameter isDryRun: tolerates a registry that is down, and the app's own images, which may not be pushed yet.
     /// - Throws: `SlotFailure` for the first replica of a service whose image no node can resolve.
     func digests(
         for command: AppCommand,
@@ -81,7 +81,7 @@ struct ImageResolver {
                         let isBuilt = allServices.contains {
                             $0.image == ImageReference(image)?.pushed(for: app)?.description
                         }
-                        if isDryRun, failure.code != .notFound || isBuilt { return (image, known[image]) }
+                        if isDryRun, isBuilt || StellarError(of: error).isOutage { return (image, known[image]) }
                         progress(SlotProgress(id: id, node: context.node.id, state: .failed, message: failure.reason))
                         throw failure
                     }
