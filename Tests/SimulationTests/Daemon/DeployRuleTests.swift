@@ -135,6 +135,33 @@ struct DeployRuleTests {
         #expect(found == (["web"], [version == "sick" ? "1" : "2"], nil))
     }
 
+    @Test(arguments: [3, 30]) func deployWaitsOnlyForAShortRestart(seconds: Int) async throws {
+        let outcome = try await ClusterSimulation.with(1) { cluster in
+            @Sendable func app(_ version: Int) throws -> App {
+                try Self.app(Self.service("web", "\"\(version)\"", #", "volumes": ["data:/data"]"#))
+            }
+            cluster.command { try await $0.create(app(1)) { _ in } }
+            let outcome = Mutex("unfinished")
+            cluster.command(seconds: 0) { apps in
+                do {
+                    try await apps.create(app(2)) { _ in }
+                    outcome.withLock { $0 = "succeeded" }
+                } catch let error as AppError {
+                    outcome.withLock { $0 = error.outcome == .waitingForNode ? "waiting" : error.message }
+                }
+            }
+            cluster.run(for: .seconds(2))
+            cluster.gossip.leave(1)
+            cluster.run(for: .seconds(1))
+            cluster.crash(1)
+            cluster.run(for: .seconds(seconds))
+            cluster.restart(1)
+            cluster.run(for: .seconds(60))
+            return outcome.withLock { $0 }
+        }
+        #expect(outcome == (seconds == 3 ? "succeeded" : "waiting"))
+    }
+
     @Test(arguments: ClusterSimulation.seeds) func errorThatTheOldVersionHasTooIsAccepted(seed: UInt64) async throws {
         let found = try await ClusterSimulation.with(seed) { cluster in
             for version in ["1", "2"] {

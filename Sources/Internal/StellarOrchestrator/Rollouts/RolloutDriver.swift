@@ -218,9 +218,14 @@ struct RolloutDriver {
         }
     }
 
-    /// Pauses the rollout until one of `services` has a replica on a reachable node.
+    /// Pauses the rollout until one of `services` has a replica on a reachable node. If their daemons may be restarting,
+    /// this only waits a moment, and the caller checks again.
     private func pause(_ desired: DesiredApp, _ version: AppVersion, forNodesOf services: Set<String>) async throws {
-        var paused = desired.paused(because: desired.absence(of: services.min() ?? "", among: await context.nodes()))
+        let nodes = await context.nodes()
+        if desired.expectsReturn(of: services, among: nodes) {
+            return try await context.clock.sleep(for: RolloutMonitor.period)
+        }
+        var paused = desired.paused(because: desired.absence(of: services.min() ?? "", among: nodes))
         paused.rollout?.absentServices = services
         // This is not a final outcome, even if a user is told about it.
         try await context.writer.writeStatus(paused, after: version, isWatched: false)

@@ -98,6 +98,17 @@ struct RolloutEvidence {
 }
 
 extension DesiredApp {
+    /// How long a deploy waits for a node that it has just lost. That is enough for a daemon to restart.
+    private static let restartGrace = Duration.seconds(15)
+
+    /// Whether each of these absent services has a node whose daemon may only be restarting.
+    func expectsReturn(of services: Set<String>, among views: [NodeView]) -> Bool {
+        let restarting = views.filter { [.left, .dead].contains($0.status) && $0.lastSeen < Self.restartGrace }.map(
+            \.id
+        )
+        return !services.isEmpty && services.allSatisfy { !nodes(of: $0).isDisjoint(with: restarting) }
+    }
+
     func absence(of service: String, among views: [NodeView]) -> String {
         let home = nodes(of: service).min() ?? ""
         let standing = (views.first { $0.id == home } ?? .unknown(home)).standing

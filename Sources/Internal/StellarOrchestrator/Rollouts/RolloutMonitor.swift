@@ -212,6 +212,9 @@ struct RolloutMonitor {
         else {
             return try await retry()
         }
+        if desired.expectsReturn(of: evidence.untested, among: evidence.nodes) {
+            return await wait(for: Alarm(clock: context.clock), until: nil)
+        }
         if desired.canRollBack, !evidence.untested.isEmpty { return .absent(evidence.untested) }
 
         let start = firstURLRequest ?? context.clock.now
