@@ -77,7 +77,14 @@ struct AppWriter {
         } else if let rollout = desired.rollout, rollout.isFirstDeploy, !rollout.reason.isEmpty {
             changes += AppHistory(of: name, in: context.store).mark(desired, failure: rollout.reason)
         }
-        if try await write(changes, of: name, after: basis) != nil { logEvents(from: previous, to: desired) }
+        guard try await write(changes, of: name, after: basis) != nil else { return }
+        logEvents(from: previous, to: desired)
+        if previous?.rollout != nil, desired.rollout == nil, desired.rollbackReason.isEmpty { logSuccess(of: name) }
+    }
+
+    /// Logs that a rollout, or a deploy that needed none, has succeeded.
+    func logSuccess(of name: String) {
+        context.events.add(.rolloutSucceeded, of: name, "finished updating all replicas")
     }
 
     /// Writes a placement record for each replica whose node or move in `desired` differs from the app's current state.
@@ -151,21 +158,18 @@ struct AppWriter {
             )
         }
         guard let before = previous.rollout, before != desired.rollout else { return }
-        if desired.rollbackReason != previous.rollbackReason, !desired.rollbackReason.isEmpty {
+        let startsRollback = desired.rollbackReason != previous.rollbackReason && !desired.rollbackReason.isEmpty
+        if startsRollback {
             events.add(
                 .rollbackStarted,
                 of: name,
                 "is rolling back to the previous version: \(desired.rollbackReason)",
                 fields: ["reason": desired.rollbackReason]
             )
-            if desired.rollout == nil { events.add(.rollbackFinished, of: name, "was rolled back") }
-        } else if desired.rollout == nil {
-            events.add(
-                desired.rollbackReason.isEmpty ? .rolloutSucceeded : .rollbackFinished,
-                of: name,
-                desired.rollbackReason.isEmpty ? "finished updating all replicas" : "was rolled back"
-            )
-        } else if let rollout = desired.rollout, rollout.state != before.state {
+        }
+        if desired.rollout == nil, !desired.rollbackReason.isEmpty {
+            events.add(.rollbackFinished, of: name, "was rolled back")
+        } else if !startsRollback, let rollout = desired.rollout, rollout.state != before.state {
             events.add(
                 rollout.state == .paused ? .rolloutPaused : .rolloutResumed,
                 of: name,

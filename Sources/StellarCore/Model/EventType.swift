@@ -2,7 +2,7 @@
 public enum EventType: String, Sendable, Codable {
     /// An app has received a command. Fields: `command`, `user`.
     case command
-    /// A rolling update has finished.
+    /// A rolling update has finished, or another deploy has succeeded while its client waited.
     case rolloutSucceeded = "rollout_succeeded"
     /// A rolling update has paused. Field: `reason`.
     case rolloutPaused = "rollout_paused"

@@ -98,6 +98,7 @@ struct ClientExampleProgramTests {
             let list = ["--addr", host.address, "exec", "shop.web", "ls", "/conf"]
             let closed = try await ClusterClient.withClient(to: .address(host.address)) { client in
                 try await client.deploy(ComposeProject(directory: directory))
+                try await expectEqual(client.events(of: "shop").contains { $0.type == .rolloutSucceeded }, true)
                 _ = try host.file("shop/conf/local", "")
                 let project = try ComposeProject(directory: directory)
                 await #expect(throws: DeployRefusal.self) { try await client.deploy(project) }

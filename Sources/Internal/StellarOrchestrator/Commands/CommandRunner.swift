@@ -107,6 +107,7 @@ package struct CommandRunner: Sendable {
                 after: write
             )
             if let failure, let error = SlotFailure.error([failure], withLog: true) { throw AppError(of: error) }
+            if started.goal == .serving { context.writer.logSuccess(of: command.app) }
             return write
         }
     }
