@@ -200,6 +200,17 @@ struct NodeStateTests {
         }
     }
 
+    @Test func removedServiceIsNoLongerDrained() async throws {
+        try await with { database in
+            let directory = ServiceDirectory(store: try await ReplicatedStore.alone(database, node: "n"))
+            for (app, service) in [("a", "kept"), ("a", "gone"), ("ab", "other")] {
+                directory.setDrained(ContainerID(app: app, service: service, replica: 0))
+            }
+            directory.setServices(["kept"], of: "a")
+            #expect(directory.drained == ["a.kept", "ab.other"])
+        }
+    }
+
     @Test func replicaStatusKeepsItsStoredFormAndAnUnknownState() throws {
         let text = #"{"endpoints":[],"pid":0,"reason":"","restarts":0,"startedAt":0,"state":"running"}"#
         let status = ReplicaStatus(SlotStatus(state: .running), endpoints: [])

@@ -316,6 +316,10 @@ package final class ServiceDirectory: Sendable {
     /// Sets the service names of an app, which exist in DNS even while no replica runs. Pass an empty list for a deleted
     /// app.
     package func setServices(_ names: [String], of app: String) {
+        let current = Set(names.map { "\(app).\($0)" })
+        state.withLock { state in
+            state.drained = state.drained.filter { !$0.hasPrefix("\(app).") || current.contains($0) }
+        }
         let names = names.map { ContainerID(app: app, service: $0, replica: 0).serviceDNSName }
         zone.apply(.services(names, app: app))
     }
