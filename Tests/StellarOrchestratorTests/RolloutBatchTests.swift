@@ -103,6 +103,23 @@ import Testing
         #expect(after.bindMountNotes.last?.contains("b and c run on different nodes") == true)
     }
 
+    @Test(arguments: [false, true]) func aDirectoryInPlaceOfAFileGetsNoRenameAdvice(wasRemoved: Bool) throws {
+        func mounting(_ name: String, subpath: String) throws -> DesiredApp {
+            var volume = Volume(name: name, destination: "/app.db", scope: .app)
+            volume.source = "./app.db"
+            volume.subpath = subpath
+            return try desired(app(1, "web") { $0.volumes = [volume] })
+        }
+        let before = try mounting("file-app-db", subpath: "app.db")
+        let after = try mounting("dir-app-db", subpath: "")
+        let volume = VolumeID(app: "shop", name: "file-app-db")
+        let catalog = VolumeCatalog([VolumeClaim(volume: volume, id: "v", epoch: 0, generation: 1, node: "n1")])
+        let error = #expect(throws: AppError.self) {
+            try after.checkKeepsData(of: wasRemoved ? nil : before, catalog: catalog)
+        }
+        #expect(error?.message.hasPrefix("./app.db is a directory here, but a file") == true)
+    }
+
     @Test func serviceWithWritableBindMountStopsFirst() throws {
         let keeps = { (service: inout Service) in
             service.mounts = [Mount(type: "bind", source: "/srv", destination: "/data")]

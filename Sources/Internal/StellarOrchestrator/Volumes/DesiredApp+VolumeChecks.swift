@@ -24,6 +24,7 @@ extension DesiredApp {
             // A new, empty volume is suspicious only if the old spec did not declare it and an existing volume with data is
             // unused. Volumes added by scaling up are fine.
             guard previous?.app.services(using: volume).isEmpty ?? true, !unused.isEmpty else { continue }
+            try checkKeepsKind(of: volume, previous: previous, unused: unused)
             let old = unused.first { previous?.app.services(using: $0).isEmpty == false } ?? unused[0]
             let users = Set((previous?.replicas(using: old) ?? []).map { "\($0.app).\($0.service)" }).sorted()
             let steps =
@@ -46,6 +47,25 @@ extension DesiredApp {
             )
         }
         for service in app.services { try checkKeepsMounts(of: service, previous: previous, catalog: catalog) }
+    }
+
+    /// Throws if a mounted file has become a directory, or the reverse. Renaming its volume would not make the data visible.
+    private func checkKeepsKind(of id: VolumeID, previous: DesiredApp?, unused: [VolumeID]) throws {
+        guard let new = app.seededVolumes[id] else { return }
+        let before = previous?.app.seededVolumes ?? [:]
+        // A removed app has no spec, but the name of a volume starts with its kind.
+        let twin = "\(new.isFile ? "dir" : "file")\(id.name.drop { $0 != "-" })"
+        let old = unused.first { other in
+            before[other].map { $0.source == new.source && $0.isFile != new.isFile } ?? (other.name == twin)
+        }
+        guard let old else { return }
+        let (here, there) = new.isFile ? ("file", "directory") : ("directory", "file")
+        throw AppError(
+            .failedPrecondition,
+            "\(new.source) is a \(here) here, but a \(there) in volume \(old), so the app would start without that data. "
+                + "Replace it with the \(there) from sctl volumes export \(old), and deploy again. "
+                + "To start with empty data instead, deploy with --allow-empty-volumes"
+        )
     }
 
     /// Throws if a new volume stands for a path that is inside that of a volume with data, or contains it.
