@@ -120,6 +120,14 @@ import Testing
         #expect(error?.message.hasPrefix("./app.db is a directory here, but a file") == true)
     }
 
+    @Test(arguments: [1, 300_000]) func aFallbackThatDoesNotFitIsReported(bytes: Int) throws {
+        var state = try desired(app(1, "web"))
+        state.rollout = Rollout(former: [])
+        state.command = String(repeating: "ab", count: bytes)
+        let fits = state.fallingBack(to: state, working: ["web"]) != nil
+        #expect(fits == (bytes == 1))
+    }
+
     @Test func serviceWithWritableBindMountStopsFirst() throws {
         let keeps = { (service: inout Service) in
             service.mounts = [Mount(type: "bind", source: "/srv", destination: "/data")]

@@ -239,7 +239,7 @@ struct DataDeployRuleTests {
                 test.run(.rollout("shop", .undo), refusal: "already rolling back")
                 return test.expect(test.programs.contains("app 2"), order == .startFirst)
             }
-            test.deploy(Self.shop(app, worker), refusal: "went back to the new one")
+            test.deploy(Self.shop(app, worker), refusal: "went back to the new one. Fix the new version")
             test.expect(test.programs, ["app 2"])
             test.run(.stop("shop"))
             test.expect(test.programs, [])

@@ -308,6 +308,7 @@ extension DesiredApp {
             return
                 "The previous version fails too, perhaps because the data was migrated. To return to the newer version, run sctl deploy again. To retry the old one: \(resume)"
         }
+        if rollout?.hasFallenBack == true { return "Fix the new version and deploy again" }
         guard rollout?.migrated != nil else {
             let undo = rollout?.isFirstDeploy == true ? "To remove the app: sctl rm" : "To roll back: sctl rollback"
             return "To continue: \(resume). \(undo) \(app.name)"

@@ -123,15 +123,15 @@ extension RollbackCheck {
 }
 
 extension DesiredApp {
-    /// This rollback, with the state to return to if it fails. That is left out if the store has no room for it.
+    /// This rollback, with the state to return to if it fails; nil if the store has no room for both.
     ///
     /// - Parameter working: see ``RollbackCheck/working``.
-    func fallingBack(to paused: DesiredApp, working: Set<String>) -> DesiredApp {
+    func fallingBack(to paused: DesiredApp, working: Set<String>) -> DesiredApp? {
         guard !working.isEmpty else { return self }
         var (rollback, paused) = (self, paused)
         paused.rollout?.migrated = working
         rollback.rollout?.fallback = .failedDeploy(paused)
-        return rollback.encoded.count < StoreLimits.value / 4 * 3 ? rollback : self
+        return rollback.encoded.count < StoreLimits.value / 4 * 3 ? rollback : nil
     }
 
     /// The state after this rollback has failed in `service`; nil unless the new version served its clients better.
@@ -146,6 +146,7 @@ extension DesiredApp {
             paused.moves[id] = moves[id]
         }
         paused.placementVersions = placementVersions
+        paused.rollout?.hasFallenBack = true
         paused.rollout?.reason +=
             ". The previous version no longer works (\(reason)), so Stellar went back to the new one"
         return paused

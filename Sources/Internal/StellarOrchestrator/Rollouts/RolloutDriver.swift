@@ -385,14 +385,23 @@ struct RolloutDriver {
             let paused = desired.paused(because: reason, failed: service)
             guard !pauses else { return paused }
             do {
-                return try desired.rollback(input, broken: broken, because: reason).fallingBack(
-                    to: paused,
-                    working: check?.working ?? []
-                )
+                let rollback = try desired.rollback(input, broken: broken, because: reason)
+                if let reversible = rollback.fallingBack(to: paused, working: check?.working ?? []) {
+                    return reversible
+                }
+                warnOfMissingFallback()
+                return rollback
             } catch {
                 return desired.paused(because: "\(reason); cannot roll back: \(error)")
             }
         }
+    }
+
+    private func warnOfMissingFallback() {
+        context.logger.warning("the app is too large to undo its rollback", metadata: ["app": "\(name)"])
+        let warning =
+            "\(name) is too large to return to the new version automatically. If the rollback fails, deploy again"
+        progress(SlotProgress(.warning(warning), app: name))
     }
 
     /// If nothing else speaks against a rollback, first lets the ``RollbackCheck/starting`` replicas become ready or fail.

@@ -80,6 +80,8 @@ package struct Rollout: Sendable, Hashable, Codable {
     package var migrated: Set<String>?
     /// Set during an automatic rollback that downgrades a working service.
     package var fallback: Fallback?
+    /// True if the rollout is paused because its rollback has failed and was undone; otherwise nil.
+    package var hasFallenBack: Bool?
 
     package init(former: [OldRevision]) { self.former = former }
 
@@ -103,6 +105,7 @@ package struct Rollout: Sendable, Hashable, Codable {
         self.state = state
         self.reason = reason
         absentServices = []
+        hasFallenBack = nil
     }
 
     /// Whether a service has replicas left to update.
