@@ -101,14 +101,7 @@ extension RollbackCheck {
     /// Collects the statuses, and asks the nodes whether the upgraded replicas have written. No answer counts as yes.
     init(of desired: DesiredApp, failed: String, context: OrchestratorContext) async {
         self.init(desired: desired, failed: failed)
-        let available = await context.nodes().availableIDs
-        for (id, node) in desired.assignment.entries {
-            if available.contains(node) {
-                statuses[id] = context.store.status(of: id, on: node)
-            } else {
-                unreachable.insert(id)
-            }
-        }
+        await updateStatuses(context: context)
         for replica in upgrades where replica.service.writableFolders.isEmpty {
             let volumes = Set(replica.service.writtenVolumes(of: replica.id)).sorted()
             guard let node = desired.assignment[replica.id], let old = desired.downgrade(of: replica.service),
@@ -118,6 +111,20 @@ extension RollbackCheck {
                 context.store.get(NestedKey(node, $0), from: Tables.volumes)?.upgrades?[old]
             }
             if records.allSatisfy({ $0.hasWritten == false }) { unwritten.insert(replica.id) }
+        }
+    }
+
+    /// Reads the statuses again, without searching the volumes for writes.
+    mutating func updateStatuses(context: OrchestratorContext) async {
+        let available = await context.nodes().availableIDs
+        statuses = [:]
+        unreachable = []
+        for (id, node) in desired.assignment.entries {
+            if available.contains(node) {
+                statuses[id] = context.store.status(of: id, on: node)
+            } else {
+                unreachable.insert(id)
+            }
         }
     }
 }

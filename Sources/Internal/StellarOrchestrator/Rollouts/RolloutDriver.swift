@@ -411,22 +411,20 @@ struct RolloutDriver {
         failed: String
     ) async throws -> RollbackCheck {
         let start = context.clock.now
+        func migrating(in check: RollbackCheck) -> ContainerID? {
+            guard check.objections.isEmpty, context.cache.current.versions[name] == version else { return nil }
+            return check.starting.first { context.clock.now - start < $0.service.update.progressDeadline }?.id
+        }
+        let message = "the rollback waits until it has started, because it may be migrating its data"
         while true {
-            let check = await RollbackCheck(of: desired, failed: failed, context: context)
-            let migrating = check.starting.first { context.clock.now - start < $0.service.update.progressDeadline }?.id
-            guard let migrating, check.objections.isEmpty, context.cache.current.versions[name] == version else {
-                return check
+            // This walks the volumes, so it runs only before and after the wait.
+            var check = await RollbackCheck(of: desired, failed: failed, context: context)
+            guard migrating(in: check) != nil else { return check }
+            while let id = migrating(in: check) {
+                progress(SlotProgress(id: id, node: desired.assignment[id] ?? "", state: .running, message: message))
+                try await context.clock.sleep(for: RolloutMonitor.period)
+                await check.updateStatuses(context: context)
             }
-            let message = "the rollback waits until it has started, because it may be migrating its data"
-            progress(
-                SlotProgress(
-                    id: migrating,
-                    node: desired.assignment[migrating] ?? "",
-                    state: .running,
-                    message: message
-                )
-            )
-            try await context.clock.sleep(for: .seconds(1))
         }
     }
 

@@ -76,7 +76,8 @@ package struct DesiredApp: StoredValue {
     ///
     /// Each side of a network partition can drive a rollout, and the status that wins may be the one that got less far.
     package func keepingUpgrade(of slot: Slot, status: @autoclosure () -> ReplicaStatus?) -> Slot {
-        guard canRollBack, slot.service.hasDataOnNodes, let new = pinned.service(named: slot.id.service),
+        guard canRollBack, slot.service.hasDataOnNodes,
+            let new = app.service(named: slot.id.service)?.pinned(to: images),
             !new.hasCode(of: slot.service), status()?.specification == SpecificationHash(of: new)
         else { return slot }
         return Slot(id: slot.id, service: new)
@@ -93,9 +94,11 @@ package struct DesiredApp: StoredValue {
     package func hasNewCode(_ service: Service) -> Bool { predecessor(of: service)?.hasCode(of: service) == false }
 
     private func predecessor(of service: Service) -> Service? {
-        guard canRollBack, let target = rollout?.former.first.map({ $0.app.pinned(to: $0.images) }) else { return nil }
-        return target.service(named: service.name)
-            ?? target.services.first { app.service(named: $0.name) == nil && $0.sharesFolders(with: service) }
+        guard canRollBack, let target = rollout?.former.first else { return nil }
+        let old =
+            target.app.service(named: service.name)
+            ?? target.app.services.first { app.service(named: $0.name) == nil && $0.sharesFolders(with: service) }
+        return old?.pinned(to: target.images)
     }
 
     /// ``app`` with a digest in each image name.
@@ -192,6 +195,13 @@ package struct DesiredApp: StoredValue {
 }
 
 extension Service {
+    fileprivate func pinned(to images: [String: String]) -> Service {
+        guard let digest = images[image], let reference = ImageReference(image) else { return self }
+        var service = self
+        service.image = reference.pinned(to: digest).description
+        return service
+    }
+
     /// Whether two services with pinned images run the same one, under whatever names.
     package func hasImage(of other: Service) -> Bool {
         ImageReference(image)?.digest ?? image == ImageReference(other.image)?.digest ?? other.image
@@ -222,11 +232,7 @@ extension App {
     /// - Parameter images: digests by image name.
     package func pinned(to images: [String: String]) -> App {
         var app = self
-        for index in app.services.indices {
-            let name = app.services[index].image
-            guard let digest = images[name], let image = ImageReference(name) else { continue }
-            app.services[index].image = image.pinned(to: digest).description
-        }
+        app.services = services.map { $0.pinned(to: images) }
         return app
     }
 }
