@@ -17,9 +17,8 @@ public struct Deployment: Sendable {
     private var pulls: [String] = []
     private var content = ProjectContent()
     private var seeds: VolumeSeeds?
-    /// The volumes whose data comes from Docker; nil for any other deploy.
-    private var imported: Set<VolumeID>?
-    private var isBeforeImport = false
+    /// The volumes whose data comes from Docker, and whether it has arrived; nil for any other deploy.
+    private var dockerImport: (volumes: Set<VolumeID>, isFinished: Bool)?
 
     /// The images that have yet to be built.
     public private(set) var builds: [ServiceBuild] = []
@@ -29,6 +28,7 @@ public struct Deployment: Sendable {
     public var questions: [DeployQuestion] { answers.unanswered }
 
     private var options: DeployOptions { answers.options }
+    private var isBeforeImport: Bool { dockerImport?.isFinished == false }
 
     // MARK: Preparing
 
@@ -81,8 +81,7 @@ public struct Deployment: Sendable {
     ///
     /// - Parameter findImports: For a move from Docker: returns the volumes whose data comes from there.
     package mutating func prepare(findImports: ((Deployment) async throws -> Set<VolumeID>)? = nil) async throws {
-        isBeforeImport = findImports != nil
-        imported = isBeforeImport ? [] : nil
+        if findImports != nil { dockerImport = (volumes: [], isFinished: false) }
         let hasContent = project.map(ProjectContent.isNeeded) == true
         let isCompared =
             !options.isOriginalCreate || hasContent || !spec.app.seededVolumes.isEmpty || options.expectedVersion != nil
@@ -111,8 +110,9 @@ public struct Deployment: Sendable {
             spec.app = project.app
         }
         project?.app = spec.app
-        imported = try await findImports?(self)
-        try await compareSeeds(with: deployed, adopting: imported ?? [])
+        let imported = try await findImports?(self) ?? []
+        dockerImport?.volumes = imported
+        try await compareSeeds(with: deployed, adopting: imported)
         if let deployed, !options.isOriginalCreate {
             try await confirmPrivileges(since: deployed, isOldNode: current?.version == 0)
         }
@@ -149,7 +149,7 @@ public struct Deployment: Sendable {
             try await local.compare(
                 $0,
                 over: deployed,
-                fromDocker: imported ?? [],
+                fromDocker: dockerImport?.volumes ?? [],
                 adopting: adopting,
                 prompts: &answers
             )
@@ -162,7 +162,7 @@ public struct Deployment: Sendable {
     ///
     /// - Parameter adopting: The volumes that are copies of those directories.
     package mutating func finishImport(adopting: Set<VolumeID>) async throws {
-        isBeforeImport = false
+        dockerImport?.isFinished = true
         // The app must not start without the data in its host directories.
         for (number, service) in spec.app.services.enumerated() {
             for index in service.mounts.indices { spec.app.services[number].mounts[index].createsSource = false }
@@ -204,7 +204,7 @@ public struct Deployment: Sendable {
         request.keepDigests = project.map { $0.document.composeName != nil } ?? true
         request.pull = pulls
         // A move checks the volumes itself. Those that images declare look unused before the images are pulled.
-        request.allowEmptyVolumes = options.allowsEmptyVolumes || imported != nil
+        request.allowEmptyVolumes = options.allowsEmptyVolumes || dockerImport != nil
         request.watchStartup = !options.isOriginalCreate
         if let version = options.expectedVersion { request.expectedVersion = UInt32(version) }
         return request
