@@ -128,6 +128,13 @@ import Testing
         #expect(fits == (bytes == 1))
     }
 
+    @Test(arguments: [0, 1]) func aCrashGetsNoRestartAdvice(status: Int) throws {
+        let state = try desired(app(1, "worker") { $0.restart = .always })
+        let id = ContainerID(app: "shop", service: "web", replica: 0)
+        let replica = try #require(state.replicas(among: [id], areWatched: true).first)
+        #expect(replica.explain(exit: "exited with status \(status)").contains("set restart") == (status == 0))
+    }
+
     @Test func serviceWithWritableBindMountStopsFirst() throws {
         let keeps = { (service: inout Service) in
             service.mounts = [Mount(type: "bind", source: "/srv", destination: "/data")]

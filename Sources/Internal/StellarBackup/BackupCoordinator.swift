@@ -33,6 +33,8 @@ package final class BackupCoordinator: Sendable {
     private var now: Int64 { context.cluster.clock.unixSeconds }
 
     /// The node whose coordinator acts.
+    ///
+    /// A node with a full disk stays a candidate. Nodes of version 0.4.0 would still choose it, so no node might act.
     package func activeNode() async -> String {
         await context.cluster.nodes().availableIDs.sorted().ranked(for: "backups", by: \.self).first ?? context.own
     }

@@ -379,7 +379,8 @@ extension ProjectTranslator {
         }
     }
 
-    /// What a mount of a path expects. A writable file may be data, such as `./app.db`, which a fresh clone lacks.
+    /// Whether a mounted path is a file or a directory. A missing path counts as a file if it is mounted writable and named
+    /// like one, because a fresh clone lacks data files such as `./app.db`. Any other missing path gives nil.
     fileprivate func mountedKind(of path: String) -> ProjectFileKind? {
         let isWritten = mountedPaths.contains {
             $0.path == path && !$0.mount.isReadOnly && $0.mount["type"]?.text == "bind"

@@ -6,7 +6,11 @@ extension Mount {
     func privileges(allowedMounts: [String]) -> [String] {
         let found = Self.privileges(ofDestination: destination)
         if isAllowed(by: allowedMounts) { return found }
-        return found + [type == "bind" ? "the mount of \(source) (see --allowed-mount)" : "a mount of type \(type)"]
+        return found + [
+            type == "bind"
+                ? "the mount of \(source) (to allow it, add it to the nodes' AllowedMounts setting)"
+                : "a mount of type \(type)"
+        ]
     }
 
     /// runc trusts the files in /dev, /proc and /sys while it still runs as the node's root.

@@ -83,7 +83,7 @@ struct LifeCycleTests {
 
     @Test func aBrokenDependentStillRollsBack() async throws {
         try await DatabaseCluster.with(Self.chain(Self.shop("db 1", "app 1"))) { test in
-            test.deploy(Self.chain(Self.shop("db 1", "app 2 exit 1 after 3")), refusal: "set restart to \"no\"")
+            test.deploy(Self.chain(Self.shop("db 1", "app 2 exit 1 after 3")), refusal: "shop.app.0 failed")
             test.expect(test.started.count { $0 == "app 2" } <= 2, true)
             test.deploy(Self.chain(Self.shop("db 3", "app 3 exit 1 after 3")), refusal: "service_healthy")
             test.expect(test.programs, ["app 1", "db 1"])

@@ -233,13 +233,13 @@ extension RolloutGate.Replica {
         }?.id.service
     }
 
-    /// Adds a remedy to the reason for an exit, if the service is not a server and so may be meant to exit.
+    /// Adds a remedy to the reason for an exit, if the service may be meant to exit: it is not a server, and has not crashed.
     func explain(exit reason: String) -> String {
-        guard service.readinessPort == nil, service.restart.condition != .never else { return reason }
+        // Nodes report the exit status only as text.
+        let hasCrashed = reason.contains("with status ") && !reason.contains("with status 0")
+        guard service.readinessPort == nil, service.restart.condition == .always, !hasCrashed else { return reason }
         let advice =
-            service.restart.condition == .always
-            ? "it must keep running; if it is meant to exit, repeat its work in a loop, or set restart to \"on-failure\""
-            : "it is retried after a failure; to run it only once, set restart to \"no\", or to false in an app file"
+            "it must keep running; if it is meant to exit, repeat its work in a loop, or set restart to \"on-failure\""
         return "\(reason) (\(advice))"
     }
 

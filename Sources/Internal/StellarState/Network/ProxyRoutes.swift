@@ -34,7 +34,8 @@ package struct ProxyRoutes: Sendable, Hashable {
         /// The replicas of the route's login gate.
         package var gateBackends: [ProxyTarget] = []
 
-        /// Where the proxy sends requests. While the last replica is being replaced, that is a stand-in that makes them wait.
+        /// The addresses that the proxy sends requests to. While the last replica is being replaced, the only address is
+        /// `ProxyNames.hold`, which makes the proxy hold the requests.
         package var targets: [ProxyTarget] { backends.isEmpty && isBeingReplaced ? [ProxyNames.hold] : backends }
 
         /// The login gate's service, as `app.service`. It always belongs to the route's own app.
