@@ -118,7 +118,9 @@ extension ReplicaCommands {
         // The container belongs to no app, and there may be one named "run".
         let app = "run-" + String(UInt32.random(in: 0x1000_0000 ... .max), radix: 16)
         let id = try Self.newID(app: app, service: name.isEmpty ? "image" : name)
-        let service = Service(name: id.service, image: image.description)
+        var service = Service(name: id.service, image: image.description)
+        // The main process never starts, but the runtime checks that its executable exists. The image may have no command.
+        if !start.command.isEmpty { service.process.args = ["/proc/self/exe"] }
         return Separate(slot: Slot(id: id, service: service), node: start.node.isEmpty ? cluster.own.id : start.node)
     }
 
