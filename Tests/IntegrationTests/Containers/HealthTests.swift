@@ -50,7 +50,7 @@ struct HealthTests {
                 try await second.lookUp("tasks.shop.web.stellar").count == 2
             }
             try await expectEqual(second.lookUp("shop.web.0.stellar").count, 1)
-            try await expectValue(first.sctl("apps", "list")) { $0.contains("running, 2 starting") }
+            try await expectValue(first.sctl("apps", "list")) { $0.contains("0 of 2 ready, 2 starting") }
 
             try await set(one, "shop.web.0", "touch")
             let address = try await one.address(of: "shop.web.0")

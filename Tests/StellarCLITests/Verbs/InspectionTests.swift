@@ -56,6 +56,8 @@ struct InspectionTests {
             Self.container("job.web.0") { ($0.status.state, $0.status.nodeStatus) = ("running", "alive") }
         )
         #expect(app.statusSummary == "running")
+        app.services[1].status.health = "unhealthy"
+        #expect(app.statusSummary == "0 of 1 ready, 1 unhealthy")
     }
 
     @Test(arguments: [(80, "http://shop.test/"), (8080, "http://shop.test:8080/")])

@@ -26,7 +26,9 @@ extension ApplicationApp {
         // The first deploy is still pulling images.
         if known.allSatisfy({ $0.status.replicaState == .pulling }) { return "pulling" }
         let atRest = ["scheduled", "idle"].first(where: resting.contains) ?? "completed"
-        let state = others == 0 ? atRest : running == others ? "running" : "\(running) of \(others) running"
+        let ready = known.count { $0.status.isReady }
+        let allRunning = ready == others ? "running" : "\(ready) of \(others) ready"
+        let state = others == 0 ? atRest : running == others ? allRunning : "\(running) of \(others) running"
         // Replicas that are running but receive no traffic.
         let unready = [Health.starting, .unhealthy].compactMap { health -> String? in
             let count = known.count { $0.status.replicaState == .running && $0.status.replicaHealth == health }
