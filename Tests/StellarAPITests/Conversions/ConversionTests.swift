@@ -297,3 +297,13 @@ import Testing
         #expect(Set(taken.map { parts[$0] }).subtracting(ofProcess.union(others)) == [])
     }
 }
+
+extension ApplicationCreateRequest {
+    /// Creates a request as the original Stellar's client does. Settings that it does not support are dropped.
+    init(inOriginalFormat app: App) {
+        self.init()
+        name = app.name
+        labels = app.labels.list
+        services = app.services.map { RuntimeService(inOriginalFormat: $0) }
+    }
+}

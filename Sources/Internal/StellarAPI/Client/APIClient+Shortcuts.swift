@@ -66,11 +66,6 @@ extension APIClient.Application {
         try await deleteStream(.with { $0.name = name }, progress)
     }
 
-    /// Sets the number of replicas of an `app.service`, or of an `app` that has one service.
-    public func scale(_ name: String, replicas: UInt64, progress: Progress) async throws {
-        try await scaleStream(.with { ($0.name, $0.replicas) = (name, replicas) }, progress)
-    }
-
     /// Stops all replicas of an `app` or `app.service`.
     public func stop(_ name: String, progress: Progress) async throws {
         try await stopStream(.with { $0.name = name }, progress)
@@ -93,14 +88,6 @@ extension APIClient.Application {
     public func rollout(_ name: String, _ change: ApplicationRolloutRequest.Change, progress: Progress) async throws {
         try await rolloutStream(.with { ($0.name, $0.change) = (name, change) }, progress)
     }
-
-    /// Rolls an app back to a version in its history. An empty `version` means the previous one.
-    public func rollback(_ name: String, to version: String, progress: Progress) async throws {
-        try await rollbackStream(.with { ($0.name, $0.version) = (name, version) }, progress)
-    }
-
-    /// Explains the state of an `app`, `app.service` or `app.service.replica`, in lines of text.
-    public func why(_ name: String) async throws -> [String] { try await why(.with { $0.name = name }).lines }
 
     /// Lists all apps, sorted by name. Each has one `RuntimeService` per replica.
     public func list() async throws -> [ApplicationApp] { try await list(.init()).applications }

@@ -4,16 +4,6 @@ import SwiftProtobuf
 
 // Writes the protobuf fields that the original Stellar's clients read. This format gets no new settings.
 
-extension ApplicationCreateRequest {
-    /// Creates a request for a daemon of the original Stellar. Settings that it does not support are dropped.
-    package init(inOriginalFormat app: App) {
-        self.init()
-        name = app.name
-        labels = app.labels.list
-        services = app.services.map { RuntimeService(inOriginalFormat: $0) }
-    }
-}
-
 extension RuntimeService {
     package init(inOriginalFormat service: Service) {
         self.init()
