@@ -30,6 +30,8 @@ package actor ClusterConnection {
     /// After this long without a call, such as during a build, the connection is tested before it is trusted with a change.
     private static let idleLimit = Duration.seconds(1)
     private static let testTimeout = Duration.seconds(5)
+    /// How often an open connection asks for the nodes' addresses. Replacing every node of a cluster takes longer.
+    private static let refreshInterval = Duration.seconds(60)
 
     /// Whether there may be other nodes to try.
     package nonisolated let canMove: Bool
@@ -37,9 +39,13 @@ package actor ClusterConnection {
     private let dialer: ClusterDialer
     private var opening: Task<Session, any Error>?
     private var current: Session?
+    /// When a call last started or succeeded.
     private var lastUse = ContinuousClock.now
     /// The node's list of addresses, from the last session that ended.
     private var listing: Task<AccessAddressesResponse?, Never>?
+    /// A later list, which has the nodes that joined while the connection was open.
+    private var refreshedListing: AccessAddressesResponse?
+    private var refreshing: Task<Void, any Error>?
     private var isClosed = false
 
     /// Runs `body` with a connection, and then closes it.
@@ -76,12 +82,18 @@ package actor ClusterConnection {
         let session = try await session()
         defer { withExtendedLifetime(session) {} }
         do {
-            return try await body(APIClient(session.node.rpc, options: options))
+            let result = try await body(APIClient(session.node.rpc, options: options))
+            await noteSuccess(of: session)
+            return result
         } catch let error as RPCError where error.mayBeNodeFailure {
             await distrust()
             guard let tunnel = session.node.tunnel, error.message.contains(tunnel.socket) else { throw error }
             throw StellarError(.unavailable, "no daemon responds at \(tunnel.host)")
         }
+    }
+
+    private func noteSuccess(of session: Session) {
+        if current === session { lastUse = .now }
     }
 
     /// The node itself may have failed, or only another one that it needed.
@@ -113,6 +125,7 @@ package actor ClusterConnection {
     private func open() async throws -> Session {
         defer { opening = nil }
         var endpoint = try await dialer.addingLogin(to: endpoint)
+        if let refreshedListing { endpoint.add(refreshedListing) }
         if let addresses = await listing?.value { endpoint.add(addresses) }
         let node = try await dialer.connect(to: endpoint)
         var learning: Task<AccessAddressesResponse?, Never>?
@@ -122,8 +135,18 @@ package actor ClusterConnection {
             }
         }
         let session = Session(node, learning: learning)
-        if !isClosed { current = session }
+        guard !isClosed else { return session }
+        current = session
+        lastUse = .now
+        if canMove, refreshing == nil { refreshing = Task { try await refreshAddresses() } }
         return session
+    }
+
+    private func refreshAddresses() async throws {
+        while true {
+            try await Task.sleep(for: Self.refreshInterval)
+            if let addresses = try? await current?.node.access.addresses() { refreshedListing = addresses }
+        }
     }
 
     private func abandon(_ session: Session) {
@@ -137,6 +160,7 @@ package actor ClusterConnection {
 
     private func close() async {
         isClosed = true
+        refreshing?.cancel()
         guard let session = current.take() else { return }
         if Task.isCancelled { session.learning?.cancel() }
         _ = await session.learning?.value
@@ -144,6 +168,11 @@ package actor ClusterConnection {
     }
 }
 
-extension RPCError {
-    package var mayBeNodeFailure: Bool { code == .unavailable || code == .deadlineExceeded }
+extension Error {
+    /// Whether this is an `RPCError` or `StellarError` that the failure of the connected node could have caused.
+    package var mayBeNodeFailure: Bool {
+        let rpcCode = (self as? RPCError).flatMap { StellarError.Code(rawValue: $0.code.rawValue) }
+        let code = rpcCode ?? (self as? StellarError)?.code
+        return code == .unavailable || code == .deadlineExceeded
+    }
 }
