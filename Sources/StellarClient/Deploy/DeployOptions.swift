@@ -30,7 +30,8 @@ public struct DeployOptions: Sendable {
     public var untracked: [String: UntrackedFiles] = [:]
     /// Answers the questions that these options leave open.
     public var prompts: (any DeployPrompts)?
-    /// Where to remember the hashes of large mounted directories; nil reads them in every deploy.
+    /// A local directory that caches the hashes of mounted files, so that later deploys need not read unchanged files again.
+    /// With nil, every deploy reads all of them.
     public var cacheDirectory: String?
     /// Behaves like the original `apps create`, which neither compares the app with its last version nor watches a new one.
     package var isOriginalCreate = false

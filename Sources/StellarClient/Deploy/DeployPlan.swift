@@ -1,7 +1,7 @@
 package import StellarAPI
 import StellarCore
 
-/// What a command would do, after the checks that the command itself makes.
+/// The result of a dry run: the replicas and settings that a deploy, scale or delete would change, and the risks.
 public struct DeployPlan: Sendable, Hashable, Codable {
     /// What happens to a replica, job or step.
     public enum Action: String, Sendable, Codable {
@@ -29,7 +29,7 @@ public struct DeployPlan: Sendable, Hashable, Codable {
         public var name: String
         /// The node; nil if it is chosen later.
         public var node: String?
-        /// What happens.
+        /// The change that the command would make, such as creating or replacing the replica.
         public var action: Action
         /// Details for the user.
         public var note: String?
@@ -61,6 +61,13 @@ public struct DeployPlan: Sendable, Hashable, Codable {
         /// nil if the field is no longer set.
         public var newValue: String?
 
+        init(_ change: ApplicationFieldChange) {
+            name = change.name
+            field = change.field
+            oldValue = change.oldValue.nonEmpty
+            newValue = change.newValue.nonEmpty
+        }
+
         /// Creates a value, as for a test.
         public init(name: String, field: String, oldValue: String? = nil, newValue: String? = nil) {
             self.name = name
@@ -87,9 +94,7 @@ public struct DeployPlan: Sendable, Hashable, Codable {
     package init(_ plan: ApplicationPlanResponse) {
         isEmpty = plan.unchanged
         steps = plan.steps.map { Step($0) }
-        changes = plan.changes.map {
-            Change(name: $0.name, field: $0.field, oldValue: $0.oldValue.nonEmpty, newValue: $0.newValue.nonEmpty)
-        }
+        changes = plan.changes.map { Change($0) }
         risks = plan.downtime.map { DeployRisk(kind: .downtime, subject: $0.name, message: $0.reason) }
         warnings = plan.warnings
         questions = []

@@ -87,13 +87,7 @@ public struct Deployment: Sendable {
             !options.isOriginalCreate || hasContent || !spec.app.seededVolumes.isEmpty || options.expectedVersion != nil
         let current = isCompared ? try await client.query { [name] in try await $0.existingApp(name) } : nil
         let deployed = current?.definition.decodedSpec
-        // A node of version 0.4.0 would ignore the condition.
-        if options.expectedVersion != nil, current?.version == 0 {
-            throw StellarError(
-                .aborted,
-                "the node cannot tell the version of \(name); try again, or run: sctl cluster upgrade"
-            )
-        }
+        try checkVersion(of: current)
         if let deployed, !options.isOriginalCreate { try await confirmChanges(since: deployed) }
         if var project, hasContent {
             project.app = spec.app
@@ -116,6 +110,24 @@ public struct Deployment: Sendable {
         if let deployed, !options.isOriginalCreate {
             try await confirmPrivileges(since: deployed, isOldNode: current?.version == 0)
         }
+    }
+
+    /// Finds a conflict before any question is asked. The node checks again when it deploys, unless it runs version 0.4.0.
+    private func checkVersion(of current: ApplicationApp?) throws {
+        guard let expected = options.expectedVersion else { return }
+        guard current?.version != 0 else {
+            throw StellarError(
+                .aborted,
+                "the node cannot tell the version of \(name); try again, or run: sctl cluster upgrade"
+            )
+        }
+        guard Int(current?.version ?? 0) != expected else { return }
+        let state = current.map { "is at version \($0.version)" } ?? "does not exist"
+        let wanted = expected == 0 ? "a new app" : "version \(expected)"
+        let advice =
+            current == nil
+            ? "to create it, expect version 0" : "look at the changes (sctl history \(name)), and try again"
+        throw StellarError(.aborted, "\(name) \(state), but this deploy expects \(wanted); \(advice)")
     }
 
     private mutating func confirmPrivileges(since old: App, isOldNode: Bool) async throws {
@@ -197,13 +209,15 @@ public struct Deployment: Sendable {
         return try await client.query { try await $0.application.plan(plan) }
     }
 
+    /// The API request for this deploy. A dry run sends the same one, without the values of secrets.
     private var request: ApplicationCreateRequest {
         var request = ApplicationCreateRequest(spec)
         request.files = project?.files ?? []
         request.secrets = project?.secrets ?? [:]
         request.keepDigests = project.map { $0.document.composeName != nil } ?? true
         request.pull = pulls
-        // A move checks the volumes itself. Those that images declare look unused before the images are pulled.
+        // A move from Docker has its own check for empty volumes. The node's check would wrongly refuse it, because an
+        // imported volume that only an image declares looks unused until that image is pulled.
         request.allowEmptyVolumes = options.allowsEmptyVolumes || dockerImport != nil
         request.watchStartup = !options.isOriginalCreate
         if let version = options.expectedVersion { request.expectedVersion = UInt32(version) }
