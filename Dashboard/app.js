@@ -188,7 +188,7 @@ const diff = changes => h('div.diff', changes.map(change => {
 
 function explanation(name) {
   const { value, error } = load(path`/v1/apps/${name}/why`, { seconds: 10, live: true });
-  const lines = (value ?? [error ?? '']).map(line =>
+  const lines = (value?.lines ?? [error ?? '']).map(line =>
     h(line.startsWith(' ') ? 'pre' : 'p', line.replace(/(sha256:\w{12})\w+/g, '$1')));
   return card('Explanation', h('code', `sctl why ${name} --verbose`), h('div.why', lines));
 }

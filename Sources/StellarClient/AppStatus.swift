@@ -1,4 +1,4 @@
-import StellarAPI
+package import StellarAPI
 public import StellarCore
 public import StellarPlatform
 import SwiftProtobuf
@@ -25,6 +25,24 @@ public struct AppStatus: Sendable, Hashable, Codable {
         public var startTime: Date?
         /// The number of automatic restarts on its current node.
         public var restarts: Int
+        /// The digest that the image's tag was resolved to.
+        public var imageDigest: String?
+        /// The ID of its process on the node.
+        public var processID: Int?
+        /// Its URLs, without the port. See ``ClusterClient/proxyPorts()``.
+        public var urls: [String] = []
+        /// When its node was last known to be alive, if the node is unavailable.
+        public var nodeLastSeen: Date?
+        /// Warnings about its volumes.
+        public var volumeProblems: [String] = []
+        /// Whether it still runs the previous version during a rolling update.
+        public var isOutdated = false
+        /// The node that it last moved from.
+        public var previousNode: String?
+        /// Why it last moved.
+        public var moveReason: String?
+        /// When it last moved.
+        public var moveTime: Date?
         /// Whether it is running, and passes its health check if it has one.
         public var isReady: Bool { state == .running && health ?? .healthy == .healthy }
 
@@ -39,6 +57,15 @@ public struct AppStatus: Sendable, Hashable, Codable {
             address = IPv4Address(service.status.address)
             startTime = service.status.hasStartedAt ? service.status.startedAt.date : nil
             restarts = Int(service.status.restarts)
+            imageDigest = service.imageDigest.nonEmpty
+            processID = service.status.pid == 0 ? nil : Int(service.status.pid)
+            urls = service.endpoints.compactMap { $0.url(at: nil) }
+            nodeLastSeen = service.status.hasNodeLastSeen ? service.status.nodeLastSeen.date : nil
+            volumeProblems = service.status.volumeProblems
+            isOutdated = service.status.former
+            previousNode = service.status.movedFrom.nonEmpty
+            moveReason = service.status.movedBecause.nonEmpty
+            moveTime = service.status.hasMovedAt ? service.status.movedAt.date : nil
         }
 
         /// Creates a value, as for a test.
@@ -75,6 +102,17 @@ public struct AppStatus: Sendable, Hashable, Codable {
     public var state: AppState
     /// Why the newest version was rolled back; nil if it was not.
     public var rollbackReason: String?
+    /// Why the rolling update is paused or being undone.
+    public var rolloutReason: String?
+    /// When the app was first deployed.
+    public var creationTime: Date?
+    /// The services whose tags now name another image than the one that they run.
+    public var imageUpdates: [String] = []
+    package var source = SourceMessage(ApplicationApp())
+
+    private enum CodingKeys: CodingKey {
+        case name, summary, replicas, state, rollbackReason, rolloutReason, creationTime, imageUpdates
+    }
 
     init(_ app: ApplicationApp) {
         name = app.name
@@ -82,6 +120,10 @@ public struct AppStatus: Sendable, Hashable, Codable {
         replicas = app.services.compactMap(Replica.init).sorted { $0.id < $1.id }
         state = app.state
         rollbackReason = app.rollbackReason.nonEmpty
+        rolloutReason = app.rollout.reason.nonEmpty
+        creationTime = app.hasCreatedAt ? app.createdAt.date : nil
+        imageUpdates = app.imageUpdates
+        source = SourceMessage(app)
     }
 
     /// Creates a value, as for a test.
@@ -114,6 +156,19 @@ public struct AppRevision: Sendable, Hashable, Codable {
     public var isCurrent: Bool
     /// Why it was rolled back or abandoned; nil if it was not.
     public var failure: String?
+    /// A hash of the settings and images. A rollback has the ID of the version that it returned to.
+    public var id = ""
+    /// The node that ran the command.
+    public var node = ""
+    /// The settings that differ from the version that it replaced.
+    public var changedFields: [DeployPlan.Change] = []
+    /// Whether one of its images has been removed, which prevents a rollback to it.
+    public var isImageMissing = false
+    package var source = SourceMessage(ApplicationVersion())
+
+    private enum CodingKeys: CodingKey {
+        case number, time, command, changes, isCurrent, failure, id, node, changedFields, isImageMissing
+    }
 
     init(_ version: ApplicationVersion) {
         number = Int(version.number)
@@ -122,6 +177,11 @@ public struct AppRevision: Sendable, Hashable, Codable {
         changes = version.changes
         isCurrent = version.current
         failure = version.failure.nonEmpty
+        id = version.id
+        node = version.node
+        changedFields = version.diff.map { DeployPlan.Change($0) }
+        isImageMissing = version.imageMissing
+        source = SourceMessage(version)
     }
 
     /// Creates a value, as for a test.
@@ -227,6 +287,17 @@ public struct ReplicaResourceUsage: Sendable, Hashable, Codable {
     public var receivedBytes: UInt64
     /// The network traffic that the container has sent since it started.
     public var sentBytes: UInt64
+    /// The memory limit; nil if there is none.
+    public var memoryLimitBytes: UInt64?
+    /// The number of processes and threads.
+    public var processes = 0
+    /// The number of automatic restarts on this node.
+    public var restarts = 0
+    package var source = SourceMessage(ReplicaUsage())
+
+    private enum CodingKeys: CodingKey {
+        case id, node, clock, cpuTime, memoryBytes, receivedBytes, sentBytes, memoryLimitBytes, processes, restarts
+    }
 
     init?(_ usage: ReplicaUsage) {
         guard let id = ContainerID(usage.replica) else { return nil }
@@ -237,6 +308,10 @@ public struct ReplicaResourceUsage: Sendable, Hashable, Codable {
         memoryBytes = usage.memory
         receivedBytes = usage.received
         sentBytes = usage.sent
+        memoryLimitBytes = usage.memoryLimit == 0 ? nil : usage.memoryLimit
+        processes = Int(clamping: usage.processes)
+        restarts = Int(usage.restarts)
+        source = SourceMessage(usage)
     }
 
     /// Creates a value, as for a test.

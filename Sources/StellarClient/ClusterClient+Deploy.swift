@@ -130,6 +130,12 @@ extension ClusterClient {
         return try await follow(progress) { try await $0.application.scaleStream(request, $1) }
     }
 
+    /// Starts to spread the replicas of an app, or of all apps, evenly across the nodes. Returns the moves without waiting.
+    public func rebalance(_ app: String? = nil, dryRun: Bool = false) async throws -> [DeployPlan.Step] {
+        try await call(timeout: Self.queryTimeout) { try await $0.application.rebalance(app ?? "", dryRun: dryRun) }
+            .map { DeployPlan.Step($0) }
+    }
+
     /// Restarts the replicas of `APP`, `APP.SERVICE` or `APP.SERVICE.REPLICA`.
     @discardableResult
     public func restart(_ name: String, progress: @escaping ProgressHandler = { _ in }) async throws -> DeployResult {

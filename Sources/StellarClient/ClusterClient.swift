@@ -98,9 +98,12 @@ public struct ClusterClient: Sendable {
         }
     }
 
+    /// Connects now instead of at the first call. With an `ssh://` address, `ssh` may ask for a password.
+    public func connect() async throws { try await call { _ in } }
+
     /// Returns all apps, sorted by name.
     public func apps() async throws -> [AppStatus] {
-        try await query { try await $0.application.list() }.map(AppStatus.init).sorted { $0.name < $1.name }
+        try await query { try await $0.application.list() }.map(AppStatus.init)
     }
 
     /// Returns the status of one app.
@@ -145,16 +148,30 @@ public struct ClusterClient: Sendable {
         return (decoded, Int(message.version))
     }
 
-    /// Returns the resource usage of the running replicas of `APP`, `APP.SERVICE` or `APP.SERVICE.REPLICA`, on the nodes that respond.
-    public func usage(of name: String) async throws -> [ReplicaResourceUsage] {
-        try await query { try await $0.replicas.usage(.with { $0.names = [name] }) }.replicas.compactMap {
-            ReplicaResourceUsage($0)
-        }
+    /// Returns the resource usage of running replicas.
+    ///
+    /// - Parameters:
+    ///   - name: `APP`, `APP.SERVICE` or `APP.SERVICE.REPLICA`; nil for all apps.
+    ///   - onWarning: Receives a message for each node that did not respond.
+    /// - Returns: The replicas on the other nodes.
+    public func usage(
+        of name: String? = nil,
+        onWarning: (String) -> Void = { _ in }
+    ) async throws -> [ReplicaResourceUsage] {
+        let response = try await query { try await $0.replicas.usage(of: name.map { [$0] } ?? []) }
+        for warning in response.missing { onWarning(warning) }
+        return response.replicas.compactMap { ReplicaResourceUsage($0) }
+    }
+
+    /// Returns the ports on which the connected node's proxy serves the apps' URLs.
+    public func proxyPorts() async throws -> (http: Int, https: Int) {
+        let status = try await query { try await $0.proxy.status() }
+        return (Int(status.httpPort), Int(status.httpsPort))
     }
 
     /// Returns the versions of an app that the cluster keeps, newest first.
     public func history(of app: String) async throws -> [AppRevision] {
-        try await query { try await $0.application.history(app) }.map(AppRevision.init).sorted { $0.number > $1.number }
+        try await query { try await $0.application.history(app) }.map(AppRevision.init)
     }
 
     /// Returns all nodes, including those that are down.
@@ -180,14 +197,9 @@ public struct ClusterClient: Sendable {
                     isConnected = true
                     return try await body($0)
                 }
-            } catch  where isConnected && canRetry(after: error) {}
+            } catch  where isConnected && connection.canMove && error.mayBeNodeFailure {}
         }
         return try await call(timeout: Self.queryTimeout, body)
-    }
-
-    func canRetry(after error: any Error) -> Bool {
-        let code = ((error as? RPCError).map { StellarError(rpc: $0) } ?? error as? StellarError)?.code
-        return connection.canMove && (code == .unavailable || code == .deadlineExceeded)
     }
 
     /// Makes calls once.

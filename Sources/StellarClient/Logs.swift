@@ -23,9 +23,8 @@ extension ClusterClient {
         follow: Bool = false,
         onWarning: @escaping @Sendable (String) -> Void = { _ in }
     ) -> LogStream<LogLine> {
-        stream([name], last: last, since: since, follow: follow, onWarning: onWarning, as: { LogLine($0) }) {
-            try await $0.logs($1, $2)
-        }
+        let query = LogQuery(names: [name], last: last, since: since, follow: follow)
+        return LogStream(onWarning: onWarning) { try await readLogs(query, receive: $0) }
     }
 
     /// Returns the events of an app, service or replica, or with nil, of the whole cluster.
@@ -38,61 +37,117 @@ extension ClusterClient {
         follow: Bool = false,
         onWarning: @escaping @Sendable (String) -> Void = { _ in }
     ) -> LogStream<ClusterEvent> {
-        stream(
-            name.map { [$0] } ?? [],
-            last: last,
-            since: since,
-            follow: follow,
-            onWarning: onWarning,
-            as: { ClusterEvent($0) }
-        ) { try await $0.events($1, $2) }
+        let query = LogQuery(names: name.map { [$0] } ?? [], last: last, since: since, follow: follow)
+        return LogStream(onWarning: onWarning) { try await readEvents(query, receive: $0) }
     }
 
-    private func stream<Element>(
-        _ names: [String],
-        last: Int?,
-        since: Date?,
-        follow: Bool,
-        onWarning: @escaping @Sendable (String) -> Void,
-        as convert: @escaping @Sendable (ReplicaLogRecord) -> Element?,
+    /// Like ``logs(of:last:since:follow:onWarning:)``, with all filters. It passes the lines to `receive` in batches.
+    public func readLogs(_ query: LogQuery, receive: (LogBatch<LogLine>) async -> Void) async throws {
+        try await read(query, as: LogLine.init(_:), receive: receive) { try await $0.logs($1, $2) }
+    }
+
+    /// Like ``events(of:last:since:follow:onWarning:)``, with all filters. It passes the events to `receive` in batches.
+    public func readEvents(_ query: LogQuery, receive: (LogBatch<ClusterEvent>) async -> Void) async throws {
+        try await read(query, as: ClusterEvent.init(_:), receive: receive) { try await $0.events($1, $2) }
+    }
+
+    private func read<Entry>(
+        _ query: LogQuery,
+        as convert: (ReplicaLogRecord) -> Entry,
+        receive: (LogBatch<Entry>) async -> Void,
         method:
             @escaping @Sendable (APIClient.Replicas, ReplicaLogsRequest, (ReplicaLogsResponse) async -> Void)
             async throws -> Void
-    ) -> LogStream<Element> {
-        LogStream { send in
-            guard last ?? 0 >= 0, (0..<253_402_300_800).contains(since?.timeIntervalSince1970 ?? 0) else {
-                throw StellarError(
-                    .invalidArgument,
-                    "last must be 0 or more, and since must be in the years 1970 to 9999"
-                )
-            }
-            var request = ReplicaLogsRequest()
-            request.names = names
-            request.follow = follow
-            if let last { request.last = UInt32(clamping: last) }
-            if let since { request.since = .init(date: since) }
-            var joiner = LogLineJoiner()
-            var position = LogPosition()
-            var attempts = 0
-            while true {
-                do {
-                    attempts += 1
-                    try await call { api in
-                        try await method(api.replicas, position.resume(request)) { response in
-                            if !response.warning.isEmpty { onWarning(response.warning) }
-                            if response.live { attempts = 0 }
-                            await send(
-                                joiner.add(position.advance(over: response, now: Date())).compactMap(convert)
-                            )
-                        }
+    ) async throws {
+        let request = try query.request()
+        var joiner = LogLineJoiner()
+        var position = LogPosition()
+        var attempts = 0
+        var wasConnected = false
+        // If no node continues the log, report why it broke off.
+        var interruption: (any Error)?
+        while true {
+            do {
+                attempts += 1
+                try await call { api in
+                    wasConnected = true
+                    try await method(api.replicas, position.resume(request)) { response in
+                        if response.live { attempts = 0 }
+                        interruption = nil
+                        let entries = joiner.add(position.advance(over: response, now: Date())).map(convert)
+                        await receive(
+                            LogBatch(entries: entries, warning: response.warning.nonEmpty, isCaughtUp: response.live)
+                        )
                     }
-                    break
-                } catch  where attempts < Self.maximumAttempts && canRetry(after: error) {
-                    try await Task.sleep(for: .seconds(1))
                 }
+                break
+            } catch {
+                try Task.checkCancellation()
+                let cause = interruption ?? error
+                interruption = cause
+                guard wasConnected, attempts < Self.maximumAttempts, connection.canMove, error.mayBeNodeFailure else {
+                    throw cause
+                }
+                try await Task.sleep(for: .seconds(1))
             }
-            await send(joiner.finish().compactMap(convert))
         }
+        await receive(LogBatch(entries: joiner.finish().map(convert)))
+    }
+}
+
+/// Selects log lines or events.
+public struct LogQuery: Sendable, Hashable {
+    /// Each is `APP`, `APP.SERVICE` or `APP.SERVICE.REPLICA`. Without names, events are those of the whole cluster.
+    public var names: [String]
+    /// The number of past lines of each replica, or of past events of each node; nil for all.
+    public var last: Int?
+    /// Omits the entries before this time, which must be in the years 1970 to 9999.
+    public var since: Date?
+    /// Omits the entries after this time, which must be in the years 1970 to 9999.
+    public var until: Date?
+    /// Selects only the entries of this node.
+    public var node: String?
+    /// Whether to keep waiting for new entries.
+    public var follow: Bool
+
+    /// Creates a query for all nodes.
+    public init(names: [String], last: Int? = nil, since: Date? = nil, follow: Bool = false) {
+        self.names = names
+        self.last = last
+        self.since = since
+        self.follow = follow
+    }
+
+    fileprivate func request() throws -> ReplicaLogsRequest {
+        let seconds: Range<Double> = 0..<253_402_300_800
+        guard last ?? 0 >= 0, [since, until].allSatisfy({ seconds.contains($0?.timeIntervalSince1970 ?? 0) }) else {
+            throw StellarError(.invalidArgument, "last must be 0 or more, and times must be in the years 1970 to 9999")
+        }
+        var request = ReplicaLogsRequest()
+        request.names = names
+        request.node = node ?? ""
+        request.follow = follow
+        if let last { request.last = UInt32(clamping: last) }
+        if let since { request.since = .init(date: since) }
+        if let until { request.until = .init(date: until) }
+        return request
+    }
+}
+
+/// Log lines or events that have arrived together.
+public struct LogBatch<Entry: Sendable>: Sendable {
+    /// The lines or events. There may be none.
+    public var entries: [Entry]
+    /// Why some output is missing, such as an unreachable node.
+    public var warning: String?
+    /// Marks the end of the past entries of a ``LogQuery`` with `follow`. The mark is repeated after a move to another node.
+    public var isCaughtUp: Bool
+
+    /// Creates a value, as for a test.
+    public init(entries: [Entry], warning: String? = nil, isCaughtUp: Bool = false) {
+        self.entries = entries
+        self.warning = warning
+        self.isCaughtUp = isCaughtUp
     }
 }
 
@@ -110,10 +165,21 @@ public struct LogLine: Sendable, Hashable, Codable {
     public var bytes: [UInt8]
     /// The line as text, with invalid bytes replaced. It can contain control characters.
     public var text: String { String(decoding: bytes, as: UTF8.self) }
+    /// When the process that printed the line started, if that is known.
+    public var processStartTime: Date?
+    package var source = SourceMessage(ReplicaLogRecord())
 
-    init?(_ record: ReplicaLogRecord) {
-        guard let id = ContainerID(record.replica) else { return nil }
-        replica = id
+    private enum CodingKeys: CodingKey {
+        case replica, node, time, isStandardError, bytes, processStartTime
+    }
+
+    init(_ record: ReplicaLogRecord) {
+        // A line must not be lost because its record names no single replica.
+        let name = Selection(record.replica)
+        replica =
+            ContainerID(record.replica) ?? ContainerID(app: name?.app ?? "", service: name?.service ?? "", replica: 0)
+        source = SourceMessage(record)
+        processStartTime = record.hasRun ? record.run.date : nil
         node = record.node
         time = record.hasTime ? record.time.date : nil
         isStandardError = record.error
@@ -144,9 +210,15 @@ public struct ClusterEvent: Sendable, Hashable, Codable {
     public var fields: [String: String]
     /// The rest of a sentence that starts with the subject.
     public var text: String
+    package var source = SourceMessage(ReplicaLogRecord())
+
+    private enum CodingKeys: CodingKey {
+        case type, subject, node, time, fields, text
+    }
 
     fileprivate init(_ record: ReplicaLogRecord) {
         type = EventType(rawValue: record.eventType)
+        source = SourceMessage(record)
         subject = record.replica
         node = record.node
         time = record.time.date
@@ -174,8 +246,9 @@ public struct ClusterEvent: Sendable, Hashable, Codable {
 
 /// The lines or events of a log, as they arrive from the cluster.
 public struct LogStream<Element: Sendable>: AsyncSequence, Sendable {
+    fileprivate let onWarning: @Sendable (String) -> Void
     /// Makes the request, and passes each batch of lines to `send`.
-    fileprivate let read: @Sendable (_ send: ([Element]) async -> Void) async throws -> Void
+    fileprivate let read: @Sendable (_ send: (LogBatch<Element>) async -> Void) async throws -> Void
 
     /// Starts the request.
     public func makeAsyncIterator() -> Iterator {
@@ -184,7 +257,10 @@ public struct LogStream<Element: Sendable>: AsyncSequence, Sendable {
         let task = Task {
             var demands = demands.makeAsyncIterator()
             do {
-                try await read { batch in if await demands.next() != nil { output.yield(batch) } }
+                try await read { batch in
+                    if let warning = batch.warning { onWarning(warning) }
+                    if await demands.next() != nil { output.yield(batch.entries) }
+                }
                 output.finish()
             } catch {
                 output.finish(throwing: error)
@@ -222,11 +298,16 @@ struct LogPosition {
     /// What the current request is going to send again.
     private var repeats: [LogLineJoiner.Source: Mark] = [:]
     private var liveSince: Date?
+    /// The time of each node's newest past record.
+    private var pastEnds: [String: Date] = [:]
+    /// Whether the current request also returns the older records that the first one left out because of `last`.
+    private var isWidened = false
 
     mutating func resume(_ first: ReplicaLogsRequest) -> ReplicaLogsRequest {
         repeats = marks
         guard let liveSince else { return first }
         var request = first
+        isWidened = first.hasLast
         request.clearLast()
         request.since = marks.values.map(\.time).min { $0.date < $1.date } ?? .init(date: liveSince)
         return request
@@ -234,9 +315,15 @@ struct LogPosition {
 
     /// Returns the records that are new.
     mutating func advance(over response: ReplicaLogsResponse, now: Date) -> [ReplicaLogRecord] {
-        if response.live { liveSince = liveSince ?? now }
+        if response.live, liveSince == nil {
+            liveSince = now
+            pastEnds = Dictionary(marks.map { ($0.key.node, $0.value.time.date) }, uniquingKeysWith: max)
+        }
         return response.records.filter { record in
             let source = LogLineJoiner.Source(replica: record.replica, node: record.node, isError: record.error)
+            if isWidened, marks[source] == nil, let end = pastEnds[record.node], record.time.date <= end {
+                return false
+            }
             if let (time, count) = repeats[source] {
                 if record.time == time { repeats[source]?.count -= 1 }
                 if record.time == time ? count > 0 : record.time.date <= time.date { return false }
@@ -249,7 +336,7 @@ struct LogPosition {
 }
 
 /// Joins partial log records into whole lines.
-package struct LogLineJoiner {
+struct LogLineJoiner {
     /// The number of bytes after which an unterminated line is returned anyway.
     private static let longestLine = 1 << 20
 
@@ -261,10 +348,8 @@ package struct LogLineJoiner {
 
     private var incomplete: [Source: ReplicaLogRecord] = [:]
 
-    package init() {}
-
     /// Returns the lines that these records complete.
-    package mutating func add(_ records: [ReplicaLogRecord]) -> [ReplicaLogRecord] {
+    mutating func add(_ records: [ReplicaLogRecord]) -> [ReplicaLogRecord] {
         records.compactMap { record in
             var line = record
             let source = Source(replica: record.replica, node: record.node, isError: record.error)
@@ -277,7 +362,7 @@ package struct LogLineJoiner {
     }
 
     /// Returns the unterminated lines.
-    package mutating func finish() -> [ReplicaLogRecord] {
+    mutating func finish() -> [ReplicaLogRecord] {
         exchange(&incomplete, with: [:]).values.sorted { $0.replica < $1.replica }
     }
 }

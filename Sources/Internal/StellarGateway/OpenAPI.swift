@@ -81,6 +81,7 @@ struct OpenAPI {
         case is Bool.Type: JSONNode(object: ["type": "boolean"])
         case is Double.Type: JSONNode(object: ["type": "number"])
         case is any FixedWidthInteger.Type: JSONNode(object: ["type": "integer"])
+        case is Explanation.Type: schema(of: Explanation(of: "", in: nil, lines: []))
         case is Outcome.Type: schema(of: Outcome(name: "", action: ""))
         case let message as any (Message & JSONMessage).Type: schema(of: message.init())
         default: JSONNode(object: [:])

@@ -26,7 +26,12 @@ extension Route {
                 $0.name = call["name"]
                 $0.verbose = true
             }
-            return try await call.call(Methods.Application.why, request, returning: ApplicationWhyResponse.self).lines
+            let why = try await call.call(Methods.Application.why, request, returning: ApplicationWhyResponse.self)
+            var app: ApplicationApp?
+            do {
+                app = try await call.app(named: String(request.name.prefix { $0 != "." }))
+            } catch let error as RPCError where error.code == .notFound {}
+            return Explanation(of: request.name, in: app, lines: why.lines)
         },
         .json("GET", "/v1/jobs", summary: "Lists the jobs and their recent runs.") { try await $0.jobs() },
         .json("GET", "/v1/volumes", summary: "Lists the volumes and their copies.") { try await $0.volumes() },

@@ -79,13 +79,13 @@ struct ClientExampleProgramTests {
         try await expectEqual(client.events(of: "shop").first { $0.type == .command }?.fields["command"], "deploy")
         try await client.generateSecret("shop.other")
         try await client.deleteSecret("shop.other")
-        try await expectEqual(client.secrets(of: "shop"), ["shop.token"])
+        try await expectEqual(client.secrets(of: "shop").map(\.name), ["shop.token"])
 
         let job = #"{"name": "dump", "image": "\#(app.services[0].image)", "process": {"args": ["true"]}, "job": {}}"#
         try await client.deploy(app: AppFile.parse(#"{"name": "cron", "services": [\#(job)]}"#))
         let run = try await client.runJob("cron.dump")
         #expect(run.state == .succeeded)
-        try await expectEqual(client.jobRuns(of: "cron").first, run)
+        try await expectEqual(client.jobs(of: "cron").first?.runs.first, run)
         try await client.delete("cron")
     }
 

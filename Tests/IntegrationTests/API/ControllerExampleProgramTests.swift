@@ -37,6 +37,13 @@ struct ControllerExampleProgramTests {
             try await eventually("the first commit is deployed") { try count("deployed ", in: bot) == 1 }
             try await expectEqual(node.inProject("get page"), "one")
 
+            let follow = "$0 login $1 && STELLAR_CONTEXT=default exec $0 events -f -o json site"
+            let home = ["HOME=\(node.directory)/viewer", "XDG_CONFIG_HOME="]
+            let shell = ["sh", "-c", "mkdir $HOME; " + follow, BuiltProduct.path("sctl"), login]
+            let events = try BackgroundProcess("env", home + node.wrapper + shell, log: "\(node.directory)/events.log")
+            defer { events.kill() }
+            try await eventually("sctl follows the events") { try count("replica_state", in: events) > 0 }
+
             try await first.unplug()
             try await node.inProject("sed -i 's/printf one/exit 1; &/' compose.yaml; \(Self.commit)")
             try await eventually("the broken commit fails", within: .seconds(240)) {
@@ -57,6 +64,9 @@ struct ControllerExampleProgramTests {
             try await expectEqual(node.inProject("get page; A=! sctl deploy; get page"), "twotwo!")
             try await eventually("the drift is reported") {
                 try count("drift: a deploy would set process", in: bot) > 0
+            }
+            try await eventually("sctl has moved too", within: .seconds(120)) {
+                try count("rollback_started", in: events) > 0
             }
         }
     }

@@ -8,7 +8,8 @@ import Testing
 struct ReplicaStreamTests {
     @Test func logsExecAndPortForwardingWorkAcrossNodes() async throws {
         try await StellarCluster.with(2, containerd: .each) { cluster in
-            let image = try await cluster.push("busybox", .busybox())
+            // `sctl run` must not need a default command.
+            let image = try await cluster.push("busybox", .busybox(command: []))
             let (first, second) = (cluster.nodes[0], cluster.nodes[1])
             try await cluster.form()
             let script = "echo one; echo two >&2; sleep 0.3; printf 'three\\\\n'; exec httpd -f -p 8080 -h /etc"
@@ -138,6 +139,7 @@ struct ReplicaStreamTests {
     private func ownContainers(_ first: Node, _ second: Node, _ image: String) async throws {
         let failed = try await first.run("run", image, "--", "sh", "-c", "hostname; exit 5")
         #expect(failed.status == 5 && failed.output.contains(/^run-[0-9a-f]+\.busybox\./), "\(failed)")
+        try await expectStatus(first.run("run", image, "no-such-program"), 127)
         let like = try await second.run(
             "run",
             "-e",

@@ -6,6 +6,18 @@ import Testing
 @testable import StellarClient
 
 @Suite struct LogPositionTests {
+    @Test func aResumedLogOmitsTheLinesBeforeItsTail() {
+        func response(_ lines: (String, Int64)...) -> ReplicaLogsResponse {
+            .with { $0.records = lines.map { name, time in .with { ($0.replica, $0.time.seconds) = (name, time) } } }
+        }
+        var position = LogPosition()
+        _ = position.advance(over: response(("a", 1), ("b", 3)), now: Date())
+        _ = position.advance(over: .with { $0.live = true }, now: Date())
+        _ = position.resume(.with { $0.last = 1 })
+        let resumed = position.advance(over: response(("a", 1), ("c", 2), ("b", 3), ("c", 4)), now: Date())
+        #expect(resumed.map(\.time.seconds) == [4])
+    }
+
     @Test(arguments: 0...5) func aResumedLogHasEachLineOnce(cut: Int) {
         let lines: [(String, Int64)] = [("a.b.0", 1), ("a.b.1", 2), ("a.b.0", 3), ("a.b.0", 3), ("a.b.1", 4)]
         let records = lines.map { name, time in ReplicaLogRecord.with { ($0.replica, $0.time.seconds) = (name, time) } }

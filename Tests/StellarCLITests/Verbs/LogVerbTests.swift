@@ -1,3 +1,4 @@
+import ArgumentParser
 import FoundationEssentials
 import StellarAPI
 import StellarTestKit
@@ -5,6 +6,7 @@ import SwiftProtobuf
 import Testing
 
 @testable import StellarCLI
+@testable import StellarClient
 
 @Suite("Lines of logs and events, and the replicas")
 struct LogVerbTests {
@@ -26,13 +28,14 @@ struct LogVerbTests {
     @Test("Lines are prefixed with their replica, and partial lines are joined")
     func lines() {
         var printer = LogPrinter()
-        let first = printer.lines([
+        var joiner = LogLineJoiner()
+        let first = joiner.add([
             record("shop.web.0", "one "), record("shop.web.10", "two"),
             record("shop.web.0", "a question", partial: true),
             record("shop.web.0", "an error", error: true),
         ])
-        #expect(text(first) == "shop.web.0 | one \nshop.web.10 | two\nshop.web.0  | an error\n")
-        #expect(text(printer.lines([record("shop.web.0", "? yes")])) == "shop.web.0  | a question? yes\n")
+        #expect(text(printer.lines(first)) == "shop.web.0 | one \nshop.web.10 | two\nshop.web.0  | an error\n")
+        #expect(text(printer.lines(joiner.add([record("shop.web.0", "? yes")]))) == "shop.web.0  | a question? yes\n")
     }
 
     @Test("Terminal output keeps colours but not cursor movement")
@@ -100,8 +103,21 @@ struct LogVerbTests {
 
     @Test func showsUnterminatedLastLine() {
         var printer = LogPrinter(showsNames: false)
-        #expect(printer.lines([record("shop.web.0", "password: ", partial: true)]).isEmpty)
-        #expect(text(printer.finish()) == "password: \n")
+        var joiner = LogLineJoiner()
+        #expect(joiner.add([record("shop.web.0", "password: ", partial: true)]).isEmpty)
+        #expect(text(printer.lines(joiner.finish())) == "password: \n")
+    }
+
+    @Test func anExactTimestampSelectsItsLine() throws {
+        let time = "2026-12-23T04:26:40.123456789Z"
+        let query = try LogOptions.parse(["--since", time, "--until", time]).query([])
+        let bounds = [query.since, query.until].compactMap { $0 }.map { Google_Protobuf_Timestamp(date: $0).nanos }
+        #expect(bounds[0] <= 123_456_789 && bounds[1] >= 123_456_789)
+    }
+
+    @Test func aResultSurvivesEncodingWithoutItsMessage() throws {
+        let line = LogLine(record("shop.web.0", "one"))
+        try expectEqual(JSONDecoder().decode(LogLine.self, from: JSONEncoder().encode(line)), line)
     }
 
     @Test func sinceAcceptsPrintedTimestamps() throws {

@@ -22,6 +22,7 @@ struct TopLevelVerbTests {
     private func withDaemon(_ body: (String, ScriptedDaemon) async throws -> Void) async throws {
         let shop = ApplicationApp.with {
             $0.name = "shop"
+            $0.version = 3
             $0.services = ["shop.web.0", "shop.web.1", "shop.job.0"].map { name in
                 .with {
                     $0.name = name
@@ -35,6 +36,9 @@ struct TopLevelVerbTests {
                     daemon.unary(StellarMethods.Application.get) { (request: ApplicationGetRequest) in
                         guard request.name == "shop" else { throw RPCError(.notFound, "no such app") }
                         return ApplicationGetResponse.with { $0.application = shop }
+                    },
+                    daemon.unary(StellarMethods.Application.why) { (_: ApplicationWhyRequest) in
+                        ApplicationWhyResponse.with { $0.lines = ["All is well."] }
                     },
                     daemon.unary(StellarMethods.Application.list) { (_: ApplicationListRequest) in
                         ApplicationListResponse.with { $0.applications = [shop] }
@@ -93,6 +97,30 @@ struct TopLevelVerbTests {
             await expectEqual(transcript.sctl("-a", address, "deploy", "-f", "-", "--progress", progress), .ok)
             #expect(daemon.requests.last?.contains("shop.example.com") == true)
             #expect(transcript.error.ranges(of: "shop.job.0 | migrated\n").count == 1, "\(transcript.error)")
+        }
+    }
+
+    /// The scripted daemon ignores the condition, as version 0.4.0 does.
+    @Test(arguments: [
+        ("shop", "3", SctlExit.ok), ("shop", "2", .conflict), ("gone", "3", .conflict), ("new", "0", .ok),
+    ])
+    func checksTheExpectedVersionFirst(app: String, version: String, status: SctlExit) async throws {
+        try await withDaemon { address, daemon in
+            let transcript = Transcript(input: Self.file.replacing("name: shop", with: "name: \(app)"))
+            await expectEqual(transcript.sctl("-a", address, "deploy", "-f", "-", "--if-version", version), status)
+            #expect(daemon.requests.contains { $0.hasPrefix("CreateStream") } == (status == .ok))
+        }
+    }
+
+    @Test func whyPrintsStatesAsJSON() async throws {
+        try await withDaemon { address, _ in
+            let transcript = Transcript()
+            await expectEqual(transcript.sctl("-a", address, "why", "shop.web", "-o", "json"), .ok)
+            for text in [#""state": "healthy""#, "shop.web.1", "All is well."] {
+                #expect(transcript.out.contains(text))
+            }
+            #expect(!transcript.out.contains("shop.job"))
+            await expectEqual(transcript.sctl("-a", address, "why", "gone", "-o", "json"), .ok)
         }
     }
 

@@ -19,6 +19,30 @@ extension ApplicationApp: JSONMessage {
     }
 }
 
+/// The result of `sctl why`: the sentences, and the states that they explain.
+package struct Explanation: JSONMessage {
+    private let name: String
+    private let app: ApplicationApp?
+    private let lines: [String]
+
+    /// `name` is an app, a service or a replica. `app` is nil if it has been deleted, or has yet to be created.
+    package init(of name: String, in app: ApplicationApp?, lines: [String]) {
+        self.name = name
+        self.app = app
+        self.lines = lines
+    }
+
+    package var members: KeyValuePairs<String, any JSONValue> {
+        let selection = Selection(name)
+        let replicas = (app?.services ?? []).filter { ContainerID($0.name).flatMap { selection?.contains($0) } == true }
+        let rollout = app.flatMap { $0.hasRollout ? $0.rollout : nil }
+        return [
+            "name": name, "state": app?.state.rawValue, "rollout": rollout, "rollback_reason": app?.rollbackReason,
+            "replicas": replicas, "lines": lines,
+        ]
+    }
+}
+
 /// Prints the API's list of `key=value` labels as a JSON object.
 struct LabelObject: JSONValue {
     var labels: [String]

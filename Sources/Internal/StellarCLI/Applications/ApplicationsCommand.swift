@@ -59,7 +59,7 @@ extension Verb {
     }
 
     /// Call this before progress is drawn, because ssh may ask for a password.
-    func connect() async throws { try await withClient { _ in } }
+    func connect() async throws { try await withCluster { try await $0.connect() } }
 
     private func replicaFailure(
         _ error: RPCError,
@@ -70,7 +70,7 @@ extension Verb {
         if !globals.quiet { error.message = FailureText.withoutOutput(error.message) }
         var failure = Failure(error, status: .notRunning)
         if let command = progress.logCommand { failure.notes.append("Full log: \(command)") }
-        guard let app, (try? await withClient { try await $0.existingApp(app) == nil }) == true else { return failure }
+        guard let app, (try? await existingApp(named: app) == nil) == true else { return failure }
         failure.notes.append("The app was not created. Any volumes are kept: sctl volumes list")
         failure.status = SctlExit(error.code)
         return failure

@@ -1,6 +1,8 @@
 import ArgumentParser
 import StellarAPI
+import StellarClient
 import StellarCore
+import StellarRPC
 
 struct ApplicationsGroup: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
@@ -27,12 +29,30 @@ enum ApplicationName {
     static func app(of name: String) -> String { Selection(name)?.app ?? name }
 }
 
+extension ProxyStatusResponse {
+    /// A status with only the ports, for formatting URLs.
+    init(ports: (http: Int, https: Int)) {
+        self.init()
+        httpPort = UInt32(ports.http)
+        httpsPort = UInt32(ports.https)
+    }
+}
+
 extension Verb {
+    /// Fetches an app's status; nil if the app does not exist.
+    func existingApp(named name: String) async throws -> AppStatus? {
+        do {
+            return try await withCluster { try await $0.status(of: name) }
+        } catch let error as RPCError where error.code == .notFound {
+            return nil
+        }
+    }
+
     /// Fetches an app, with only the replicas that `name` selects.
     ///
     /// - Throws: `Failure` if `name` is a service or a replica that the app does not have.
     func app(selectedBy name: String) async throws -> ApplicationApp {
-        var app = try await withClient { try await $0.application.get(ApplicationName.app(of: name)) }
+        var app = try await withCluster { try await $0.status(of: ApplicationName.app(of: name)) }.source.message
         guard let selection = Selection(name), selection.service != nil else { return app }
         app.services.removeAll { ContainerID($0.name).map(selection.contains) != true }
         if app.services.isEmpty { throw Failure("\(name) not found, or it has 0 replicas", status: .notFound) }
@@ -45,8 +65,7 @@ extension Verb {
     func wholeApp(named name: String?) async throws -> String {
         let name = try ApplicationName.required(name)
         guard let selection = Selection(name), selection.service != nil else { return name }
-        let app = try await withClient { try await $0.application.get(selection.app) }
-        let replicas = app.services.compactMap { ContainerID($0.name) }
+        let replicas = try await withCluster { try await $0.status(of: selection.app) }.replicas.map(\.id)
         guard !replicas.isEmpty, replicas.allSatisfy(selection.contains) else {
             throw Failure("this command changes the whole app, not only \(name); use the name \(selection.app)")
         }

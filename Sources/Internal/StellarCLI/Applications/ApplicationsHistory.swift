@@ -4,7 +4,7 @@ import StellarClient
 import StellarPlatform
 import SwiftProtobuf
 
-struct ApplicationsHistory: Verb {
+struct ApplicationsHistory: AppVerb {
     static let configuration = CommandConfiguration.verb(
         commandName: "history",
         abstract: "List an app's versions.",
@@ -31,9 +31,9 @@ struct ApplicationsHistory: Verb {
 
     func validate() throws { _ = try ApplicationName.required(name) }
 
-    func run() async throws {
+    func run(with client: ClusterClient) async throws {
         let name = ApplicationName.app(of: try ApplicationName.required(name))
-        let versions = try await withClient { try await $0.application.history(name) }
+        let versions = try await client.history(of: name).map(\.source.message)
         render(versions) { Self.table(versions, now: Int64(time(nil))) }
     }
 

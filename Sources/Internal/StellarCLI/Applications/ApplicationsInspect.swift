@@ -1,8 +1,9 @@
 import ArgumentParser
 import StellarAPI
+import StellarClient
 import StellarCore
 
-struct ApplicationsInspect: Verb {
+struct ApplicationsInspect: AppVerb {
     static let configuration = CommandConfiguration.verb(
         commandName: "inspect",
         abstract: "Show the details of an app and its replicas.",
@@ -44,7 +45,7 @@ struct ApplicationsInspect: Verb {
         }
     }
 
-    func run() async throws {
+    func run(with client: ClusterClient) async throws {
         let name = try ApplicationName.required(name)
         let app = try await app(selectedBy: name)
         if format == "file" {
@@ -53,7 +54,7 @@ struct ApplicationsInspect: Verb {
             console.print(app.jsonText(indent: 1))
         } else {
             let isServed = app.services.contains { $0.endpoints.contains { $0.protocol == .http } }
-            let proxy = isServed ? try? await withClient { try await $0.proxy.status() } : nil
+            let proxy = isServed ? try? ProxyStatusResponse(ports: await client.proxyPorts()) : nil
             console.writeOut(ApplicationInspection(app, proxy: proxy).text)
         }
     }

@@ -1,16 +1,17 @@
 import ArgumentParser
 import StellarAPI
+import StellarClient
 import StellarCore
 import StellarPlatform
 import SwiftProtobuf
 
-struct ApplicationsList: Verb {
+struct ApplicationsList: AppVerb {
     static let configuration = CommandConfiguration.verb(
         commandName: "list",
         abstract: "List apps.",
         usage: "sctl [global options] applications list",
         discussion: """
-            STATUS is 'running' if all replicas are running, and 'stopped' if all services are scaled to 0. An app \
+            STATUS is 'running' if all replicas are ready, and 'stopped' if all services are scaled to 0. An app \
             that has only jobs is 'completed', 'scheduled' or 'idle'. LAST SEEN is when all of the app's nodes were \
             last known to be alive. READY counts the replicas that run and pass their health checks, without jobs. \
             To list replicas, use 'sctl ps'.
@@ -19,13 +20,10 @@ struct ApplicationsList: Verb {
 
     @OptionGroup(title: "Global options") var globals: GlobalOptions
 
-    func run() async throws {
-        let (apps, proxy) = try await withClient { client in
-            let apps: [ApplicationApp] = try await client.application.list()
-            let needsPorts = globals.output == .table && apps.contains { !Self.url(of: $0, proxy: nil).isEmpty }
-            let proxy: ProxyStatusResponse? = needsPorts ? try? await client.proxy.status() : nil
-            return (apps, proxy)
-        }
+    func run(with client: ClusterClient) async throws {
+        let apps = try await client.apps().map(\.source.message)
+        let needsPorts = globals.output == .table && apps.contains { !Self.url(of: $0, proxy: nil).isEmpty }
+        let proxy = needsPorts ? try? ProxyStatusResponse(ports: await client.proxyPorts()) : nil
         render(apps) { Self.table(apps, proxy: proxy, now: Int64(time(nil))) }
         for app in apps where !app.imageUpdates.isEmpty {
             let services = app.imageUpdates.joined(separator: ",")
@@ -36,7 +34,7 @@ struct ApplicationsList: Verb {
 
     /// Formats the app table. `now` is in seconds since 1970.
     ///
-    /// SERVICES counts the services that have replicas. STATUS is `running` if all containers are running, and
+    /// SERVICES counts the services that have replicas. STATUS is `running` if all replicas are ready, and
     /// empty if the daemon reports no status. LAST SEEN is the oldest last-seen time among the app's nodes.
     static func table(_ apps: [ApplicationApp], proxy: ProxyStatusResponse? = nil, now: Int64) -> String {
         // The first two columns keep the widths that they have in the original.

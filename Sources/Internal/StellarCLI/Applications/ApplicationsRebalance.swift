@@ -2,7 +2,7 @@ import ArgumentParser
 import StellarAPI
 import StellarClient
 
-struct ApplicationsRebalance: Verb {
+struct ApplicationsRebalance: AppVerb {
     static let configuration = CommandConfiguration.verb(
         commandName: "rebalance",
         abstract: "Spread replicas evenly across the nodes.",
@@ -26,11 +26,8 @@ struct ApplicationsRebalance: Verb {
     )
     var name: String?
 
-    func run() async throws {
-        let (name, isDry) = (name ?? "", dry.dryRun)
-        let steps = try await withClient { try await $0.application.rebalance(name, dryRun: isDry) }.map {
-            DeployPlan.Step($0)
-        }
+    func run(with client: ClusterClient) async throws {
+        let steps = try await client.rebalance(name, dryRun: dry.dryRun)
         render(steps) { steps.isEmpty ? "" : PlanTable.text(steps) }
         if steps.isEmpty { console.note("nothing to move") }
     }

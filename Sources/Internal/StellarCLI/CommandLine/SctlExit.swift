@@ -56,8 +56,8 @@ enum SctlExit: Int32, CaseIterable {
         case .notRunning: "the app is not ready, the deploy was rolled back, or a job failed"
         case .waitingForNode: "the change was accepted, but a node is unreachable or cannot serve it yet"
         case .commandNotRun: "exec, run: any failure of sctl itself"
-        case .programNotExecutable: "exec: the command cannot be executed"
-        case .programNotFound: "exec: command not found"
+        case .programNotExecutable: "exec, run: the command cannot be executed"
+        case .programNotFound: "exec, run: command not found"
         case .interrupted: "interrupted by Ctrl-C"
         }
     }

@@ -54,7 +54,7 @@ extension Verb {
     }
 }
 
-/// A command that changes an app through ``ClusterClient``, with one connection.
+/// A command that reads or changes apps through ``ClusterClient``, with one connection.
 protocol AppVerb: Verb {
     func run(with client: ClusterClient) async throws
 }

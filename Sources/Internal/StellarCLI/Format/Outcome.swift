@@ -1,4 +1,5 @@
 import StellarAPI
+import StellarClient
 import StellarCore
 
 extension [String] {
@@ -36,7 +37,7 @@ extension Verb {
     /// - Parameter name: The name of the app, or of one of its services or replicas.
     func reportApp(_ name: String) async throws {
         guard globals.output == .json else { return }
-        let app = try await withClient { try await $0.application.get(String(name.prefix { $0 != "." })) }
-        console.print(app.jsonText(indent: 1))
+        let app = try await withCluster { try await $0.status(of: String(name.prefix { $0 != "." })) }
+        console.print(app.source.message.jsonText(indent: 1))
     }
 }

@@ -1,10 +1,11 @@
 import ArgumentParser
 import StellarAPI
+import StellarClient
 import StellarCore
 import StellarPlatform
 import SwiftProtobuf
 
-struct JobList: Verb {
+struct JobList: AppVerb {
     static let configuration = CommandConfiguration.verb(
         commandName: "list",
         abstract: "List jobs, or the recent runs of one job.",
@@ -27,8 +28,8 @@ struct JobList: Verb {
     )
     var name = ""
 
-    func run() async throws {
-        let jobs = try await withClient { try await $0.jobs.list(.with { $0.name = name }).jobs }
+    func run(with client: ClusterClient) async throws {
+        let jobs = try await client.jobs(of: name).map(\.source.message)
         for job in jobs where !job.warning.isEmpty { console.note("warning: \(job.name): \(job.warning)".singleLine) }
         render(jobs) {
             let now = Int64(time(nil))

@@ -1,9 +1,8 @@
 import ArgumentParser
-import StellarAPI
+import StellarClient
 import StellarPlatform
-import SwiftProtobuf
 
-struct JobLogs: Verb {
+struct JobLogs: AppVerb {
     static let configuration = CommandConfiguration.verb(
         commandName: "logs",
         abstract: "Show the logs of a job run or a pre_start step.",
@@ -39,46 +38,17 @@ struct JobLogs: Verb {
         guard number != 0 else { throw ValidationError("--run: runs are numbered from 1") }
     }
 
-    func run() async throws {
-        var request = JobsLogsRequest()
-        request.name = name
-        request.run = number ?? 0
-        request.follow = follow
+    func run(with client: ClusterClient) async throws {
         let isJSON = globals.output == .json
-        _ = try await withClient(limit: nil) { [request] client in
-            try await client.jobs.printOutput(of: request, isJSON: isJSON, showsTimes: timestamps, console: console) {
-                if isJSON { console.writeRecords($0) } else { console.write($0) }
-            }
-        }
-    }
-}
-
-extension APIClient.Jobs {
-    /// Formats a run's output and passes it to `write`. Warnings go to the console.
-    ///
-    /// - Parameter descriptor: where `write` writes. Control characters are replaced if that is a terminal.
-    /// - Returns: the run's state at the end of the output.
-    func printOutput(
-        of request: JobsLogsRequest,
-        isJSON: Bool = false,
-        showsTimes: Bool = false,
-        console: Console,
-        descriptor: Int32 = STDOUT_FILENO,
-        write: ([UInt8]) -> Void
-    ) async throws -> JobsRun {
         var printer = LogPrinter(
             isJSON: isJSON,
             showsNames: false,
-            showsTimes: showsTimes,
-            isRaw: isatty(descriptor) != 1
+            showsTimes: timestamps,
+            isRaw: isatty(STDOUT_FILENO) != 1
         )
-        defer { write(printer.finish()) }
-        var run = JobsRun()
-        try await logs(request) { response in
-            if !response.warning.isEmpty { console.note("warning: \(response.warning.singleLine)") }
-            write(printer.lines(response.records))
-            if response.hasRun { run = response.run }
+        try await client.readLogs(ofJob: name, run: number.map(Int.init), follow: follow) { batch in
+            let text = printer.lines(of: batch, console: console)
+            if isJSON { console.writeRecords(text) } else { console.write(text) }
         }
-        return run
     }
 }

@@ -1,9 +1,9 @@
 import ArgumentParser
 import StellarAPI
+import StellarClient
 import StellarPlatform
-import SwiftProtobuf
 
-struct JobStart: Verb {
+struct JobStart: AppVerb {
     static let configuration = CommandConfiguration.verb(
         commandName: "run",
         abstract: "Run a job now and wait for the result.",
@@ -23,39 +23,39 @@ struct JobStart: Verb {
     @Argument(help: JobsGroup.nameHelp, completion: NameCompletion.jobs)
     var name: String
 
-    func run() async throws {
-        let started = try await withClient { try await $0.jobs.start(.with { $0.name = name }) }
-        let title = "run \(started.number) of \(started.job)".singleLine
-        console.note("Started \(title) on \(started.node.singleLine)")
-        let finished = try await wait(for: started)
-        if globals.output == .json { console.print(finished.jsonText()) }
-        guard finished.state == "succeeded" else {
-            let attempts = finished.attempts > 1 ? " after \(finished.attempts) attempts" : ""
-            throw Failure("\(title) failed\(attempts): it \(finished.reason)", status: .notRunning)
+    func run(with client: ClusterClient) async throws {
+        let run = try await runJob(with: client)
+        if globals.output == .json { console.print(run.source.message.jsonText()) }
+        guard run.state == .succeeded else {
+            let attempts = run.attempts > 1 ? " after \(run.attempts) attempts" : ""
+            throw Failure("\(run.title) failed\(attempts): it \(run.reason ?? "did not finish")", status: .notRunning)
         }
-        console.note("Finished \(title)")
+        console.note("Finished \(run.title)")
     }
 
-    /// Shows the output of a run until it has finished.
-    private func wait(for run: JobsRun) async throws -> JobsRun {
-        var request = JobsLogsRequest()
-        request.name = run.job
-        request.run = run.number
-        request.node = run.node
-        request.follow = true
+    /// Starts a run, and shows its output until it has finished.
+    private func runJob(with client: ClusterClient) async throws -> JobRunSummary {
         // With JSON output, stdout is reserved for the result.
         let isJSON = globals.output == .json
-        let descriptor = isJSON ? STDERR_FILENO : STDOUT_FILENO
+        var printer = LogPrinter(showsNames: false, isRaw: isatty(isJSON ? STDERR_FILENO : STDOUT_FILENO) != 1)
+        var started: JobRunSummary?
         do {
-            return try await withClient(limit: nil) { [request] client in
-                try await client.jobs.printOutput(of: request, console: console, descriptor: descriptor) {
-                    if isJSON { console.writeError(String(decoding: $0, as: UTF8.self)) } else { console.write($0) }
-                }
+            return try await client.runJob(name) { batch in
+                let text = printer.lines(of: batch, console: console)
+                if isJSON { console.writeError(String(decoding: text, as: UTF8.self)) } else { console.write(text) }
+            } onStart: { run in
+                started = run
+                console.note("Started \(run.title) on \(run.node.singleLine)")
             }
         } catch {
+            guard let job = started?.job else { throw error }
             var failure = Failure(error, endpoint: try? globals.endpoint())
-            failure.notes.append("The run may still be in progress. Check its result with: sctl jobs list \(run.job)")
+            failure.notes.append("The run may still be in progress. Check its result with: sctl jobs list \(job)")
             throw failure
         }
     }
+}
+
+extension JobRunSummary {
+    fileprivate var title: String { "run \(number) of \(job)".singleLine }
 }

@@ -1,8 +1,8 @@
 import ArgumentParser
 import StellarAPI
+import StellarClient
 import StellarPlatform
-import StellarRPCProtobuf
-import SwiftProtobuf
+import StellarRPC
 
 /// The options and stream handling that `sctl exec` and `sctl run` share.
 struct CommandOptions: ParsableArguments {
@@ -51,65 +51,78 @@ struct CommandOptions: ParsableArguments {
         }
     }
 
-    /// Builds the first message of an exec call from the options.
+    /// Builds a command from the options and the arguments after the name.
     ///
     /// - Throws: ``Failure`` if `-i` and `-t` are both set but stdin is not a terminal.
-    func start() throws -> ReplicaExecStart {
+    func command(_ words: [String], in target: ExecCommand.Target) throws -> ExecCommand {
         if hasTerminal, hasInput, isatty(STDIN_FILENO) != 1 {
             throw Failure("stdin is not a terminal; omit -t")
         }
-        var start = ReplicaExecStart()
-        (start.node, start.user, start.workdir) = (node ?? "", user ?? "", workdir ?? "")
-        (start.env, start.input) = (env, hasInput)
-        if hasTerminal { start.terminal = TerminalSize.ofInput.message }
-        return start
+        var command = ExecCommand(Self.command(words), in: target)
+        command.node = node
+        command.user = user
+        command.workingDirectory = workdir
+        command.environment = env
+        command.hasInput = hasInput
+        if hasTerminal { command.terminal = (TerminalSize.ofInput.columns, TerminalSize.ofInput.rows) }
+        return command
     }
 
     /// Relays input, output, signals and terminal size until the remote command exits, and returns its exit status.
     ///
-    /// `started` is called with the container's ID and its node once the command is running.
-    func talk(
-        _ call: RPCTypedCall<ReplicaExecRequest, ReplicaExecResponse>,
-        _ console: Console,
-        started: (String, String) -> Void = { _, _ in }
-    ) async throws -> UInt32 {
+    /// `whileRunning` starts with the command, and is cancelled when the command exits.
+    func run(
+        _ command: ExecCommand,
+        with client: ClusterClient,
+        whileRunning: (@Sendable (ExecProcess) async throws -> Void)? = nil
+    ) async throws -> Int {
+        let console = Console.current
         var terminal: RawTerminal?
         defer {
             terminal?.restore()
             SignalRelay.end()
         }
-        return try await withThrowingTaskGroup(of: Void.self) { group in
-            if hasTerminal { group.addTask { try await Self.sendSizes(call) } }
-            defer { group.cancelAll() }
-            return try await call.status { name, node in
-                started(name, node)
-                // Take over the terminal only now. Until here, Ctrl-C must stop sctl, and ssh may need a password.
-                if hasTerminal, hasInput {
-                    terminal = RawTerminal()
-                } else {
-                    group.addTask {
-                        try await SignalRelay.run(console) { number in
-                            try await call.send(.with { $0.signal = UInt32(number) })
+        do {
+            return try await withThrowingTaskGroup(of: Void.self) { group in
+                defer { group.cancelAll() }
+                return try await client.exec(command) { event in
+                    switch event {
+                    case .notice(let text): console.note(text.singleLine)
+                    case .output(let bytes): console.write(bytes)
+                    case .errorOutput(let bytes): _ = try? FileBytes.write(bytes, to: STDERR_FILENO)
+                    case .started(let process):
+                        if let whileRunning { group.addTask { try await whileRunning(process) } }
+                        if let size = command.terminal {
+                            let first = TerminalSize(columns: size.columns, rows: size.rows)
+                            group.addTask { try await Self.sendSizes(after: first, to: process) }
                         }
+                        // Take over the terminal only now. Until here, Ctrl-C must stop sctl, and ssh may need a password.
+                        if hasTerminal, hasInput {
+                            terminal = RawTerminal()
+                        } else {
+                            group.addTask { try await SignalRelay.run(console) { try await process.signal($0) } }
+                        }
+                        // Read stdin only now, so that the terminal is already raw and a failed start consumes no input.
+                        if hasInput { group.addTask { try await process.sendInput(of: STDIN_FILENO) } }
                     }
                 }
-                // Read stdin only now, so that the terminal is already raw and a failed start consumes no input.
-                if hasInput { group.addTask { try await call.sendInput(of: STDIN_FILENO) } }
-            } output: {
-                console.write($0)
             }
+        } catch let error as RPCError where error.code == .notFound && error.message.hasPrefix("exec: ") {
+            // The container runtime could not start the program. Exit as a shell would.
+            let isMissing = ["not found", "no such file"].contains { error.message.contains($0) }
+            throw Failure(error, status: isMissing ? .programNotFound : .programNotExecutable)
         }
     }
 
     /// Sends changes of the terminal's size. It polls, because a SIGWINCH handler would affect the whole process.
-    private static func sendSizes(_ call: RPCTypedCall<ReplicaExecRequest, ReplicaExecResponse>) async throws {
-        var last = TerminalSize.ofInput
+    private static func sendSizes(after first: TerminalSize, to process: ExecProcess) async throws {
+        var last = first
         while true {
             try await Task.sleep(for: .milliseconds(250))
             let size = TerminalSize.ofInput
             guard size != last else { continue }
             last = size
-            try await call.send(.with { $0.size = size.message })
+            try await process.resize(columns: size.columns, rows: size.rows)
         }
     }
 }
@@ -117,9 +130,5 @@ struct CommandOptions: ParsableArguments {
 extension TerminalSize {
     fileprivate static var ofInput: TerminalSize {
         TerminalSize.of(STDIN_FILENO) ?? TerminalSize.of(STDOUT_FILENO) ?? TerminalSize(columns: 80, rows: 24)
-    }
-
-    fileprivate var message: ReplicaTerminalSize {
-        .with { ($0.columns, $0.rows) = (UInt32(columns), UInt32(rows)) }
     }
 }

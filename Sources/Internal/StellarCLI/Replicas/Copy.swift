@@ -1,9 +1,8 @@
 import ArgumentParser
 import StellarAPI
+import StellarClient
 import StellarPlatform
 import StellarRPC
-import StellarRPCProtobuf
-import SwiftProtobuf
 import SystemPackage
 
 struct Copy: Verb {
@@ -158,9 +157,9 @@ struct Copy: Verb {
     private func finish(
         _ stream: UnsafeMutablePointer<FILE>,
         _ name: String,
-        _ body: () async throws -> UInt32
+        _ body: () async throws -> Int
     ) async throws {
-        let status: UInt32
+        let status: Int
         do {
             status = try await body()
         } catch {
@@ -179,24 +178,24 @@ struct Copy: Verb {
         _ arguments: [String],
         input: Int32?,
         output: Int32
-    ) async throws -> UInt32 {
-        let start = ReplicaExecStart.with {
-            ($0.name, $0.node, $0.input) = (name, node ?? "", input != nil)
-            $0.command = ["sh", "-c", script] + arguments
-        }
-        return try await withClient(limit: nil) { client in
-            try await client.replicas.exec(start) { call in
-                try await withThrowingTaskGroup(of: Void.self) { group in
-                    if let input { group.addTask { try await call.sendInput(of: input) } }
-                    defer { group.cancelAll() }
-                    return try await call.status(
-                        output: { _ = try FileBytes.write($0, to: output) },
-                        errors: { bytes in
-                            for line in bytes.split(separator: UInt8(ascii: "\n")) {
-                                Console.current.note(String(decoding: line, as: UTF8.self).singleLine)
-                            }
+    ) async throws -> Int {
+        var command = ExecCommand(["sh", "-c", script] + arguments, in: .replica(name))
+        command.node = node
+        command.hasInput = input != nil
+        return try await withCluster { [command] client in
+            try await withThrowingTaskGroup(of: Void.self) { group in
+                defer { group.cancelAll() }
+                return try await client.exec(command) { event in
+                    switch event {
+                    case .notice(let text): console.note(text.singleLine)
+                    case .started(let process):
+                        if let input { group.addTask { try await process.sendInput(of: input) } }
+                    case .output(let bytes): _ = try FileBytes.write(bytes, to: output)
+                    case .errorOutput(let bytes):
+                        for line in bytes.split(separator: UInt8(ascii: "\n")) {
+                            console.note(String(decoding: line, as: UTF8.self).singleLine)
                         }
-                    )
+                    }
                 }
             }
         }

@@ -1,10 +1,11 @@
 import ArgumentParser
 import StellarAPI
+import StellarClient
 import StellarCore
 import StellarPlatform
 import SwiftProtobuf
 
-struct Events: Verb {
+struct Events: AppVerb {
     static let configuration = CommandConfiguration.verb(
         commandName: "events",
         abstract: "Show cluster and app events.",
@@ -43,7 +44,7 @@ struct Events: Verb {
     )
     var names: [String] = []
 
-    func run() async throws {
+    func run(with client: ClusterClient) async throws {
         var printer = LogPrinter(isJSON: globals.output == .json)
         func show(_ records: [ReplicaLogRecord]) {
             if globals.output == .json {
@@ -60,12 +61,11 @@ struct Events: Verb {
             if let limit { show(Array(past.suffix(limit))) }
             limit = nil
         }
-        try await withClient(limit: nil) { client in
-            try await client.replicas.events(try wanted.request(names + app)) { response in
-                if !response.warning.isEmpty { console.note("warning: \(response.warning.singleLine)") }
-                if response.live { showPast() }
-                if limit == nil { show(response.records) } else { past += response.records }
-            }
+        try await client.readEvents(try wanted.query(names + app)) { batch in
+            if let warning = batch.warning { console.note("warning: \(warning.singleLine)") }
+            if batch.isCaughtUp { showPast() }
+            let records = batch.entries.map(\.source.message)
+            if limit == nil { show(records) } else { past += records }
         }
         showPast()
     }

@@ -1,7 +1,6 @@
 import ArgumentParser
-import StellarAPI
+import StellarClient
 import StellarPlatform
-import StellarRPC
 
 struct Exec: Verb {
     static let configuration = CommandConfiguration.verb(
@@ -45,18 +44,9 @@ struct Exec: Verb {
     }
 
     func run() async throws {
-        var start = try options.start()
-        (start.name, start.command) = (words[0], CommandOptions.command(words))
-        let status = try await withClient(limit: nil) { [start] client in
-            do {
-                return try await client.replicas.exec(start) { try await options.talk($0, console) }
-            } catch let error as RPCError where error.code == .notFound && error.message.hasPrefix("exec: ") {
-                // The container runtime could not start the program. Exit as a shell would.
-                let isMissing = ["not found", "no such file"].contains { error.message.contains($0) }
-                throw Failure(error, status: isMissing ? .programNotFound : .programNotExecutable)
-            }
-        }
+        let command = try options.command(words, in: .replica(words[0]))
+        let status = try await withCluster { try await options.run(command, with: $0) }
         // Exit with the remote command's status directly, because `SctlExit` cannot represent every value.
-        if status != 0 { StellarPlatform.exit(Int32(bitPattern: status)) }
+        if status != 0 { StellarPlatform.exit(Int32(truncatingIfNeeded: status)) }
     }
 }

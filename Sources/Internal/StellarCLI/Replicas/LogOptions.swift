@@ -1,5 +1,6 @@
 import ArgumentParser
 import StellarAPI
+import StellarClient
 import StellarCore
 import StellarPlatform
 import SwiftProtobuf
@@ -40,15 +41,18 @@ struct LogOptions: ParsableArguments {
     )
     var node: String?
 
-    func validate() throws { _ = try request([]) }
+    func validate() throws { _ = try query([]) }
 
-    func request(_ names: [String]) throws -> ReplicaLogsRequest {
-        var request = ReplicaLogsRequest()
-        (request.names, request.node, request.follow) = (names, node ?? "", follow)
-        if let since { request.since = try LogMoment.parse(since, "--since") }
-        if let until { request.until = try LogMoment.parse(until, "--until") }
-        if let last { request.last = last }
-        return request
+    func query(_ names: [String]) throws -> LogQuery {
+        // A Date is less precise than a log's timestamps. The margin keeps a line whose exact timestamp was given.
+        func date(_ time: Google_Protobuf_Timestamp, margin: Double) -> Date {
+            max(time.date + (time.nanos == 0 ? 0 : margin), Date(timeIntervalSince1970: 0))
+        }
+        var query = LogQuery(names: names, last: last.map(Int.init), follow: follow)
+        query.node = node
+        if let since { query.since = date(try LogMoment.parse(since, "--since"), margin: -0.5e-6) }
+        if let until { query.until = date(try LogMoment.parse(until, "--until"), margin: 0.5e-6) }
+        return query
     }
 }
 

@@ -3,7 +3,7 @@ import StellarClient
 import StellarCore
 import StellarPlatform
 
-/// Formats log records for `sctl logs`. It joins partial records into lines and prefixes each line with its replica.
+/// Formats log records for `sctl logs`, and prefixes each line with its replica.
 struct LogPrinter {
     /// Colours that are readable on dark and light backgrounds (ECMA-48 cyan, yellow, green, magenta and blue).
     private static let colours = [36, 33, 32, 35, 34]
@@ -17,7 +17,6 @@ struct LogPrinter {
     /// If set, lines are buffered, and ``flush()`` returns only this many of the last ones.
     var last: Int?
 
-    private var joiner = LogLineJoiner()
     private var kept: [[UInt8]] = []
     private var width = 0
     private var order: [String] = []
@@ -33,9 +32,16 @@ struct LogPrinter {
         (self.isColoured, self.isRaw) = (isColoured, isRaw)
     }
 
+    /// Formats a batch, and prints its warning on the console.
+    mutating func lines(of batch: LogBatch<LogLine>, console: Console) -> [UInt8] {
+        if let warning = batch.warning { console.note("warning: \(warning.singleLine)") }
+        let past = batch.isCaughtUp ? flush() : []
+        return past + lines(batch.entries.map(\.source.message))
+    }
+
     mutating func lines(_ records: [ReplicaLogRecord]) -> [UInt8] {
         var text: [UInt8] = []
-        for record in joiner.add(records) {
+        for record in records {
             let line = Array(record.text)
             if let pattern, String(decoding: line, as: UTF8.self).firstMatch(of: pattern) == nil { continue }
             let shown = shown(record, line)
@@ -54,11 +60,6 @@ struct LogPrinter {
         guard let last else { return [] }
         defer { (kept, self.last) = ([], nil) }
         return Array(kept.suffix(last).joined())
-    }
-
-    /// Returns all remaining output, including unterminated lines.
-    mutating func finish() -> [UInt8] {
-        lines(joiner.finish()) + flush()
     }
 
     private mutating func shown(_ record: ReplicaLogRecord, _ line: [UInt8]) -> [UInt8] {

@@ -1,10 +1,10 @@
 import ArgumentParser
 import StellarAPI
+import StellarClient
 import StellarCore
 import StellarPlatform
-import SwiftProtobuf
 
-struct Logs: Verb {
+struct Logs: AppVerb {
     static let configuration = CommandConfiguration.verb(
         commandName: "logs",
         abstract: "Show the logs of an app, a service or a replica.",
@@ -54,7 +54,7 @@ struct Logs: Verb {
         }
     }
 
-    func run() async throws {
+    func run(with client: ClusterClient) async throws {
         let isTerminal = isatty(STDOUT_FILENO) == 1
         var printer = LogPrinter(
             isJSON: globals.output == .json,
@@ -68,19 +68,13 @@ struct Logs: Verb {
             if globals.output == .json { console.writeRecords(lines) } else { console.write(lines) }
         }
         printer.pattern = try grep.map { try Regex($0) }
-        var request = try wanted.request(names)
+        var query = try wanted.query(names)
         if grep != nil {
             // With --grep, -n counts matching lines, so apply it here instead of on the daemon.
             printer.last = wanted.last.map(Int.init)
-            request.clearLast()
+            query.last = nil
         }
-        try await withClient(limit: nil) { [request] client in
-            try await client.replicas.logs(request) { response in
-                if !response.warning.isEmpty { console.note("warning: \(response.warning.singleLine)") }
-                if response.live { show(printer.flush()) }
-                show(printer.lines(response.records))
-            }
-        }
-        show(printer.finish())
+        try await client.readLogs(query) { show(printer.lines(of: $0, console: console)) }
+        show(printer.flush())
     }
 }

@@ -1,10 +1,11 @@
 import ArgumentParser
 import StellarAPI
+import StellarClient
 import StellarCore
 import StellarPlatform
 import SwiftProtobuf
 
-struct Ps: Verb {
+struct Ps: AppVerb {
     static let configuration = CommandConfiguration.verb(
         commandName: "ps",
         abstract: "List replicas.",
@@ -35,9 +36,9 @@ struct Ps: Verb {
         throw ValidationError("invalid name \"\(name)\": use APP, APP.SERVICE or APP.SERVICE.REPLICA")
     }
 
-    func run() async throws {
+    func run(with client: ClusterClient) async throws {
         let selection = name.flatMap { Selection($0) }
-        let replicas = try await withClient { try await $0.application.list() }.flatMap(\.services).filter { replica in
+        let replicas = try await client.apps().flatMap(\.source.message.services).filter { replica in
             selection.map { ContainerID(replica.name).map($0.contains) ?? false } ?? true
         }.sorted { ReplicaName($0.name) < ReplicaName($1.name) }
         if let name, replicas.isEmpty { throw Failure("\(name) has no replicas", status: .notFound) }

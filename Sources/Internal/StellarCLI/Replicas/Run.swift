@@ -1,7 +1,8 @@
 import ArgumentParser
 import StellarAPI
+import StellarClient
 import StellarPlatform
-import StellarRPCProtobuf
+import StellarRPC
 
 struct Run: Verb {
     static let configuration = CommandConfiguration.verb(
@@ -11,7 +12,7 @@ struct Run: Verb {
         discussion: """
             The container uses an image, or the image, environment, network and volumes of a service. 'shop.web' is \
             treated as a service if an app named 'shop' exists. The container is removed when the command exits, and \
-            sctl exits with the command's exit code, or with 125 if sctl fails.
+            sctl exits with the command's exit code, with 127 if the command is not found, or with 125 if sctl fails.
 
             Without a command, the container runs the default command of the service or image. This is refused while \
             a replica is using the service's writable volumes or bind mounts. Stellar does not check a command that \
@@ -58,35 +59,21 @@ struct Run: Verb {
     }
 
     func run() async throws {
-        var start = try options.start()
-        start.command = CommandOptions.command(words)
         let name = words[0]
+        var command = try options.command(words, in: .image(name))
         let ports = try await ForwardedPort.open(try publish.map { try ForwardedPort($0) })
-        let status = try await withClient(limit: nil) { client in
+        let status = try await withCluster { client in
             let app = String(name.prefix { $0 != "." })
-            let mayBeService = !name.contains("/") && !name.contains(":")
-            let isService = try await mayBeService ? client.application.list().contains { $0.name == app } : false
-            if isService { (start.name, start.separate) = (name, true) } else { start.image = name }
-            return try await client.replicas.exec(start) { try await talk($0, client, ports) }
-        }
-        if status != 0 { StellarPlatform.exit(Int32(bitPattern: status)) }
-    }
-
-    /// Relays the command's streams, and forwards the published ports while it runs.
-    private func talk(
-        _ call: RPCTypedCall<ReplicaExecRequest, ReplicaExecResponse>,
-        _ client: APIClient,
-        _ ports: OpenPorts
-    ) async throws -> UInt32 {
-        let (places, continuation) = AsyncStream.makeStream(of: (name: String, node: String).self)
-        return try await withThrowingTaskGroup(of: Void.self) { group in
-            group.addTask { [console] in
-                for await place in places {
-                    await ports.serve(place.name, on: place.node, client) { [console] in console.note($0) }
+            if !name.contains("/"), !name.contains(":"), try await client.apps().contains(where: { $0.name == app }) {
+                command.target = .newContainer(service: name)
+            }
+            return try await options.run(command, with: client) { [console, publish] process in
+                guard !publish.isEmpty else { return }
+                try await client.connection.use { api in
+                    await ports.serve(process.container, on: process.node, api) { console.note($0) }
                 }
             }
-            defer { group.cancelAll() }
-            return try await options.talk(call, console) { continuation.yield(($0, $1)) }
         }
+        if status != 0 { StellarPlatform.exit(Int32(truncatingIfNeeded: status)) }
     }
 }

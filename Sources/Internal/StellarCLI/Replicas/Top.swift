@@ -1,9 +1,10 @@
 import ArgumentParser
 import StellarAPI
+import StellarClient
 import StellarCore
 import StellarPlatform
 
-struct Top: Verb {
+struct Top: AppVerb {
     static let configuration = CommandConfiguration.verb(
         commandName: "top",
         abstract: "Show the CPU, memory and network usage of replicas.",
@@ -32,35 +33,33 @@ struct Top: Verb {
     )
     var name: String?
 
-    func run() async throws {
-        let names = name.map { [$0] } ?? []
-        try await withClient { client in
-            var before = try await client.replicas.usage(of: names)
-            if globals.output == .json { return console.print(before.replicas.jsonText) }
-            var span = Self.firstSpan
-            let isLive = isatty(STDOUT_FILENO) == 1 && console.terminalSize() != nil
-            // A background process would be stopped if it changed the terminal's settings.
-            let keyboard = isLive && tcgetpgrp(STDIN_FILENO) == getpgrp() ? RawTerminal(keysOnly: true) : nil
-            defer { keyboard?.restore() }
-            while true {
-                for _ in 0..<Int(span / Self.keyInterval) {
-                    try await Task.sleep(for: Self.keyInterval)
-                    if keyboard?.pressedKeys().contains(UInt8(ascii: "q")) == true { return }
-                }
-                let now = try await client.replicas.usage(of: names)
-                let size = isLive ? console.terminalSize() : nil
-                let table = Self.table(now.replicas, since: before.replicas)
-                guard let size else {
-                    console.writeOut(table)
-                    for node in now.missing { console.note(node.singleLine) }
-                    return
-                }
-                let lines = table.split(separator: "\n").prefix(max(2, size.rows - 1)).map {
-                    String($0).fitting(size.columns)
-                }
-                console.writeOut("\u{1B}[H\u{1B}[J" + lines.joined(separator: "\n") + "\n")
-                (before, span) = (now, Self.span)
+    func run(with client: ClusterClient) async throws {
+        var before = try await client.usage(of: name).map(\.source.message)
+        if globals.output == .json { return console.print(before.jsonText) }
+        var span = Self.firstSpan
+        let isLive = isatty(STDOUT_FILENO) == 1 && console.terminalSize() != nil
+        // A background process would be stopped if it changed the terminal's settings.
+        let keyboard = isLive && tcgetpgrp(STDIN_FILENO) == getpgrp() ? RawTerminal(keysOnly: true) : nil
+        defer { keyboard?.restore() }
+        while true {
+            for _ in 0..<Int(span / Self.keyInterval) {
+                try await Task.sleep(for: Self.keyInterval)
+                if keyboard?.pressedKeys().contains(UInt8(ascii: "q")) == true { return }
             }
+            var missing: [String] = []
+            let now = try await client.usage(of: name) { missing.append($0) }.map(\.source.message)
+            let size = isLive ? console.terminalSize() : nil
+            let table = Self.table(now, since: before)
+            guard let size else {
+                console.writeOut(table)
+                for node in missing { console.note(node.singleLine) }
+                return
+            }
+            let lines = table.split(separator: "\n").prefix(max(2, size.rows - 1)).map {
+                String($0).fitting(size.columns)
+            }
+            console.writeOut("\u{1B}[H\u{1B}[J" + lines.joined(separator: "\n") + "\n")
+            (before, span) = (now, Self.span)
         }
     }
 

@@ -1,8 +1,7 @@
 import ArgumentParser
-import StellarAPI
-import SwiftProtobuf
+import StellarClient
 
-struct SecretsDelete: Verb {
+struct SecretsDelete: AppVerb {
     static let configuration = CommandConfiguration.verb(
         commandName: "delete",
         abstract: "Remove a secret that no service uses.",
@@ -19,8 +18,8 @@ struct SecretsDelete: Verb {
     @OptionGroup(title: "Global options") var globals: GlobalOptions
     @OptionGroup var secret: SecretNameArgument
 
-    func run() async throws {
-        try await withClient { try await $0.secrets.delete(.with { $0.name = secret.name }) }
+    func run(with client: ClusterClient) async throws {
+        try await client.deleteSecret(secret.name)
         report(secret.name, "deleted")
     }
 }

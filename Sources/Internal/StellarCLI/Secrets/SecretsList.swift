@@ -1,9 +1,10 @@
 import ArgumentParser
 import StellarAPI
+import StellarClient
 import StellarPlatform
 import SwiftProtobuf
 
-struct SecretsList: Verb {
+struct SecretsList: AppVerb {
     static let configuration = CommandConfiguration.verb(
         commandName: "list",
         abstract: "List secrets and the services that use them.",
@@ -21,8 +22,8 @@ struct SecretsList: Verb {
     @Argument(help: ArgumentHelp("List only this app's secrets.", valueName: "app"), completion: NameCompletion.apps)
     var app = ""
 
-    func run() async throws {
-        let secrets = try await withClient { try await $0.secrets.list(.with { $0.name = app }).secrets }
+    func run(with client: ClusterClient) async throws {
+        let secrets = try await client.secrets(of: app).map(\.source.message)
         render(secrets) {
             let now = Int64(time(nil))
             var table = Table(["SECRET", "VERSION", "UPDATED", "USED BY"], minimumWidth: 0)
