@@ -1,3 +1,4 @@
+import StellarCore
 import StellarTestKit
 import Testing
 
@@ -86,6 +87,15 @@ struct ClusterNetworkTests {
         }
     }
 
+    private func refusesOverlayPort(on node: StellarCluster.Node, image: String) async throws {
+        let thief = shellApp("thief", image, "sleep 600", #", "ports": ["51820:51820/udp"]"#)
+        let refused = try await node.run("apps", "create", "-f", node.file("thief.json", thief))
+        let link = try await node.inside("ip", "-details", "link", "show", "wg-\(node.bridge)").output
+        // The kernel's socket has no process, so the daemon reports the port as its own.
+        let owner = link.contains(" wireguard ") ? "stellar;" : "wireguard-go (process "
+        #expect(refused.errors.contains("is in use by \(owner)"), "\(refused)")
+    }
+
     /// A container that could reach the API or the gossip port could run anything on any node.
     @Test(arguments: [[], ["--insecure"], ["--overlay", "wireguard"]])
     func containersCannotReachTheDaemons(flags: [String]) async throws {
@@ -98,8 +108,9 @@ struct ClusterNetworkTests {
             let own = try await cluster.runs("probe", 1)[0].node
             let other = try #require(cluster.nodes.first { $0 !== own })
             let gateway = try #require(try await other.gateway()).prefix { $0 != "/" }
-            // An open cluster has no HTTP gateway.
-            let numbers = flags.contains("--insecure") ? [9000, 7946] : [9000, 9001, 7946]
+            let isTunneled = flags.contains("wireguard")
+            // An open cluster has no HTTP gateway. With WireGuard, gossip listens only inside the tunnels.
+            let numbers = [9000] + (flags.contains("--insecure") ? [] : [9001]) + (isTunneled ? [] : [7946])
             let ports = [own, other].flatMap { node in numbers.map { "\(node.address) \($0)" } } + ["\(gateway) 9000"]
             /// The ports that the container can connect to.
             func reached() async throws -> [String] {
@@ -117,21 +128,15 @@ struct ClusterNetworkTests {
             try await eventually("the daemons are out of reach") {
                 try await reached() == ["10.77.0.254 5000"]
             }
-            if flags.contains("wireguard") {
-                // An app cannot publish the overlay's port.
-                let thief = shellApp("thief", image, "sleep 600", #", "ports": ["51820:51820/udp"]"#)
-                let refused = try await own.run("apps", "create", "-f", own.file("thief.json", thief))
-                #expect(refused.errors.contains("is in use by"), "\(refused)")
-                // The remaining checks need a gossip port outside the tunnels.
-                return
-            }
+            if isTunneled { try await refusesOverlayPort(on: own, image: image) }
             // The container has no access to the host's Unix sockets: the daemon's, Caddy's or containerd's.
             let find =
                 "find / -path /proc -prune -o -path /sys -prune -o -type s -print; tail -n +2 /proc/net/unix; echo end"
             try await expectEqual(own.exec("probe.main.0", "sh", "-c", find).output, "end\n")
             /// Whether the node logs an invalid gossip packet after the container sends it a datagram.
             func getsDatagram(_ node: StellarCluster.Node) async throws -> Bool {
-                _ = try await own.exec("probe.main.0", "timeout", "1", "tftp", "-g", "-r", "x", node.address, "7946")
+                let address = isTunneled ? "\(IPv4Address.tunnel(of: node.name))" : node.address
+                _ = try await own.exec("probe.main.0", "timeout", "1", "tftp", "-g", "-r", "x", address, "7946")
                 return node.logs("dropped")
             }
             for node in cluster.nodes { #expect(try await !getsDatagram(node)) }
@@ -142,9 +147,11 @@ struct ClusterNetworkTests {
                 node.flags += ["--container-access"]
                 try await node.start()
             }
-            try await eventually("a datagram arrives") { try await getsDatagram(own) }
             try await eventually("all ports are open") {
                 try await reached() == ports + ["10.77.0.254 5000"]
+            }
+            try await eventually("a datagram arrives, except at a tunnel address") {
+                try await getsDatagram(own) != isTunneled
             }
             guard !flags.contains("--insecure") else { return }
             // The gateway's address is in the containers' subnet, and any user of the host can call from there.

@@ -31,8 +31,6 @@ struct OverlayFaultTests {
             #expect(listed.claims.count == 3 && Set(listed.claims.map(\.cidr)).count == 3, "\(listed)")
             #expect(listed.claims.allSatisfy { $0.state == "held" && $0.overlay == overlay }, "\(listed)")
             #expect(listed.claims.allSatisfy { $0.route == nil || $0.route?.problem == nil }, "\(listed)")
-            // The remaining checks expect direct routes.
-            guard overlay == "routes" else { return }
             for node in cluster.nodes { try await node.sctl("apps", "delete", node.name) }
             try await isForgottenAndBack(cluster.nodes[2], in: cluster)
             try await isRemoved(cluster.nodes[1])
@@ -140,22 +138,30 @@ struct OverlayFaultTests {
     private func isForgottenAndBack(_ forgotten: StellarCluster.Node, in cluster: StellarCluster) async throws {
         let first = cluster.nodes[0]
         try await cluster.haveRoutes()
-        let (before, subnet) = (try await first.leftovers(), try await forgotten.ownSubnet())
+        func state() async throws -> String {
+            let leftovers = try await first.leftovers()
+            guard first.flags.contains("wireguard") else { return leftovers }
+            let peers = try await first.inside("wg", "show", "wg-\(first.bridge)", "endpoints").output
+            return leftovers
+                + peers.split(separator: "\n").map { "\($0.split(separator: "\t")[1])\n" }.sorted().joined()
+        }
+        let (before, subnet) = (try await state(), try await forgotten.ownSubnet())
         #expect(before.contains(subnet) && before.contains(forgotten.address), "\(before)")
         await forgotten.stop()
         try await first.sees([(forgotten, "left")])
-        try await expectEqual(first.leftovers(), before)
+        try await expectEqual(state(), before)
         // `sctl node remove` would also revoke its key.
         let name = forgotten.name
         _ = try await APIClient.connected(to: StellarEndpoint(first.socket)) { try await $0.cluster.forget(name) }
         try await eventually("nothing of \(forgotten.name) is left") {
-            let now = try await first.leftovers()
+            // With WireGuard, the subnet stays closed, so that its packets never leave unencrypted.
+            let now = try await state().replacing("route: unreachable \(subnet)", with: "")
             return !now.contains(subnet) && !now.contains(forgotten.address)
         }
         try await forgotten.start()
         // No other node took its subnet.
         try await eventually("it has its former subnet") { try await forgotten.ownSubnet() == subnet }
-        try await eventually("the leftovers are as before") { try await first.leftovers() == before }
+        try await eventually("the leftovers are as before") { try await state() == before }
     }
 
     /// A stopped daemon deliberately leaves its bridge, rules and routes. The commands in `Docs/Concepts/Networking.md`
@@ -165,16 +171,16 @@ struct OverlayFaultTests {
         await expectEqual(node.stop(), 0)
         try await expectEqual(node.leftovers(), before)
         let steps = """
-            for link in wg-stellar0 stellar0; do ! ip link show $link || ip link delete $link; done
-            iptables-save | grep -v STELLAR-stellar0 | iptables-restore
+            for link in wg-$1 $1; do ! ip link show $link || ip link delete $link; done
+            iptables-save | grep -v STELLAR-$1 | iptables-restore
             ! mountpoint -q "$0" || umount "$0"
             """
-        let done = try await node.inside("sh", "-ec", steps, "\(node.stateDirectory)/ns")
+        let done = try await node.inside("sh", "-ec", steps, "\(node.stateDirectory)/ns", node.bridge)
         #expect(done.status == 0, "\(done)")
         let left = try await node.leftovers().split(separator: "\n").filter { !$0.hasPrefix("address: eth0 ") }
         #expect(left == [], "\(left)")
         let links = try await node.inside("ip", "-o", "link").output
-        #expect(!links.contains("stellar0"), "\(links)")
+        #expect(!links.contains(node.bridge), "\(links)")
     }
 
     /// Routes survive a lost link and a dead daemon, and are removed when the node is forgotten. The daemon also

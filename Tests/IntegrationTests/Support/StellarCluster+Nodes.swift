@@ -151,7 +151,3 @@ extension StellarCluster.Node {
         try await responds()
     }
 }
-
-extension StellarCluster.Node {
-    var bridge: String { flags.contains("wireguard") ? tunnelBridge : "stellar0" }
-}

@@ -117,6 +117,8 @@ extension StellarCluster {
         /// socket after each device, and the device name is derived from the first 12 bytes of the bridge name.
         package var tunnelBridge: String { String((port.dropFirst(4) + namespace).prefix(12)) }
 
+        package var bridge: String { flags.contains("wireguard") ? tunnelBridge : "stellar0" }
+
         /// Removes the tunnel device, whose process would otherwise keep the network namespace alive.
         func removeTunnel() async {
             _ = try? await ChildProcess.run("ip", ["-n", namespace, "link", "delete", "wg-\(tunnelBridge)"])
@@ -263,7 +265,7 @@ extension StellarCluster {
         /// Lists the resources that the daemon could leak on this host, one per line. See `scripts/test/leftovers.sh`.
         package func leftovers() async throws -> String {
             let script = "\(Checkout.root)/scripts/test/leftovers.sh"
-            let paths = [containerd?.address ?? "none", containerdNamespace, dataDirectory, stateDirectory]
+            let paths = [containerd?.address ?? "none", containerdNamespace, dataDirectory, stateDirectory, bridge]
             return try await ChildProcess.check(wrapper[0], Array(wrapper.dropFirst()) + [script] + paths)
         }
 
