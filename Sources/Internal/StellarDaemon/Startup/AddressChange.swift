@@ -1,8 +1,11 @@
 import FoundationEssentials
 import Glibc
 import StellarCore
+import StellarNet
 import StellarPeers
+import StellarState
 import StellarSystem
+import Synchronization
 
 /// Decides when the daemon must restart, because the host has replaced an address that gossip or the API listens on.
 struct AddressChange {
@@ -28,14 +31,23 @@ struct AddressChange {
 
     /// Returns when the daemon must restart. Throws if the task is cancelled.
     static func wait(_ context: DaemonContext, reload: @Sendable () throws -> DaemonConfiguration) async throws {
-        var change = AddressChange(bound: context.configuration.boundAddresses)
-        var last: [AddressDetection.Candidate] = []
-        while true {
+        let change = AddressChange(bound: context.configuration.boundAddresses)
+        let state = Mutex((change: change, last: [AddressDetection.Candidate]()))
+        let controller = Controller(
+            failure: "cannot read the host's addresses",
+            interval: AddressKeeper.pollInterval,
+            clock: context.clock,
+            logger: context.logger("cluster")
+        )
+        await controller.run(on: [AddressWatch.changes()]) {
             let own = AddressDetection.candidates().filter { $0.interface != context.configuration.bridge }
-            if own != last, change.needsRestart(given: own, next: { try? reload().boundAddresses }) { return }
-            last = own
-            try await context.clock.sleep(for: AddressKeeper.pollInterval)
+            let needsRestart = state.withLock { state in
+                guard exchange(&state.last, with: own) != own else { return false }
+                return state.change.needsRestart(given: own, next: { try? reload().boundAddresses })
+            }
+            if needsRestart { controller.stop() }
         }
+        try Task.checkCancellation()
     }
 
     /// Replaces this process with a new daemon, which also works without a service manager.

@@ -1,6 +1,7 @@
 import ServiceLifecycle
 import StellarAPI
 import StellarCore
+import StellarNet
 import StellarPeers
 import StellarState
 import StellarStore
@@ -30,7 +31,7 @@ struct AddressService: ServiceLifecycle.Service {
     func run() async throws {
         await cancelWhenGracefulShutdown {
             async let _ = linkSocket()
-            await keeper.run()
+            await keeper.run(on: AddressWatch.changes())
         }
     }
 

@@ -8,8 +8,8 @@ import SwiftProtobuf
 
 /// Keeps this node's ``NodeAddresses`` in the store up to date.
 package actor AddressKeeper {
-    /// How often to read the interfaces, which causes no traffic.
-    package static let pollInterval = Duration.seconds(3)
+    /// How often to read the interfaces, in case a notification was lost.
+    package static let pollInterval = Duration.seconds(30)
     /// How often to resolve or verify a public address. It matches the usual TTL of dynamic DNS.
     private static let discoveryInterval = Duration.seconds(60)
     /// A node that accepts no connections rarely starts to, and its traffic may be metered.
@@ -77,8 +77,13 @@ package actor AddressKeeper {
         await publishing.attempt { try await self.publish() }
     }
 
-    package nonisolated func run() async {
-        async let _ = publishing.run { try await self.publish() }
+    /// - Parameter changes: Yields when the host's addresses may have changed.
+    package nonisolated func run(on changes: any AsyncSequence & Sendable) async {
+        // A node that was forgotten must write its record again.
+        let feeds: [any AsyncSequence & Sendable] = [
+            changes, cluster.store.changes(in: Tables.nodeAddresses), cluster.store.changes(in: Tables.nodeInfo),
+        ]
+        async let _ = publishing.run(on: feeds) { try await self.publish() }
         await discovery.run(on: [cluster.store.changes(in: Tables.nodeAddresses)]) { try await self.discover() }
     }
 
