@@ -139,9 +139,10 @@ package struct ContainerCgroup: Sendable {
 
     /// The value of a line `NAME VALUE`.
     private static func field(_ name: String, in text: String) -> UInt64? {
-        for line in text.split(separator: "\n") {
-            let words = line.split(separator: " ")
-            if words.count == 2, words[0] == name { return UInt64(words[1]) }
+        // Splitting by `Character` would cost more than reading the file.
+        let prefix = "\(name) ".utf8
+        for line in text.utf8.split(separator: UInt8(ascii: "\n")) where line.starts(with: prefix) {
+            return UInt64(String(decoding: line.dropFirst(prefix.count), as: UTF8.self))
         }
         return nil
     }

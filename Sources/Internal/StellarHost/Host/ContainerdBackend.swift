@@ -67,11 +67,11 @@ package struct ContainerdBackend: RuntimeBackend {
 
     package func containers() async throws -> [ObservedContainer] {
         let filter = "labels.\"\(ContainerLabels.application)\""
-        return try await runtime.containers(filters: [filter]).map(Self.observed)
+        return Self.observed(try await runtime.containers(filters: [filter]))
     }
 
     package func container(_ id: ContainerID) async throws -> ObservedContainer? {
-        try await runtime.container(id.description).map(Self.observed)
+        try await runtime.container(id.description).flatMap { Self.observed([$0]).first }
     }
 
     package func registryDigest(_ reference: String) async throws -> String {
@@ -219,7 +219,15 @@ package struct ContainerdBackend: RuntimeBackend {
         return try await leases.map { "lease \($0)" } + runtime.sweep(keeping: keeping)
     }
 
-    private static func observed(_ container: ContainerInfo) -> ObservedContainer {
+    /// Decodes each spec once, however many replicas have it.
+    private static func observed(_ containers: [ContainerInfo]) -> [ObservedContainer] {
+        let specs = containers.map { $0.extensions[ServiceExtension.key]?.value }
+        let decoded = Set(specs.compactMap(\.self)).map { ($0, try? ServiceExtension.decode($0).decodedSpec) }
+        let services = Dictionary(uniqueKeysWithValues: decoded).compactMapValues(\.self)
+        return zip(containers, specs).map { container, spec in observed(container, of: spec.flatMap { services[$0] }) }
+    }
+
+    private static func observed(_ container: ContainerInfo, of service: Service?) -> ObservedContainer {
         let task = container.task.map { task in
             let status: ObservedTask.Status =
                 switch task.status {
@@ -236,9 +244,6 @@ package struct ContainerdBackend: RuntimeBackend {
                 exitStatus: task.exit?.code ?? 0,
                 exitedAt: exitedAt.flatMap { $0 > 0 ? $0 : nil }
             )
-        }
-        let service = container.extensions[ServiceExtension.key].flatMap {
-            try? ServiceExtension.decode($0.value).decodedSpec
         }
         let hash = container.extensions[hashExtension].map { String(decoding: $0.value, as: UTF8.self) }
         return ObservedContainer(

@@ -37,7 +37,7 @@ package struct HelperBinaries: Sendable {
             guard symlink(Disk.ownProgram, plugin) == 0 else { throw Disk.failure("create", plugin) }
         }
         let path = "\(directory)/\(Self.logName)"
-        guard let program = try Self.bundledLogWriter(), ProcFile.bytes(path, limit: program.count) != program else {
+        guard let program = try Self.bundledLogWriter(), !Self.file(at: path, equals: program) else {
             return
         }
         do { try FileReplacement.replace(path, with: program, mode: 0o755, isDurable: true) } catch {
@@ -45,11 +45,19 @@ package struct HelperBinaries: Sendable {
         }
     }
 
+    /// `==` compares arrays byte by byte, which is slow for megabytes.
+    private static func file(at path: String, equals program: [UInt8]) -> Bool {
+        guard let bytes = try? Disk.tail(path, bytes: program.count + 1) else { return false }
+        return bytes.count == program.count && memcmp(bytes, program, bytes.count) == 0
+    }
+
     private static func bundledLogWriter() throws -> [UInt8]? {
         let trailer = try Disk.tail("/proc/self/exe", bytes: trailerBytes)
         guard trailer.suffix(mark.count).elementsEqual(mark),
             let size = UInt32(String(decoding: trailer.dropLast(mark.count), as: UTF8.self))
         else { return nil }
-        return Array(try Disk.tail("/proc/self/exe", bytes: Int(size) + trailerBytes).dropLast(trailerBytes))
+        var program = try Disk.tail("/proc/self/exe", bytes: Int(size) + trailerBytes)
+        program.removeLast(min(trailerBytes, program.count))
+        return program
     }
 }
