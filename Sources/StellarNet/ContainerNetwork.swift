@@ -44,6 +44,8 @@ public final class ContainerNetwork: Sendable {
         var isPrepared = false
         /// The firewall rules that were last installed.
         var installedRules: NodeFirewall?
+        /// The ``Firewall/epoch()`` in which ``installedRules`` were confirmed; nil if the rules must be read again.
+        var checkedEpoch: Int?
 
         /// The claimed subnets that lead to other nodes. A node may have claimed a range that this host uses for something else.
         func remote(among claimed: [IPv4Subnet]) -> [IPv4Subnet] {
@@ -263,8 +265,14 @@ public final class ContainerNetwork: Sendable {
         let hasForwards = firewall.rules.forwards.map { !$0.isEmpty }
         // `route_localnet` is safe only with the firewall rules, so disable it before them and enable it after them.
         if hasForwards == false { try await routeLoopback(false, firewall) }
-        let hasChanged = try await firewall.ensure()
-        let previous = place.withLock { exchange(&$0.installedRules, with: firewall.rules) }
+        let epoch = try await firewall.epoch()
+        let (previous, checkedEpoch) = place.withLock { ($0.installedRules, $0.checkedEpoch.take()) }
+        let isCurrent = epoch != nil && epoch == checkedEpoch && previous == firewall.rules
+        let hasChanged = isCurrent ? false : try await firewall.ensure()
+        place.withLock { place in
+            place.installedRules = firewall.rules
+            place.checkedEpoch = epoch
+        }
         if hasForwards == true { try await routeLoopback(true, firewall) }
         return hasChanged && previous == firewall.rules
     }
@@ -371,7 +379,7 @@ public final class ContainerNetwork: Sendable {
 
     /// Restores the bridge, its address and the firewall rules if something removed them.
     ///
-    /// Each call starts short-lived iptables and nft processes to read the rules.
+    /// It starts processes to read the rules only if another program has changed the firewall, or with legacy iptables.
     ///
     /// - Returns: Whether firewall rules were missing.
     @discardableResult
@@ -396,10 +404,13 @@ public final class ContainerNetwork: Sendable {
 
     /// Watches the firewall and restores rules that other software removes. Runs until cancelled.
     package func keepRules() async {
+        var repairedEpoch: Int?
         for await _ in FirewallWatch.changes() {
+            guard await policy.watch.epoch() != repairedEpoch else { continue }
             try? await Task.sleep(for: Self.changeTime)
+            let epoch = await policy.watch.epoch()
             // An error is recorded in `problem`, and the next repair tries again.
-            _ = try? await repair()
+            if (try? await repair()) != nil { repairedEpoch = epoch }
             try? await Task.sleep(for: Self.changePause)
         }
     }
@@ -417,7 +428,7 @@ public final class ContainerNetwork: Sendable {
             closedInterfaces: place.closedInterfaces,
             unreachable: place.unreachable
         )
-        return Firewall(rules: rules)
+        return Firewall(rules: rules, watch: policy.watch)
     }
 
     func bridge(_ subnet: IPv4Subnet) -> Bridge {
@@ -433,7 +444,10 @@ public final class ContainerNetwork: Sendable {
     /// - Throws: `StellarError`. Call it again to remove the rest.
     public func teardown() async throws {
         try await removing { [self] in
-            place.withLock { $0.isPrepared = false }
+            place.withLock { place in
+                place.isPrepared = false
+                place.checkedEpoch = nil
+            }
             for id in try await attachedIDs() { try await disconnect(id) }
             if let subnet {
                 try await bridge(subnet).remove()

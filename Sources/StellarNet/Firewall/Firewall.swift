@@ -1,3 +1,4 @@
+import Glibc
 import StellarCore
 
 /// Reads and changes the host's firewall with `iptables-save` and `iptables-restore`.
@@ -10,8 +11,14 @@ struct Firewall: Sendable {
     private static let attempts = 3
 
     var rules: NodeFirewall
+    var watch: FirewallWatch
     /// Whether to use `ip6tables`, which is in the same directory.
     var isIPv6 = false
+
+    /// Returns ``FirewallWatch/epoch()``; nil with legacy iptables, whose rules must be read to notice a change.
+    func epoch() async throws -> Int? {
+        try await usesNFTables() ? await watch.epoch() : nil
+    }
 
     /// Adds any missing rules and returns whether it changed anything.
     @discardableResult
@@ -34,7 +41,7 @@ struct Firewall: Sendable {
                 var hasChanged = attempt > 1
                 for change in changes {
                     do {
-                        _ = try await run("-restore", ["--noflush", "--wait=\(Self.lockSeconds)"], input: change.text)
+                        try await restore(change.text)
                         hasChanged = true
                     } catch is StellarError where change.isOptional {
                         continue
@@ -47,9 +54,29 @@ struct Firewall: Sendable {
         }
     }
 
+    private func restore(_ text: String) async throws {
+        let transactions = try await usesNFTables() ? text.split(separator: "\n").count { $0 == "COMMIT" } : 0
+        try await watch.commit(transactions: transactions) {
+            _ = try await run("-restore", ["--noflush", "--wait=\(Self.lockSeconds)"], input: text)
+        }
+    }
+
+    /// An unknown program, such as a wrapper script, counts as legacy iptables.
+    private func usesNFTables() async throws -> Bool {
+        try await BlockingThreads.run {
+            guard let target = realpath(try path("-restore"), nil) else { return false }
+            defer { free(target) }
+            return String(cString: target).hasSuffix("/xtables-nft-multi")
+        }
+    }
+
+    private func path(_ suffix: String) throws -> String {
+        let iptables = try HostPrograms.requireIptables()
+        return (isIPv6 ? iptables.replacing("iptables", with: "ip6tables") : iptables) + suffix
+    }
+
     private func run(_ suffix: String, _ arguments: [String], input: String) async throws -> String {
-        let iptables = try await BlockingThreads.run { try HostPrograms.requireIptables() }
-        let program = (isIPv6 ? iptables.replacing("iptables", with: "ip6tables") : iptables) + suffix
+        let program = try await BlockingThreads.run { try path(suffix) }
         let command = ([program] + arguments).joined(separator: " ")
         return try await HostPrograms.run(program, arguments, input: input, command: command)
     }

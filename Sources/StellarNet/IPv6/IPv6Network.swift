@@ -17,6 +17,8 @@ actor IPv6Network {
     private var relay: PortRelay?
     private var addresses: Set<IPv6Address> = []
     private var problem: String?
+    /// The rules that were last confirmed, as changes to an empty firewall, and the ``Firewall/epoch()`` at that time.
+    private var checked: (rules: [NodeFirewall.Change], epoch: Int)?
     /// Whether containers get IPv6 addresses.
     private(set) var isEnabled = false
 
@@ -45,8 +47,7 @@ actor IPv6Network {
             guard wasEnabled || !addresses.isEmpty else { return }
             try await policy.allowIPv6(guards: node.guards)
             let closed = try await BlockingThreads.run { [forwarding] in try forwarding.closedInterfaces() }
-            let rules = IPv6Firewall(node: node, closedInterfaces: closed)
-            try await Firewall(rules: node, isIPv6: true).apply { @Sendable in rules.changes(from: $0) }
+            try await ensure(IPv6Firewall(node: node, closedInterfaces: closed))
             try await BlockingThreads.run { [routes, forwarding] in
                 try routes.add(node.subnet)
                 try forwarding.enable()
@@ -57,6 +58,16 @@ actor IPv6Network {
             guard !Task.isCancelled, exchange(&problem, with: "\(error)") != "\(error)" else { return }
             logger.warning("cannot set up IPv6 for containers", metadata: ["reason": "\(error)"])
         }
+    }
+
+    private func ensure(_ rules: IPv6Firewall) async throws {
+        let firewall = Firewall(rules: rules.node, watch: policy.watch, isIPv6: true)
+        let wanted = rules.changes(from: FirewallTables(""))
+        let epoch = try await firewall.epoch()
+        if let checked, checked.rules == wanted, checked.epoch == epoch { return }
+        checked = nil
+        try await firewall.apply { @Sendable in rules.changes(from: $0) }
+        checked = epoch.map { (wanted, $0) }
     }
 
     func connect(_ container: IPv4Address, namespace: String) async {
@@ -74,10 +85,11 @@ actor IPv6Network {
     /// Undoes ``update(_:)``, except for the routes, which are removed with the bridge.
     func remove(_ node: NodeFirewall) async throws {
         isEnabled = false
+        checked = nil
         await closePorts()
         guard try await BlockingThreads.run({ [forwarding] in forwarding.isRecorded }) else { return }
         try await BlockingThreads.run { [forwarding] in try forwarding.restore() }
-        try await Firewall(rules: node, isIPv6: true).remove()
+        try await Firewall(rules: node, watch: policy.watch, isIPv6: true).remove()
         try await BlockingThreads.run { [forwarding] in try FileSystem.remove(forwarding.record) }
     }
 }

@@ -3,6 +3,7 @@ import StellarSystem
 
 /// Installs a ``NetworkPolicy`` with nft(8). Each update is one transaction, and contains only what has changed.
 actor PolicyFirewall {
+    nonisolated let watch = FirewallWatch()
     private let bridge: String
     private let logger: Logger
     private let lock = AsyncLock()
@@ -10,6 +11,8 @@ actor PolicyFirewall {
     private var ipv6Guards: NodeGuards?
     /// The tables in the kernel; nil if their contents are unknown.
     private var installed: [NFTable]?
+    /// The ``FirewallWatch/epoch()`` in which the tables were last known to be intact.
+    private var checkedEpoch: Int?
 
     init(bridge: String, logger: Logger) {
         self.bridge = bridge
@@ -46,7 +49,7 @@ actor PolicyFirewall {
         try await lock.withLock {
             // Adding a table first makes the deletion succeed if it is missing.
             let names = policy?.tables(bridge: bridge).map(\.name) ?? []
-            try await nft(names.flatMap { ["add table \($0)", "delete table \($0)"] })
+            try await commit(names.flatMap { ["add table \($0)", "delete table \($0)"] })
             policy = nil
             installed = nil
         }
@@ -54,10 +57,13 @@ actor PolicyFirewall {
 
     private func isIntact() async -> Bool {
         guard let installed else { return false }
+        let epoch = await watch.epoch()
+        guard epoch != checkedEpoch else { return true }
         for table in installed {
             let listing = try? await nft(["list chain \(table.name) \(NetworkPolicy.mainChain)"])
             guard listing?.contains(" drop\n") == true else { return false }
         }
+        checkedEpoch = epoch
         return true
     }
 
@@ -67,9 +73,10 @@ actor PolicyFirewall {
         let tables = policy.tables(bridge: bridge)
         let update = installed.take().map { zip(tables, $0).flatMap { $0.commands(from: $1) } }
         // An update fails if another program has changed the tables.
-        let isUpdated = if let update { (try? await nft(update)) != nil } else { false }
+        let isUpdated = if let update { (try? await commit(update)) != nil } else { false }
         if !isUpdated {
-            try await nft(tables.flatMap { $0.commands(from: nil) })
+            checkedEpoch = await watch.epoch()
+            try await commit(tables.flatMap { $0.commands(from: nil) })
             await limitConnections()
         }
         installed = tables
@@ -80,14 +87,17 @@ actor PolicyFirewall {
         let text = ProcFile.read("/proc/sys/net/netfilter/nf_conntrack_max") ?? ""
         let size = Int(text.prefix { $0 != "\n" }) ?? 0
         let commands = ConnectionLimit.all(tableSize: size).flatMap { $0.commands(bridge: bridge) }
-        do { try await nft(commands) } catch {
+        do { try await commit(commands) } catch {
             logger.warning("cannot limit the connections of containers", metadata: ["reason": "\(error)"])
         }
     }
 
-    @discardableResult
+    private func commit(_ commands: [String]) async throws {
+        guard !commands.isEmpty else { return }
+        try await watch.commit(transactions: 1) { _ = try await self.nft(commands) }
+    }
+
     private func nft(_ commands: [String]) async throws -> String {
-        guard !commands.isEmpty else { return "" }
         let path = try await BlockingThreads.run { try HostPrograms.requireNft() }
         return try await HostPrograms.run(
             path,
