@@ -81,6 +81,8 @@ extension Requirement {
         access("/bin/busybox", X_OK) == 0
     }
 
+    package static let strace = Requirement("strace", remedy: "apt-get install strace") { finds(["strace"]) }
+
     package static let buildah = Requirement("buildah", remedy: "apt-get install buildah") { finds(["buildah"]) }
 
     package static let podman = Requirement("podman", remedy: "apt-get install podman") { finds(["podman"]) }

@@ -83,6 +83,8 @@ struct NetworkPolicy: Sendable, Hashable {
             .init(elements: Set(addresses.map(\.description)))
         }
         let local = local
+        // A node without containers has nothing to protect. Its first one gets these sets in the same transaction as its binding.
+        let containers = self.containers.keys.contains { subnet.contains($0) } ? self.containers : [:]
         var table = NFTable(name: name)
         table.sets["containers"] = set(containers.filter { !$0.value.isOnHost }.keys)
         table.sets["nodes"] = set(containers.filter(\.value.isOnHost).keys + otherSubnets.compactMap(\.gateway))

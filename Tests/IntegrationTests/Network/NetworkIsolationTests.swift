@@ -1,10 +1,11 @@
+import FoundationEssentials
 import StellarTestKit
 import Testing
 
 /// Networks while the cluster changes. `DockerParityTests` covers the attacks on a cluster that stands still.
 @Suite(
     .tags(.full),
-    .requires(.root, .netns, .containerd, .cni, .registry, .busybox, .postgres),
+    .requires(.root, .netns, .containerd, .cni, .registry, .busybox, .postgres, .strace),
     .timeLimit(.minutes(10))
 )
 struct NetworkIsolationTests {
@@ -26,6 +27,32 @@ struct NetworkIsolationTests {
         return try await ChildProcess.run("nsenter", arguments).output.filter(\.isLetter)
     }
 
+    /// The firewall programs that a node's daemon starts because of `body`.
+    private func firewallPrograms(on node: Node, during body: () async throws -> Void) async throws -> [String] {
+        let log = "\(node.directory)/strace.log"
+        let pid = try #require(node.daemon).pid
+        let arguments = ["-f", "--detach-on=execve", "--trace=execve", "--signal=none", "-p", "\(pid)"]
+        let tracer = try BackgroundProcess("strace", arguments, log: log)
+        defer { _ = tracer.kill() }
+        try await eventually("strace is attached") {
+            try String(contentsOfFile: log, encoding: .utf8).contains("attached")
+        }
+        func settled() async throws -> [String] {
+            var programs: [String] = []
+            while true {
+                try await Task.sleep(for: .seconds(1))
+                let calls = try String(contentsOfFile: log, encoding: .utf8).matches(
+                    of: /execve\("[^"]*\/(nft|ip6?tables[^"]*)"/
+                )
+                if calls.count == programs.count { return programs }
+                programs = calls.map { String($0.output.1) }
+            }
+        }
+        let earlier = try await settled().count
+        try await body()
+        return Array(try await settled().dropFirst(earlier))
+    }
+
     @Test func accessFollowsDeploysAndIsNotInherited() async throws {
         try await StellarCluster.with(2, containerd: .shared) { cluster in
             let image = try await cluster.push("busybox", .busybox())
@@ -33,8 +60,22 @@ struct NetworkIsolationTests {
             try await cluster.form()
             try await cluster.haveRoutes()
             let shared = #"{"name": "blog_own", "external": true}"#
-            try await deploy("blog", on: near, image: image, networks: #""own""#)
-            try await deploy("cache", on: far, image: image, networks: #""own""#)
+            let programs = try await firewallPrograms(on: far) {
+                try await deploy("blog", on: near, image: image, networks: #""own""#)
+                let replica = try await near.address(of: "blog.main.0")
+                try await eventually("the name leads to the replica") {
+                    try await far.lookUp("blog.main.stellar") == [replica]
+                }
+            }
+            #expect(programs == [], "a node with no part in a deploy leaves its firewall alone")
+            let guarding = try await firewallPrograms(on: near) {
+                try await deploy("cache", on: far, image: image, networks: #""own""#)
+                let replica = try await far.address(of: "cache.main.0")
+                try await eventually("blog is protected from the replica") {
+                    try await near.inside("nft", "list set ip stellar-stellar0 containers").output.contains(replica)
+                }
+            }
+            #expect(guarding == ["nft"], "a node's own change does not cause a check of the rules")
             let blog = try await near.address(of: "blog.main.0")
             let cache = try await far.address(of: "cache.main.0")
             func blogGets(_ expected: String) async throws {

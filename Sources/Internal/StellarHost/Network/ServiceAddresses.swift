@@ -5,9 +5,12 @@ package import StellarState
 import StellarStore
 package import StellarSystem
 
-/// Gives every service a stable address from this node's subnet, forwards it to the serving replicas, and puts it into DNS.
+/// Gives a service a stable address from this node's subnet, forwards it to the serving replicas, and puts it into DNS.
 ///
 /// Each node does this on its own, so no agreement is needed. The addresses keep working while the daemon is down.
+///
+/// A service gets its address once a container on this node can reach it, so that other deploys do not change this node's
+/// firewall. It then keeps the address until it is removed, because a client may have cached it.
 package actor ServiceAddresses {
     /// Decides who may use the addresses and their names.
     package nonisolated let members: NetworkMembers
@@ -79,7 +82,9 @@ package actor ServiceAddresses {
     private func updateInTurn() async throws {
         let containers = localContainers()
         directory.zone.apply(.resolvers(Self.resolvers(of: containers)))
-        let services = wantedServices()
+        let reachable = await members.reachableServices()
+        let used = reachable.union(await allocator.assignedServices)
+        let services = allServices().filter { used.contains($0.name) }
         guard let addresses = await allocator.assign(services: services.map(\.name)) else { return }
         report(shortage: services.count - addresses.count)
         // A zone without the networks would show every name to every container. `members` reports its own errors.
@@ -142,8 +147,8 @@ package actor ServiceAddresses {
         return resolvers
     }
 
-    /// The services that need an address. Apps that have a container on this node are listed first.
-    private func wantedServices() -> [(name: String, isStopped: Bool)] {
+    /// The services that can have an address. Apps that have a container on this node are listed first.
+    private func allServices() -> [(name: String, isStopped: Bool)] {
         let local = Set(allocator.owners.all.values.map(\.app))
         let apps = cache.current.apps.sorted { $0.key < $1.key }
         var seen: Set<String> = []

@@ -93,6 +93,11 @@ package actor IPAllocator {
         return !dropped.isEmpty
     }
 
+    /// The services that have an address, as `app.service`.
+    package var assignedServices: [String] {
+        allIDs.filter { $0.hasPrefix(Self.servicePrefix) }.map { String($0.dropFirst(Self.servicePrefix.count)) }
+    }
+
     /// Gives each service an address, and frees the addresses of all other services.
     ///
     /// It also works while the disk is full, and the next call tries again to save the addresses.

@@ -94,6 +94,19 @@ package actor NetworkMembers {
         }
     }
 
+    /// The services, as `app.service`, that a container on this node can connect to.
+    package func reachableServices() -> Set<String> {
+        let topology = NetworkTopology(cache.current)
+        let clients = Set(owners.all.map { member($1, at: $0, topology: topology).access })
+        var names: Set<String> = []
+        for (app, services) in topology.apps {
+            for (name, service) in services where clients.contains(where: { $0.canReach(service.access) }) {
+                names.insert("\(app).\(name)")
+            }
+        }
+        return names
+    }
+
     private var localByAddress: [IPv4Address: NetworkMember] { owners.all.compactMapValues { local[$0] } }
 
     private func readRows() {
@@ -106,10 +119,13 @@ package actor NetworkMembers {
 
     /// Drops the containers that are gone, and adds those that an earlier daemon started.
     private func refreshLocal(from topology: NetworkTopology) {
-        let known = exchange(&local, with: [:])
-        for (address, id) in owners.all {
-            local[id] = (known[id] ?? recover(id, at: address, topology: topology)).updated(from: topology)
-        }
+        var current: [ContainerID: NetworkMember] = [:]
+        for (address, id) in owners.all { current[id] = member(id, at: address, topology: topology) }
+        local = current
+    }
+
+    private func member(_ id: ContainerID, at address: IPv4Address, topology: NetworkTopology) -> NetworkMember {
+        (local[id] ?? recover(id, at: address, topology: topology)).updated(from: topology)
     }
 
     private func recover(_ id: ContainerID, at address: IPv4Address, topology: NetworkTopology) -> NetworkMember {
