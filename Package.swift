@@ -136,12 +136,7 @@ let publicLibraries = [
     ),
     library(
         "StellarRuntime",
-        [
-            "CStellarCurl", "CStellarOpenSSL", "CStellarSeccomp", "CStellarLinux", "StellarCore", "StellarPlatform",
-            "StellarRPC",
-            "StellarRPCProtobuf", "StellarSystem", "StellarTransfer", logging, nioCore, nioPosix, protobuf,
-            swiftSystem,
-        ]
+        ["CStellarCurl", "CStellarSeccomp", "CStellarLinux", "StellarCore", "StellarPlatform", "StellarRPC", "StellarRPCProtobuf", "StellarSystem", "StellarTransfer", logging, nioCore, nioPosix, protobuf, swiftSystem]
     ),
     library(
         "StellarNet",
@@ -217,11 +212,7 @@ let internalLibraries = [
     library(
         "StellarProxy",
         in: internals,
-        [
-            "StellarAPI", "StellarCore", "StellarGossip", "StellarNet", "StellarOrchestrator", "StellarPeers",
-            "StellarRPC", "StellarRuntime", "StellarState", "StellarStore", "StellarSystem", logging, nioCore, nioPosix,
-            protobuf,
-        ]
+        ["StellarAPI", "StellarCore", "StellarGossip", "StellarNet", "StellarOrchestrator", "StellarPeers", "StellarPlatform", "StellarRPC", "StellarRuntime", "StellarState", "StellarStore", "StellarSystem", logging, nioCore, nioPosix, protobuf]
     ),
     library(
         "StellarHost",
@@ -235,11 +226,7 @@ let internalLibraries = [
     library(
         "StellarPeers",
         in: internals,
-        [
-            "StellarAPI", "StellarAgent", "StellarCore", "StellarGossip", "StellarNet", "StellarOrchestrator",
-            "StellarRPC", "StellarRPCProtobuf", "StellarState", "StellarStore", "StellarSystem", logging, nioCore,
-            nioPosix, protobuf, swiftSystem,
-        ]
+        ["StellarAPI", "StellarAgent", "StellarCore", "StellarGossip", "StellarNet", "StellarOrchestrator", "StellarPlatform", "StellarRPC", "StellarRPCProtobuf", "StellarState", "StellarStore", "StellarSystem", logging, nioCore, nioPosix, protobuf, swiftSystem]
     ),
     library(
         "StellarOrchestrator",
@@ -288,7 +275,7 @@ let internalLibraries = [
         in: internals,
         ["CStellarOpenSSL", "CStellarLinux", "StellarCore", subprocess, swiftSystem]
     ),
-    library("StellarPlatform", in: internals, ["CStellarShellPipe", swiftSystem]),
+    library("StellarPlatform", in: internals, ["CStellarOpenSSL", "CStellarShellPipe", swiftSystem]),
     library("StellarTransfer", in: internals, ["CStellarOpenSSL", "StellarCore", "StellarPlatform"]),
     library("StellarLimits", in: internals, ["StellarInvariants", nioCore]),
     library("StellarInvariants", in: internals, []),
@@ -445,11 +432,7 @@ let testTargets = [
     ),
     tests(
         "StellarPeersTests",
-        [
-            "DaemonFakes", "SeededRandom", "StellarAPI", "StellarCore", "StellarDaemon", "StellarGossip",
-            "StellarPeers", "StellarRPC", "StellarRPCProtobuf", "StellarState", "StellarStore", "StellarSystem",
-            "StellarTestKit", "StoreFakes", logging, nioCore, protobuf,
-        ]
+        ["DaemonFakes", "SeededRandom", "StellarAPI", "StellarCore", "StellarDaemon", "StellarGossip", "StellarPeers", "StellarPlatform", "StellarRPC", "StellarRPCProtobuf", "StellarState", "StellarStore", "StellarSystem", "StellarTestKit", "StoreFakes", logging, nioCore, protobuf]
     ),
     tests(
         "StellarProxyTests",

@@ -1,31 +1,6 @@
-import CStellarOpenSSL
 package import StellarPlatform
 
-/// Computes a SHA-256 hash (FIPS 180-4).
-package struct FileHasher: ~Copyable {
-    private let context = EVP_MD_CTX_new()
-
-    package init() { EVP_DigestInit_ex(context, EVP_sha256(), nil) }
-    deinit { EVP_MD_CTX_free(context) }
-
-    package mutating func update(_ bytes: some ContiguousBytes) {
-        _ = bytes.withUnsafeBytes { [context] in EVP_DigestUpdate(context, $0.baseAddress, $0.count) }
-    }
-
-    /// Returns the hash, and starts a new one.
-    package mutating func finish() -> [UInt8] {
-        var hash = [UInt8](repeating: 0, count: 32)
-        EVP_DigestFinal_ex(context, &hash, nil)
-        EVP_DigestInit_ex(context, nil, nil)
-        return hash
-    }
-
-    package static func hash(of bytes: [UInt8]) -> [UInt8] {
-        var hasher = FileHasher()
-        hasher.update(bytes)
-        return hasher.finish()
-    }
-
+extension Digest {
     package static func hash(ofFile descriptor: CInt, size: UInt64) -> [UInt8]? {
         hash(ofFile: descriptor, size: size) { _ in }
     }
@@ -38,7 +13,7 @@ package struct FileHasher: ~Copyable {
     ) rethrows -> [UInt8]? {
         guard descriptor >= 0 else { return nil }
         defer { close(descriptor) }
-        var hasher = FileHasher()
+        var hasher = Digest()
         var buffer = [UInt8](repeating: 0, count: Int(min(size, 1 << 18)))
         var remaining = size
         while remaining > 0 {

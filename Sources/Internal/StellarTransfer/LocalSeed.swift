@@ -68,7 +68,7 @@ package struct LocalSeed: Sendable {
             if status.changeTime.tv_sec < time(nil) - 1 { entry.changed = status.times.changed }
             entry.content = cached[path]?.content ?? []
             if entry.changed > 0, entry == cached[path] { break }
-            guard let hash = FileHasher.hash(ofFile: Self.open(name, in: parent), size: entry.size) else {
+            guard let hash = Digest.hash(ofFile: Self.open(name, in: parent), size: entry.size) else {
                 return false
             }
             entry.content = hash
@@ -85,7 +85,7 @@ package struct LocalSeed: Sendable {
             guard paths.dropFirst().allSatisfy({ kinds[$0] ?? .directory == .directory }) else { continue }
             for path in paths where kinds[path] == nil {
                 var entry = SeedManifest.Entry(path: path, kind: path == point ? kind : .directory, mode: 0o755)
-                if entry.kind == .file { entry.content = FileHasher.hash(of: []) }
+                if entry.kind == .file { entry.content = Digest.sha256([]) }
                 if isFile { (entry.uid, entry.gid) = (geteuid(), getegid()) }
                 kinds[path] = entry.kind
                 entries.append(entry)

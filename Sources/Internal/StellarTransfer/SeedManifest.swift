@@ -1,3 +1,4 @@
+import StellarPlatform
 /// Lists the files of a seed: one version of a project's directory or file, which a deploy merges into a volume.
 ///
 /// The encoding is a sequence of entries in ascending byte order of their paths. Each has the fields of ``Entry`` in order,
@@ -52,7 +53,7 @@ package struct SeedManifest: Sendable, Hashable {
     /// Identifies the seed. It ignores what differs between two checkouts of a project: the times, the user's own ID,
     /// and what has been added to Git.
     package var digest: String {
-        var hasher = FileHasher()
+        var hasher = Digest()
         for var entry in entries {
             (entry.modified, entry.changed) = (0, 0)
             entry.isTracked = false

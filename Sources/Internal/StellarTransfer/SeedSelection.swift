@@ -1,3 +1,4 @@
+import StellarPlatform
 package import StellarCore
 
 /// A volume, as a deploy finds it.
@@ -178,7 +179,7 @@ extension SeedManifest.Entry {
     fileprivate var emptied: Self {
         var entry = self
         entry.size = 0
-        entry.content = FileHasher.hash(of: [])
+        entry.content = Digest.sha256([])
         return entry
     }
 }

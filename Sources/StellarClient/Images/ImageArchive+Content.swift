@@ -32,7 +32,7 @@ extension ImageArchive {
             try archive.append(headers(of: entry, named: name))
             guard entry.size > 0 else { continue }
             guard
-                try FileHasher.hash(ofFile: files.open(entry), size: entry.size, copyingTo: { try archive.append($0) })
+                try Digest.hash(ofFile: files.open(entry), size: entry.size, copyingTo: { try archive.append($0) })
                     == entry.content
             else {
                 throw StellarError(.aborted, "\(entry.displayPath) changed during the upload; try again")

@@ -45,7 +45,7 @@ struct FileUploads {
         if let digest = digests[path] { return digest }
         var reader = TreeReader(source: source, project: reader)
         let bytes = try reader.tree(at: path, shownAs: source).encoded
-        let digest = "sha256:" + FileHasher.hash(of: bytes).hexadecimal
+        let digest = "sha256:" + Digest.sha256(bytes).hexadecimal
         if !digests.values.contains(digest) {
             guard uploads.reduce(bytes.count, { $0 + $1.count }) <= FileTree.maximumSizePerApp else {
                 throw .overLimit("with \(source), the app has more than \(FileTree.maximumSizePerApp / 1_000_000) MB")

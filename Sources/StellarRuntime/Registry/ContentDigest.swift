@@ -1,4 +1,4 @@
-import CStellarOpenSSL
+import StellarPlatform
 package import FoundationEssentials
 import StellarRPC
 
@@ -73,39 +73,21 @@ extension ContentDigest: Codable {
     }
 }
 
-/// An incremental digest (OpenSSL's EVP interface, EVP_DigestInit(3)).
+/// Computes a ``ContentDigest`` incrementally.
 package struct ContentHasher: ~Copyable {
-    private let context: OpaquePointer?
+    private var digest: Digest
     private let algorithm: ContentDigest.Algorithm
 
     package init(_ algorithm: ContentDigest.Algorithm) {
         self.algorithm = algorithm
-        context = EVP_MD_CTX_new()
-        let function =
-            switch algorithm {
-            case .sha256: EVP_sha256()
-            case .sha384: EVP_sha384()
-            case .sha512: EVP_sha512()
-            }
-        EVP_DigestInit_ex(context, function, nil)
+        digest = Digest(bits: algorithm.hexadecimalCount * 4)
     }
 
-    deinit { EVP_MD_CTX_free(context) }
-
-    package mutating func update(_ bytes: some ContiguousBytes) {
-        bytes.withUnsafeBytes { update(raw: $0) }
-    }
-
-    package mutating func update(raw bytes: UnsafeRawBufferPointer) {
-        guard let start = bytes.baseAddress, !bytes.isEmpty else { return }
-        EVP_DigestUpdate(context, start, bytes.count)
-    }
+    package mutating func update(_ bytes: some ContiguousBytes) { digest.update(bytes) }
 
     package consuming func finish() -> ContentDigest {
-        var value = [UInt8](repeating: 0, count: Int(EVP_MAX_MD_SIZE))
-        var count: UInt32 = 0
-        EVP_DigestFinal_ex(context, &value, &count)
-        return ContentDigest(algorithm: algorithm, bytes: value.prefix(Int(count)))
+        let bytes = digest.finish()
+        return ContentDigest(algorithm: algorithm, bytes: bytes)
     }
 }
 

@@ -266,7 +266,7 @@ package final class SeedWriter: Sendable {
         var files: ArraySlice<SeedManifest.Entry>
         var descriptor: CInt = -1
         var written: UInt64 = 0
-        var hasher = FileHasher()
+        var hasher = Digest()
     }
 
     private let directory: String

@@ -16,7 +16,7 @@ struct SeedTree {
 
     /// The name of a version of a file in ``store``.
     static func key(_ entry: Entry) -> SeedManifest.Path {
-        Array(FileHasher.hash(of: entry.content + entry.path).hexadecimal.utf8)
+        Array(Digest.sha256(entry.content + entry.path).hexadecimal.utf8)
     }
 
     /// The name in ``store`` of a container's file that a seed has replaced, although the seed before it lacked the path.
@@ -33,7 +33,7 @@ struct SeedTree {
         case .file:
             // A container could make the node hash terabytes of holes.
             return status.st_size == entry.size && status.st_size >> 16 <= status.st_blocks + (1 << 14)
-                && FileHasher.hash(ofFile: open(name, in: parent, as: .file), size: entry.size) == entry.content
+                && Digest.hash(ofFile: open(name, in: parent, as: .file), size: entry.size) == entry.content
         }
     }
 

@@ -1,3 +1,4 @@
+import StellarPlatform
 package import StellarRPC
 
 /// A token that admits a node without manual approval, or grants a login. Its format is `stl1-` and 57 characters.

@@ -1,3 +1,4 @@
+import StellarPlatform
 import FoundationEssentials
 import StellarAPI
 import StellarHost

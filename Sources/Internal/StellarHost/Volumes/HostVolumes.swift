@@ -201,7 +201,7 @@ package struct HostVolumes: VolumeBackend {
         }
         var hasher = ContentHasher(.sha256)
         try await VolumeArchive.pack(replaced ? folders.replaced(id) : folders.data(id)) { bytes in
-            bytes.withUnsafeReadableBytes { hasher.update(raw: $0) }
+            bytes.withUnsafeReadableBytes { hasher.update($0) }
             try await body(bytes)
         }
         return hasher.finish()
@@ -229,7 +229,7 @@ package struct HostVolumes: VolumeBackend {
         let hasEndMarker = try await VolumeArchive.unpack(into: target) {
             switch try await next() {
             case .data(let bytes):
-                bytes.withUnsafeReadableBytes { hasher.update(raw: $0) }
+                bytes.withUnsafeReadableBytes { hasher.update($0) }
                 return bytes
             case .end(let digest):
                 hasEnded = true

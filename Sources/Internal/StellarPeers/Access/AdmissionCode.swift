@@ -1,3 +1,4 @@
+import StellarPlatform
 import StellarAPI
 import StellarRPC
 import StellarSystem

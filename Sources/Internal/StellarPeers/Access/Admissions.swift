@@ -1,3 +1,4 @@
+import StellarPlatform
 import FoundationEssentials
 package import Logging
 package import StellarAPI

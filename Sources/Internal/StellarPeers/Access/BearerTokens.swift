@@ -1,3 +1,4 @@
+import StellarPlatform
 package import StellarAPI
 import StellarCore
 package import StellarRPC

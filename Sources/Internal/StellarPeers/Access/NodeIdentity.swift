@@ -1,3 +1,4 @@
+import StellarPlatform
 import Glibc
 package import Logging
 package import StellarAPI

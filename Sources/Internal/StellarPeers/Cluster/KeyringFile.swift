@@ -1,3 +1,4 @@
+import StellarPlatform
 import Glibc
 import StellarAPI
 import StellarCore

@@ -1,6 +1,7 @@
+import StellarPlatform
 import StellarCore
 package import StellarNet
-import StellarRuntime
+import StellarRPC
 package import StellarState
 
 extension ProxyRoutes {
@@ -54,6 +55,6 @@ extension ProxyRoutes.Place {
     func key(of gate: Endpoint.HTTP.ForwardAuth) -> String { Self.key(hashing: "\(self) \(gate.service):\(gate.port)") }
 
     private static func key(hashing text: String) -> String {
-        String("\(ContentDigest.sha256(Array(text.utf8)))".suffix(32))
+        Digest.sha256(Array(text.utf8)).suffix(16).hexadecimal
     }
 }

@@ -1,3 +1,4 @@
+import StellarPlatform
 internal import CStellarOpenSSL
 
 /// An X.509 certificate, either parsed or under construction.
