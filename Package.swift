@@ -136,7 +136,7 @@ let publicLibraries = [
     ),
     library(
         "StellarRuntime",
-        ["CStellarCurl", "CStellarSeccomp", "CStellarLinux", "StellarCore", "StellarPlatform", "StellarRPC", "StellarRPCProtobuf", "StellarSystem", "StellarTransfer", logging, nioCore, nioPosix, protobuf, swiftSystem]
+        ["CStellarSeccomp", "CStellarLinux", "StellarCore", "StellarPlatform", "StellarRPC", "StellarRPCProtobuf", "StellarSystem", "StellarTransfer", logging, nioCore, nioPosix, protobuf, swiftSystem]
     ),
     library(
         "StellarNet",
@@ -212,7 +212,7 @@ let internalLibraries = [
     library(
         "StellarProxy",
         in: internals,
-        ["StellarAPI", "StellarCore", "StellarGossip", "StellarNet", "StellarOrchestrator", "StellarPeers", "StellarPlatform", "StellarRPC", "StellarRuntime", "StellarState", "StellarStore", "StellarSystem", logging, nioCore, nioPosix, protobuf]
+        ["StellarAPI", "StellarCore", "StellarGossip", "StellarNet", "StellarOrchestrator", "StellarPeers", "StellarPlatform", "StellarRPC", "StellarState", "StellarStore", "StellarSystem", logging, nioCore, nioPosix, protobuf]
     ),
     library(
         "StellarHost",
@@ -273,7 +273,7 @@ let internalLibraries = [
     library(
         "StellarSystem",
         in: internals,
-        ["CStellarOpenSSL", "CStellarLinux", "StellarCore", subprocess, swiftSystem]
+        ["CStellarCurl", "CStellarOpenSSL", "CStellarLinux", "StellarCore", nioPosix, subprocess, swiftSystem]
     ),
     library("StellarPlatform", in: internals, ["CStellarOpenSSL", "CStellarShellPipe", swiftSystem]),
     library("StellarTransfer", in: internals, ["CStellarOpenSSL", "StellarCore", "StellarPlatform"]),
@@ -402,10 +402,7 @@ let testTargets = [
     tests("StellarLogsTests", ["StellarLogs", "StellarTestKit"]),
     tests(
         "StellarMonitoringTests",
-        [
-            "DaemonFakes", "StellarAPI", "StellarCore", "StellarDaemon", "StellarMonitoring", "StellarProxy",
-            "StellarRuntime", "StellarState", "StellarStore", "StellarTestKit", protobuf,
-        ]
+        ["DaemonFakes", "StellarAPI", "StellarCore", "StellarDaemon", "StellarMonitoring", "StellarProxy", "StellarRuntime", "StellarState", "StellarStore", "StellarSystem", "StellarTestKit", protobuf]
     ),
     tests(
         "StellarNetTests",

@@ -1,3 +1,4 @@
+import StellarSystem
 import FoundationEssentials
 
 @testable import StellarCore

@@ -1,8 +1,8 @@
+import StellarSystem
 import FoundationEssentials
 import StellarAPI
 import StellarCore
 import StellarProxy
-package import StellarRuntime
 import StellarState
 
 /// Sends notifications to receivers over HTTP.

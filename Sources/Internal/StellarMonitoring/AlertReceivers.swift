@@ -1,6 +1,6 @@
+import StellarSystem
 package import StellarAPI
 import StellarCore
-import StellarRuntime
 package import StellarState
 import StellarStore
 import SwiftProtobuf

@@ -2,7 +2,6 @@ package import StellarCore
 package import StellarNet
 package import StellarOrchestrator
 package import StellarPeers
-import StellarRuntime
 package import StellarState
 import StellarStore
 import StellarSystem

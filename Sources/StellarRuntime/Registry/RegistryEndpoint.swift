@@ -1,3 +1,4 @@
+import StellarSystem
 package import FoundationEssentials
 
 /// One server with the images of a registry: the registry itself or a mirror.

@@ -1,3 +1,4 @@
+import StellarSystem
 package import FoundationEssentials
 package import Logging
 package import StellarCore

@@ -1,3 +1,4 @@
+import StellarSystem
 import FoundationEssentials
 import Logging
 import StellarCore
