@@ -44,6 +44,8 @@ public struct StellarError: Error, Sendable, Hashable, Codable, CustomStringConv
     public var message: String
     /// The other node that reported the error, if that is known. It is not sent over the network.
     package var remoteNode: String?
+    /// The `errno` of the file operation that failed, if that is the cause.
+    package var errorNumber: Int32?
 
     /// Creates an error.
     public init(_ code: Code, _ message: String) {

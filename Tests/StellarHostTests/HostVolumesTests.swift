@@ -418,7 +418,7 @@ import Testing
             let before = try await contents(target)
             try await shell(in: source.folders.data(id), "head -c 4000000 /dev/urandom | dd of=big conv=notrunc")
             let broken = host(source.folders.directory, target: target, limit: 1_000_000)
-            await #expect(throws: SpecError.self) { try await stage(from: broken, number: 2) }
+            await #expect(throws: StellarError.self) { try await stage(from: broken, number: 2) }
             await target.discardStaging(token: token(2))
             try await expectEqual(contents(target), before)
             #expect(!VolumeFolders.isDirectory(target.folders.staged(id, token: token(2))))

@@ -236,7 +236,7 @@ struct SeedStoreTests {
             try await volume.sh("echo 2 >p/a; echo 2 >p/d/b")
             let seed = try await volume.deploy(applies: false).seed
             try await volume.sh("echo saved >v/d/b")
-            #expect(throws: SpecError.self) { try volume.store.apply(seed, .deploy, containers: []) }
+            #expect(throws: StellarError.self) { try volume.store.apply(seed, .deploy, containers: []) }
             try await expectEqual(volume.files(), "a:1 d/b:saved")
             #expect(volume.store.applied == first)
         }

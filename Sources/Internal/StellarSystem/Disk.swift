@@ -114,12 +114,16 @@ package enum Disk {
     }
 
     package static func failure(_ verb: String, _ path: String, _ number: Int32 = errno) -> StellarError {
-        systemError("cannot \(verb) \(path)", errno: number)
+        StellarError(errno: number, "cannot \(verb) \(path)")
     }
+}
 
+extension StellarError {
     /// The error for a failed file operation: `resourceExhausted` if the disk is full, otherwise `failedPrecondition`.
-    package static func systemError(_ message: String, errno number: Int32) -> StellarError {
-        let code: StellarError.Code = number == ENOSPC || number == EDQUOT ? .resourceExhausted : .failedPrecondition
-        return StellarError(code, "\(message): \(Errno(rawValue: number))")
+    /// The system's reason is appended to `message`.
+    package init(errno number: Int32, _ message: String) {
+        let isFull = number == ENOSPC || number == EDQUOT
+        self.init(isFull ? .resourceExhausted : .failedPrecondition, "\(message): \(Errno(rawValue: number))")
+        errorNumber = number
     }
 }

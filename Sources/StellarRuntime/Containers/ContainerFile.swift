@@ -1,3 +1,4 @@
+import StellarSystem
 import Glibc
 package import StellarCore
 
@@ -35,7 +36,7 @@ package struct ContainerFile: Sendable, Hashable {
     ///   - mapping: The container's user namespace, if it has one.
     ///   - others: The container's other mounts. If this copy is read-only, their mount points are created in it,
     ///     because runc cannot create them later.
-    package func write(user: ImageUser, mapping: UserMapping?, others: [StellarCore.Mount] = []) throws(SpecError) {
+    package func write(user: ImageUser, mapping: UserMapping?, others: [StellarCore.Mount] = []) throws(StellarError) {
         var owner = user
         owner.uid = settings.uid ?? user.uid
         owner.gid = settings.gid ?? user.gid
@@ -51,7 +52,7 @@ package struct ContainerFile: Sendable, Hashable {
         try write(tree, to: path, owner: owner.onNode(mapping))
     }
 
-    private func write(_ tree: FileTree, to path: String, owner: ImageUser) throws(SpecError) {
+    private func write(_ tree: FileTree, to path: String, owner: ImageUser) throws(StellarError) {
         var descriptor: Int32 = -1
         defer { close(descriptor) }
         let permissions: UInt16
@@ -77,8 +78,8 @@ package struct ContainerFile: Sendable, Hashable {
         else { throw failure(path) }
     }
 
-    private func failure(_ path: String) -> SpecError {
-        SpecError(errno: errno, "file \(settings.destination): cannot write \(path)")
+    private func failure(_ path: String) -> StellarError {
+        StellarError(errno: errno, "file \(settings.destination): cannot write \(path)")
     }
 }
 

@@ -63,7 +63,7 @@ extension ContainerRuntime {
         )
         var user: ImageUser?
         if !ImageUser.needsFiles(service.process, image: image.user), service.additionalGroups.isEmpty {
-            user = try specified(specification) { () throws(SpecError) in try ImageUser.resolve(service.process) }
+            user = try specified(specification) { () throws(StellarError) in try ImageUser.resolve(service.process) }
         }
         // Create the snapshot before the record, so that a record always implies a snapshot.
         let mounts = try await snapshot
@@ -121,7 +121,7 @@ extension ContainerRuntime {
     ) async throws {
         let mapping = UserMapping(container: record.id)
         try await NIOThreadPool.singleton.runIfActive {
-            try self.specified(specification) { () throws(SpecError) in try OwnerShift.shift(root: mounts, mapping) }
+            try self.specified(specification) { () throws(StellarError) in try OwnerShift.shift(root: mounts, mapping) }
         }
         options.ioUid = mapping.hostID
         options.ioGid = mapping.hostID
@@ -227,7 +227,7 @@ extension ContainerRuntime {
             $0.id != specification.id && ContainerID($0.id)?.app == replica.app
         }
         return try await NIOThreadPool.singleton.runIfActive {
-            try self.specified(specification) { () throws(SpecError) in
+            try self.specified(specification) { () throws(StellarError) in
                 try VolumeFolders(directory: directory)
                     .mounts(of: service, replica: replica, root: LayeredRoot(mounts: root), owner: user, others: others)
             }
@@ -249,7 +249,7 @@ extension ContainerRuntime {
         }
         for file in files {
             try await NIOThreadPool.singleton.runIfActive {
-                try self.specified(specification) { () throws(SpecError) in
+                try self.specified(specification) { () throws(StellarError) in
                     try file.write(user: user, mapping: mapping, others: all)
                 }
             }
@@ -259,7 +259,7 @@ extension ContainerRuntime {
 
     private func specified<Value>(
         _ specification: ContainerSpecification,
-        _ body: () throws(SpecError) -> Value
+        _ body: () throws(StellarError) -> Value
     ) throws -> Value {
         do {
             return try body()
@@ -286,7 +286,7 @@ extension ContainerRuntime {
             touchesHost
             ? try await NIOThreadPool.singleton.runIfActive { () throws -> ServiceDevices in
                 try HostMounts.run {
-                    try self.specified(specification) { () throws(SpecError) in
+                    try self.specified(specification) { () throws(StellarError) in
                         try BindSources.prepare(service.mounts, owner: owner) { path in
                             // Some snapshotters do not allow reading the image's files without a mount.
                             guard let root = LayeredRoot(mounts: mounts) else { return true }
@@ -312,7 +312,7 @@ extension ContainerRuntime {
         )
         let others = try await resolvingContent(of: service, container: specification.id) + volumes
         input.service.mounts = others + (try await files(specification, user: user, mapping: mapping, beside: others))
-        var made = try specified(specification) { [input] () throws(SpecError) in try OCISpecification.make(input) }
+        var made = try specified(specification) { [input] () throws(StellarError) in try OCISpecification.make(input) }
         if let mapping { made.map(mapping, path: specification.userNamespace) }
         made.hostname = specification.hostname
         let encoder = JSONEncoder()

@@ -67,7 +67,7 @@ package struct ContainerSecrets: Sendable {
             for (file, mount) in zip(service.secrets, mounts(of: service, container: id)) {
                 let owner = ImageUser(uid: file.uid, gid: file.gid).onNode(mapping)
                 try Self.write(values[file.name] ?? [], to: mount.source, mode: file.mode)
-                guard chown(mount.source, owner.uid, owner.gid) == 0 else { throw Self.failure("chown", mount.source) }
+                guard chown(mount.source, owner.uid, owner.gid) == 0 else { throw Disk.failure("chown", mount.source) }
             }
             guard !environment.isEmpty else { return }
             try Self.write(Array(environment.joined(separator: "\0").utf8), to: environmentPath(id))
@@ -109,7 +109,7 @@ package struct ContainerSecrets: Sendable {
     private static let maximumEnvironmentSize = 1 << 20
 
     /// The service's variables that refer to secrets, with their values.
-    static func environment(of service: Service, values: [String: [UInt8]]) throws(SpecError) -> [String] {
+    static func environment(of service: Service, values: [String: [UInt8]]) throws(StellarError) -> [String] {
         var entries: [String] = []
         var size = 0
         for entry in service.process.env where !Secret.references(in: entry).isEmpty {
@@ -117,16 +117,16 @@ package struct ContainerSecrets: Sendable {
             // Check the size first: an entry can repeat a large secret thousands of times.
             size += Secret.references(in: entry).reduce(entry.utf8.count) { $0 + (values[$1]?.count ?? 0) }
             guard size < maximumEnvironmentSize else {
-                throw SpecError(description: "variable \(variable): the secrets in the environment exceed 1 MiB")
+                throw StellarError(.failedPrecondition, "variable \(variable): the secrets in the environment exceed 1 MiB")
             }
             let bytes = Secret.expand(entry) { Secret.withoutLineEnding(values[$0] ?? []) }
             guard !bytes.contains(0), let text = String(validating: bytes, as: UTF8.self) else {
-                throw SpecError(description: "variable \(variable): the secret is not text; mount it as a file")
+                throw StellarError(.failedPrecondition, "variable \(variable): the secret is not text; mount it as a file")
             }
             entries.append(text)
         }
         guard entries.isEmpty || service.runtime.contains("runc") || service.runtime == RuntimeName.linux else {
-            throw SpecError(description: "secret:// does not work with runtime \(service.runtime); use secret files")
+            throw StellarError(.failedPrecondition, "secret:// does not work with runtime \(service.runtime); use secret files")
         }
         return entries
     }
@@ -141,25 +141,21 @@ package struct ContainerSecrets: Sendable {
         try Self.mountLock.withLock { _ in
             try HostMounts.run {
                 let result = CStellar_ensure_tmpfs(directory)
-                guard result == 0 else { throw Self.failure("mount a tmpfs at", directory, code: -result) }
+                guard result == 0 else { throw Disk.failure("mount a tmpfs at", directory, -result) }
             }
         }
     }
 
-    private static func makeDirectory(_ path: String) throws(SpecError) {
-        guard mkdir(path, 0o700) == 0 || errno == EEXIST else { throw failure("create", path) }
+    private static func makeDirectory(_ path: String) throws(StellarError) {
+        guard mkdir(path, 0o700) == 0 || errno == EEXIST else { throw Disk.failure("create", path) }
     }
 
-    private static func write(_ bytes: [UInt8], to path: String, mode: UInt32 = 0o600) throws(SpecError) {
+    private static func write(_ bytes: [UInt8], to path: String, mode: UInt32 = 0o600) throws(StellarError) {
         do {
             try FileReplacement.replace(path, with: bytes, mode: 0o600)
         } catch {
-            throw failure("write", path, code: error.code)
+            throw Disk.failure("write", path, error.code)
         }
-        guard chmod(path, mode) == 0 else { throw failure("chmod", path) }
-    }
-
-    private static func failure(_ action: String, _ path: String, code: Int32 = errno) -> SpecError {
-        SpecError(errno: code, "cannot \(action) \(path)")
+        guard chmod(path, mode) == 0 else { throw Disk.failure("chmod", path) }
     }
 }

@@ -21,7 +21,7 @@ extension LayeredRoot {
         case .folder(let merged):
             guard let original = merged.first, original != directory else { break }
             try Disk.makeDirectory(directory)
-            do throws(SpecError) {
+            do throws(StellarError) {
                 try copyAttributes(of: original, to: directory)
             } catch {
                 throw StellarError(error.code, error.description)

@@ -1,3 +1,4 @@
+import StellarCore
 import StellarSystem
 
 /// The AppArmor profile of unprivileged containers. See apparmor.d(5).
@@ -40,10 +41,10 @@ package enum AppArmorProfile {
     package static func load() async throws {
         guard isSupported else { return }
         guard let parser = ProgramSearch.path(of: "apparmor_parser", in: "/usr/sbin:/sbin") else {
-            throw SpecError(description: "apparmor_parser is not installed")
+            throw StellarError(.failedPrecondition, "apparmor_parser is not installed")
         }
         let arguments = [parser, "--replace", "--skip-cache"]
         let end = try await HostProgram.run("apparmor_parser", command: arguments, input: Array(text.utf8))
-        guard end.status == 0 else { throw SpecError(description: end.reason) }
+        guard end.status == 0 else { throw StellarError(.failedPrecondition, end.reason) }
     }
 }

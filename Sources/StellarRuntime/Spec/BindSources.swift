@@ -11,12 +11,12 @@ package enum BindSources {
     /// This blocks, and is safe to repeat.
     ///
     /// - Parameter isFolder: whether the image has a directory or a regular file at a path; nil if it has neither.
-    /// - Throws: ``SpecError`` if a source is missing. An unmounted share or a typo must not look like an empty directory.
+    /// - Throws: `StellarError` if a source is missing. An unmounted share or a typo must not look like an empty directory.
     package static func prepare(
         _ mounts: [StellarCore.Mount],
         owner: ImageUser,
         isFolder: (String) -> Bool?
-    ) throws(SpecError) {
+    ) throws(StellarError) {
         for mount in mounts where mount.type == "bind" && access(mount.source, F_OK) != 0 {
             let isFile = SpecMounts.ownFiles.contains(mount.destination) || isFolder(mount.destination) == false
             guard mount.createsSource, !isFile else {
@@ -24,7 +24,7 @@ package enum BindSources {
                     isFile
                     ? "the destination is a file; create the source file on the node"
                     : "create or mount it on the node, for example with mkdir -p"
-                throw SpecError(description: "mount \(mount.destination): this node has no \(mount.source); \(fix)")
+                throw StellarError(.failedPrecondition, "mount \(mount.destination): this node has no \(mount.source); \(fix)")
             }
             try makeFolders(of: mount, owner)
         }
@@ -48,7 +48,7 @@ package enum BindSources {
     /// Creates the source directory, opening each component relative to its parent. Another container could swap a new
     /// directory for a symlink, so new directories are opened without following links and are changed only by
     /// descriptor.
-    private static func makeFolders(of mount: StellarCore.Mount, _ owner: ImageUser) throws(SpecError) {
+    private static func makeFolders(of mount: StellarCore.Mount, _ owner: ImageUser) throws(StellarError) {
         let parts = mount.source.pathParts
         var path = ""
         var folder = open("/", O_RDONLY | O_DIRECTORY | O_CLOEXEC)
@@ -70,7 +70,7 @@ package enum BindSources {
         }
     }
 
-    private static func failure(_ action: String, _ path: String, _ mount: StellarCore.Mount) -> SpecError {
-        SpecError(errno: errno, "mount \(mount.destination): cannot \(action) \(path)")
+    private static func failure(_ action: String, _ path: String, _ mount: StellarCore.Mount) -> StellarError {
+        StellarError(errno: errno, "mount \(mount.destination): cannot \(action) \(path)")
     }
 }

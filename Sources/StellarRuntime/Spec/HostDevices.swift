@@ -34,14 +34,14 @@ extension OCISpecification.Device {
 
     /// Looks up a device that a service requests.
     ///
-    /// - Throws: ``SpecError`` if the node has no such device.
-    init(_ device: StellarCore.Device, of service: String) throws(SpecError) {
+    /// - Throws: `StellarError` if the node has no such device.
+    init(_ device: StellarCore.Device, of service: String) throws(StellarError) {
         var status = stat()
         // A device often has a stable name that is a link: /dev/serial/by-id/….
         guard stat(device.source, &status) == 0, [S_IFCHR, S_IFBLK].contains(status.st_mode & S_IFMT) else {
-            throw SpecError(
-                description:
-                    "service \(service): devices: this node has no device \(device.source); connect it, or pin "
+            throw StellarError(
+                .failedPrecondition,
+                "service \(service): devices: this node has no device \(device.source); connect it, or pin "
                     + "the service to the node that has it (\"node\")"
             )
         }

@@ -34,13 +34,13 @@ package struct ImageUser: Hashable, Sendable {
     ///   - image: the image's user, in the form of `user`; empty for root.
     ///   - passwd: the contents of the image's /etc/passwd; nil if it has none.
     ///   - group: the contents of the image's /etc/group; nil if it has none.
-    /// - Throws: ``SpecError`` naming the missing user or group.
+    /// - Throws: `StellarError` naming the missing user or group.
     package static func resolve(
         _ process: Service.Process,
         image: String = "",
         passwd: [UInt8]? = nil,
         group: [UInt8]? = nil
-    ) throws(SpecError) -> ImageUser {
+    ) throws(StellarError) -> ImageUser {
         guard let (wanted, field) = wanted(process, image) else {
             return ImageUser(uid: process.uid ?? 0, gid: process.gid ?? 0)
         }
@@ -49,16 +49,18 @@ package struct ImageUser: Hashable, Sendable {
             entry.name == parts[0] || (UInt32(parts[0]) != nil && entry.uid == UInt32(parts[0]))
         }
         guard let uid = entry?.uid ?? UInt32(parts[0]) else {
-            throw SpecError(
-                description: "\(field): there is no user \"\(parts[0])\" in the image's /etc/passwd; "
+            throw StellarError(
+                .failedPrecondition,
+                "\(field): there is no user \"\(parts[0])\" in the image's /etc/passwd; "
                     + "use an existing name or a numeric ID"
             )
         }
         let groups = groups(group)
         if parts.count == 2 {
             guard let gid = groups.first(where: { $0.name == parts[1] })?.gid ?? UInt32(parts[1]) else {
-                throw SpecError(
-                    description: "\(field): there is no group \"\(parts[1])\" in the image's /etc/group; "
+                throw StellarError(
+                    .failedPrecondition,
+                    "\(field): there is no group \"\(parts[1])\" in the image's /etc/group; "
                         + "use an existing name or a numeric ID"
                 )
             }
@@ -73,14 +75,15 @@ package struct ImageUser: Hashable, Sendable {
     /// Adds the groups of a service's `group_add`.
     ///
     /// - Parameter file: the contents of the image's /etc/group; nil if it has none.
-    /// - Throws: ``SpecError`` for a name that is not in the file.
-    package func adding(groups names: [String], file: [UInt8]? = nil) throws(SpecError) -> ImageUser {
+    /// - Throws: `StellarError` for a name that is not in the file.
+    package func adding(groups names: [String], file: [UInt8]? = nil) throws(StellarError) -> ImageUser {
         let known = Self.groups(file)
         var user = self
         for name in names {
             guard let gid = UInt32(name) ?? known.first(where: { $0.name == name })?.gid else {
-                throw SpecError(
-                    description: "group_add: there is no group \"\(name)\" in the image's /etc/group; "
+                throw StellarError(
+                    .failedPrecondition,
+                    "group_add: there is no group \"\(name)\" in the image's /etc/group; "
                         + "use an existing name or a numeric ID"
                 )
             }

@@ -12,9 +12,9 @@ extension OCISpecification {
     /// The specification of a container: containerd's defaults, overridden by the image's configuration, overridden by
     /// the service.
     ///
-    /// - Throws: ``SpecError`` if neither the image nor the service has a command, or if the service needs something
+    /// - Throws: `StellarError` if neither the image nor the service has a command, or if the service needs something
     ///   that the node lacks.
-    package static func make(_ input: SpecInput) throws(SpecError) -> OCISpecification {
+    package static func make(_ input: SpecInput) throws(StellarError) -> OCISpecification {
         let service = input.service
         let capabilities = try SpecDefaults.capabilities(service, of: input.host)
         let joinsNetwork = service.networkMode == .host || service.networkOwner != nil
@@ -55,14 +55,15 @@ extension OCISpecification {
 
     /// The service's arguments replace both entrypoint and command, as the app file documents. An entrypoint alone drops the
     /// image's command, which is written for the image's entrypoint.
-    private static func arguments(_ input: SpecInput) throws(SpecError) -> [String] {
+    private static func arguments(_ input: SpecInput) throws(StellarError) -> [String] {
         let (own, image) = (input.service.process, input.image)
         let command = own.command.isEmpty && own.entrypoint.isEmpty ? image.command : own.command
         let both = (own.entrypoint.isEmpty ? image.entrypoint : own.entrypoint) + command
         let arguments = own.args.isEmpty ? both : own.args
         guard !arguments.isEmpty else {
-            throw SpecError(
-                description: "service \(input.service.name): image \(input.service.image) has no command to run; "
+            throw StellarError(
+                .failedPrecondition,
+                "service \(input.service.name): image \(input.service.image) has no command to run; "
                     + "set one in process.args"
             )
         }
@@ -83,13 +84,14 @@ extension OCISpecification {
     }
 
     /// Returns the service's resource limits, plus a default limit on open files.
-    private static func limits(_ input: SpecInput) throws(SpecError) -> [Rlimit] {
+    private static func limits(_ input: SpecInput) throws(StellarError) -> [Rlimit] {
         let files = SpecDefaults.openFiles(input.host)
         var limits: [Rlimit] = []
         for limit in input.service.ulimits {
             if limit.name == "nofile", limit.hard > input.host.openFiles, !input.host.mayRaiseLimits {
-                throw SpecError(
-                    description: "service \(input.service.name): ulimits.nofile: the daemon itself may open only "
+                throw StellarError(
+                    .failedPrecondition,
+                    "service \(input.service.name): ulimits.nofile: the daemon itself may open only "
                         + "\(input.host.openFiles) files; lower the limit, "
                         + "or raise LimitNOFILE in the daemon's systemd unit"
                 )
@@ -101,13 +103,13 @@ extension OCISpecification {
 
     /// Returns the OOM score. The default does not inherit containerd's low score, which would make the kernel kill
     /// everything else first.
-    private static func outOfMemoryScore(_ input: SpecInput) throws(SpecError) -> Int {
+    private static func outOfMemoryScore(_ input: SpecInput) throws(StellarError) -> Int {
         let least = input.host.outOfMemoryScore
         guard let score = input.service.resources.outOfMemoryScore else { return max(least, 0) }
         guard score >= least || input.host.mayRaiseLimits else {
-            throw SpecError(
-                description:
-                    "service \(input.service.name): resources.oom_score_adj: the value cannot be lower than "
+            throw StellarError(
+                .failedPrecondition,
+                "service \(input.service.name): resources.oom_score_adj: the value cannot be lower than "
                     + "the daemon's own score (\(least)); raise the value"
             )
         }
@@ -123,15 +125,16 @@ extension OCISpecification {
         return types
     }
 
-    /// - Throws: ``SpecError`` for a limit that this node's kernel cannot enforce, so that it is not silently ignored.
-    private static func resources(_ input: SpecInput) throws(SpecError) -> Resources {
+    /// - Throws: `StellarError` for a limit that this node's kernel cannot enforce, so that it is not silently ignored.
+    private static func resources(_ input: SpecInput) throws(StellarError) -> Resources {
         let limits = input.service.resources
         for (name, isLimited, controller) in [
             ("cpu", limits.cpuMillis != nil, "cpu"), ("memory", limits.memory != nil, "memory"),
             ("pids", limits.pids != nil, "pids"),
         ] where isLimited && !input.host.controllers.contains(controller) {
-            throw SpecError(
-                description: "service \(input.service.name): resources.\(name): this node has no cgroup controller "
+            throw StellarError(
+                .failedPrecondition,
+                "service \(input.service.name): resources.\(name): this node has no cgroup controller "
                     + "\"\(controller)\"; enable it (a kernel parameter such as cgroup_enable=\(controller)), "
                     + "or remove the limit"
             )

@@ -10,11 +10,12 @@ struct ServiceDevices: Sendable {
 
     /// Looks up the service's devices. Blocks.
     ///
-    /// - Throws: ``SpecError`` if the node lacks a device or the init binary.
-    init(_ service: Service) throws(SpecError) {
+    /// - Throws: `StellarError` if the node lacks a device or the init binary.
+    init(_ service: Service) throws(StellarError) {
         if service.hasInit, access(SpecDefaults.initSource, X_OK) != 0 {
-            throw SpecError(
-                description: "service \(service.name): init: this node has no \(SpecDefaults.initSource); install it "
+            throw StellarError(
+                .failedPrecondition,
+                "service \(service.name): init: this node has no \(SpecDefaults.initSource); install it "
                     + "(Debian: tini)"
             )
         }

@@ -50,7 +50,7 @@ enum SpecDefaults {
     /// The capabilities of a service: the default ones, less `drop`, and then `add`.
     ///
     /// runc fails for capabilities that the daemon does not have, so "ALL" means all of the daemon's.
-    static func capabilities(_ service: Service, of host: HostFacts) throws(SpecError) -> [String] {
+    static func capabilities(_ service: Service, of host: HostFacts) throws(StellarError) -> [String] {
         let all = StellarCore.Capabilities.all
         let available = StellarCore.Capabilities.known.filter(host.capabilities.contains)
         guard !service.privileged, !service.capabilities.add.contains(all) else { return available }
@@ -58,8 +58,9 @@ enum SpecDefaults {
         var names = dropped.contains(all) ? [] : capabilities.filter { !dropped.contains($0) && available.contains($0) }
         for name in service.capabilities.add where !names.contains(name) {
             guard available.contains(name) else {
-                throw SpecError(
-                    description: "service \(service.name): capabilities.add: cannot add \(name) because "
+                throw StellarError(
+                    .failedPrecondition,
+                    "service \(service.name): capabilities.add: cannot add \(name) because "
                         + "the daemon does not have it; grant it to the daemon, or remove it from the list"
                 )
             }

@@ -53,18 +53,3 @@ package struct SpecInput: Sendable {
         self.deviceRules = deviceRules
     }
 }
-
-/// An error in the specification of a container.
-package struct SpecError: Error, Hashable, CustomStringConvertible {
-    /// The message, which names the service's field and the fix.
-    package var description: String
-    package var code = StellarError.Code.failedPrecondition
-}
-
-extension SpecError {
-    /// The error for a failed file operation. The system's reason is appended to `message`.
-    init(errno number: Int32, _ message: String) {
-        let error = Disk.systemError(message, errno: number)
-        self.init(description: error.message, code: error.code)
-    }
-}

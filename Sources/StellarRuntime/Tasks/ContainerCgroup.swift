@@ -1,3 +1,4 @@
+import StellarCore
 import FoundationEssentials
 import Glibc
 import StellarSystem
@@ -51,7 +52,7 @@ package struct ContainerCgroup: Sendable {
             // In execve(2), a thread waits for its siblings to exit. Version 1 can freeze them first, and then never finishes.
             if !isUnified { try await Self.write(thawed, to: control) }
         }
-        throw SpecError(description: "timed out waiting for \(control)")
+        throw StellarError(.failedPrecondition, "timed out waiting for \(control)")
     }
 
     static func write(_ value: String, to control: String) async throws {
@@ -59,10 +60,10 @@ package struct ContainerCgroup: Sendable {
         try await VolumeFolders.blocking {
             try HostMounts.run {
                 let file = open(control, O_WRONLY | O_CLOEXEC)
-                guard file >= 0 else { throw VolumeFolders.failure("open", control) }
+                guard file >= 0 else { throw Disk.failure("open", control) }
                 defer { close(file) }
                 guard Glibc.write(file, value, value.utf8.count) >= 0 else {
-                    throw VolumeFolders.failure("write", control)
+                    throw Disk.failure("write", control)
                 }
             }
         }

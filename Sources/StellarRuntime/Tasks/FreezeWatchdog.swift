@@ -1,3 +1,4 @@
+import StellarCore
 import Glibc
 import StellarSystem
 
@@ -22,7 +23,7 @@ package struct FreezeWatchdog: Sendable {
         // systemd can make the daemon's own view of the cgroups read-only.
         let control = try HostMounts.run {
             let file = open(path, O_WRONLY | O_CLOEXEC)
-            guard file >= 0 else { throw VolumeFolders.failure("open", path) }
+            guard file >= 0 else { throw Disk.failure("open", path) }
             return file
         }
         defer { close(control) }
@@ -62,7 +63,7 @@ package struct FreezeWatchdog: Sendable {
         // For timeout(1), 0 means no limit.
         let line = "\(max(limit / .seconds(1), 0.001))\n"
         guard process.isRunning, write(pipe.writer, line, line.utf8.count) > 0 else {
-            throw SpecError(description: "cannot start the process that limits a freeze")
+            throw StellarError(.failedPrecondition, "cannot start the process that limits a freeze")
         }
         try await cgroup.setFrozen(true)
     }

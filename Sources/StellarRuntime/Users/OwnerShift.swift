@@ -1,3 +1,4 @@
+import StellarSystem
 import CStellarLinux
 import Glibc
 import StellarCore
@@ -14,17 +15,17 @@ struct OwnerShift {
     private var base: UInt32
 
     /// Shifts a volume, unless the owner of its top directory shows that it is already shifted.
-    static func shift(volume path: String, _ mapping: UserMapping, isMapped: Bool) throws(SpecError) {
+    static func shift(volume path: String, _ mapping: UserMapping, isMapped: Bool) throws(StellarError) {
         var status = stat()
         guard stat(path, &status) == 0, (status.st_uid &- mapping.hostID < UserMapping.size) != isMapped else { return }
         try OwnerShift(base: isMapped ? mapping.hostID : 0).shift(open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC), path)
     }
 
     /// Shifts the root file system of a container. From then on it needs ``mounts(_:)``.
-    static func shift(root: [ContainerdMount], _ mapping: UserMapping) throws(SpecError) {
+    static func shift(root: [ContainerdMount], _ mapping: UserMapping) throws(StellarError) {
         guard let layers = LayeredRoot(mounts: root)?.layers, let top = layers.first, let mount = mounts(root).first
         else {
-            throw SpecError(description: "userns needs the snapshotter overlayfs or native")
+            throw StellarError(.failedPrecondition, "userns needs the snapshotter overlayfs or native")
         }
         let shift = OwnerShift(base: mapping.hostID)
         guard mount.type == "overlay" else { return try shift.shift(open(top, O_RDONLY | O_DIRECTORY | O_CLOEXEC), "") }
@@ -32,9 +33,9 @@ struct OwnerShift {
         let parent = "/" + top.pathParts.dropLast(2).joined(separator: "/") + "/"
         let folder = CStellar_open_overlay(parent, mount.options.joined(separator: ",").replacing(parent, with: ""))
         guard folder >= 0 else {
-            throw SpecError(
-                description:
-                    "userns needs an overlay with metacopy, which this node cannot mount: \(Errno(rawValue: -folder))"
+            throw StellarError(
+                .failedPrecondition,
+                "userns needs an overlay with metacopy, which this node cannot mount: \(Errno(rawValue: -folder))"
             )
         }
         try shift.shift(folder, "")
@@ -50,7 +51,7 @@ struct OwnerShift {
     }
 
     /// Shifts a directory's contents and then the directory itself, and closes its descriptor.
-    private func shift(_ folder: Int32, _ path: String, depth: Int = 0) throws(SpecError) {
+    private func shift(_ folder: Int32, _ path: String, depth: Int = 0) throws(StellarError) {
         guard folder >= 0, let stream = fdopendir(folder) else { throw failure(path) }
         defer { closedir(stream) }
         guard depth < Self.maximumDepth else { throw failure(path, ELOOP) }
@@ -88,7 +89,7 @@ struct OwnerShift {
         id < UserMapping.size || UserMapping.hostIDs.contains(id) ? base + id % UserMapping.size : id
     }
 
-    private func failure(_ path: String, _ number: Int32 = errno) -> SpecError {
-        SpecError(errno: number, "userns: cannot change the owner of \(path)")
+    private func failure(_ path: String, _ number: Int32 = errno) -> StellarError {
+        StellarError(errno: number, "userns: cannot change the owner of \(path)")
     }
 }

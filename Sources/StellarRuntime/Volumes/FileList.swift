@@ -1,3 +1,4 @@
+import StellarCore
 import Glibc
 import NIOCore
 
@@ -46,7 +47,7 @@ struct FileList {
             hasOutput = true
             for record in try splitter.records(in: bytes) { try add(record) }
         }
-        guard end.status == 0 || isChanging && hasOutput else { throw SpecError(description: end.reason) }
+        guard end.status == 0 || isChanging && hasOutput else { throw StellarError(.failedPrecondition, end.reason) }
     }
 
     /// The path in the volume. It starts with `./`, so that rsync does not take a name such as `#a` for a comment.
@@ -63,7 +64,7 @@ struct FileList {
     private mutating func add(_ record: ArraySlice<UInt8>) throws {
         let fields = record.split(separator: UInt8(ascii: " "), maxSplits: 5, omittingEmptySubsequences: false)
         guard fields.count == 6, case let depth = Self.number(fields[3]), depth <= ancestors.count + 1 else {
-            throw SpecError(description: "cannot read the list of files in \(directory)")
+            throw StellarError(.failedPrecondition, "cannot read the list of files in \(directory)")
         }
         let (kind, name) = (fields[0].first, fields[5])
         let links = kind == UInt8(ascii: "d") ? 1 : max(Self.number(fields[2]), 1)
@@ -97,14 +98,16 @@ struct FileList {
     private func checkLimits(adding entry: Entry) throws {
         guard entry.pathLength < PATH_MAX else {
             let start = String(decoding: path(of: entry).prefix(60), as: UTF8.self).debugDescription
-            throw SpecError(
-                description: "a path that starts with \(start) is longer than \(PATH_MAX) bytes; shorten or delete it"
+            throw StellarError(
+                .failedPrecondition,
+                "a path that starts with \(start) is longer than \(PATH_MAX) bytes; shorten or delete it"
             )
         }
         let count = entries.count + directories.count
         guard names.count + count * Self.entryCost <= Sandbox.memoryLimit else {
-            throw SpecError(
-                description: "this node has too little memory to copy more than \(count) files; "
+            throw StellarError(
+                .failedPrecondition,
+                "this node has too little memory to copy more than \(count) files; "
                     + "use sctl volumes export and sctl volumes import instead"
             )
         }
@@ -133,7 +136,7 @@ struct RecordSplitter {
         var records = (unfinished + Array(buffer: bytes)).split(separator: 0, omittingEmptySubsequences: false)
         unfinished = Array(records.removeLast())
         guard unfinished.count <= Self.maximumLength else {
-            throw SpecError(description: "the volume has a path that is longer than \(Self.maximumLength) bytes")
+            throw StellarError(.failedPrecondition, "the volume has a path that is longer than \(Self.maximumLength) bytes")
         }
         return records
     }

@@ -1,3 +1,4 @@
+import StellarCore
 import NIOCore
 import StellarSystem
 
@@ -52,7 +53,7 @@ enum HostProgram {
 
     static func path(of name: String) throws -> String {
         guard let path = ProgramSearch.path(of: name, in: folders) else {
-            throw SpecError(description: "\(name) is not installed in \(folders); install it (see: stellar doctor)")
+            throw StellarError(.failedPrecondition, "\(name) is not installed in \(folders); install it (see: stellar doctor)")
         }
         return path
     }
@@ -83,9 +84,9 @@ enum HostProgram {
                 output: String(decoding: output, as: UTF8.self),
                 reason: "\(name): " + (lines.isEmpty ? "exited with status \(status)" : lines.joined(separator: "; "))
             )
-        case .ended(.signalled(let signal), _, _): throw SpecError(description: "\(name) got signal \(signal)")
-        case .failed(let reason): throw SpecError(description: "\(name) \(reason)")
-        case .timedOut: throw SpecError(description: "\(name) timed out")
+        case .ended(.signalled(let signal), _, _): throw StellarError(.failedPrecondition, "\(name) got signal \(signal)")
+        case .failed(let reason): throw StellarError(.failedPrecondition, "\(name) \(reason)")
+        case .timedOut: throw StellarError(.failedPrecondition, "\(name) timed out")
         }
     }
 }

@@ -1,3 +1,5 @@
+import StellarSystem
+import StellarCore
 import CStellarLinux
 import Glibc
 
@@ -7,14 +9,14 @@ extension LayeredRoot {
     ///
     /// - Parameter target: An existing directory.
     /// - Returns: False, leaving the target unchanged, if the image has no such directory.
-    func copy(_ path: String, to target: String) throws(SpecError) -> Bool {
+    func copy(_ path: String, to target: String) throws(StellarError) -> Bool {
         guard let folders = folders(path) else { return false }
         try copy(folders, to: target)
         return true
     }
 
     /// - Parameter folders: The layer directories to merge, topmost first.
-    private func copy(_ folders: [String], to target: String) throws(SpecError) {
+    private func copy(_ folders: [String], to target: String) throws(StellarError) {
         var copied: Set<String> = []
         var names: [String] = []
         for folder in folders { names += try VolumeFolders.names(in: folder) }
@@ -44,7 +46,7 @@ extension LayeredRoot {
     }
 
     /// - Returns: False if the path is neither a regular file nor a FIFO.
-    private func copyFile(_ path: String, to new: String) throws(SpecError) -> Bool {
+    private func copyFile(_ path: String, to new: String) throws(StellarError) -> Bool {
         var status = stat()
         guard lstat(path, &status) == 0 else { throw Self.failure(path) }
         if status.st_mode & S_IFMT == S_IFIFO {
@@ -65,7 +67,7 @@ extension LayeredRoot {
         }
     }
 
-    func copyAttributes(of path: String, to new: String) throws(SpecError) {
+    func copyAttributes(of path: String, to new: String) throws(StellarError) {
         var status = stat()
         guard lstat(path, &status) == 0, lchown(new, status.st_uid, status.st_gid) == 0 else { throw Self.failure(new) }
         copyExtendedAttributes(of: path, to: new)
@@ -93,7 +95,7 @@ extension LayeredRoot {
         }
     }
 
-    private static func failure(_ path: String) -> SpecError {
-        SpecError(errno: errno, "cannot copy the image's files to \(path)")
+    private static func failure(_ path: String) -> StellarError {
+        StellarError(errno: errno, "cannot copy the image's files to \(path)")
     }
 }

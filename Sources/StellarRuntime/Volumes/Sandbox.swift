@@ -1,3 +1,4 @@
+import StellarCore
 import CStellarLinux
 import Glibc
 import NIOCore
@@ -45,7 +46,7 @@ struct Sandbox {
         let filter = CStellar_memory_file([UInt8](), 0)
         defer { close(filter) }
         guard SystemCallBan.export(Self.bannedCalls, to: filter) == 0 else {
-            throw SpecError(description: "cannot create the system call filter for \(name)")
+            throw StellarError(.failedPrecondition, "cannot create the system call filter for \(name)")
         }
         // Without /proc, rsync cannot correct the mode of a device or socket, so it must create them with the right one.
         var script = name == "rsync" ? "umask 0; " : ""
@@ -61,10 +62,10 @@ struct Sandbox {
         let end = try await HostProgram.run(name, command: command, input: [], environment: client?.environment ?? [:])
         // bwrap fails with status 1, which for tar would only mean that a file has changed.
         guard !end.reason.hasPrefix("\(name): bwrap: ") || end.status != 1 else {
-            throw SpecError(description: "cannot start \(end.reason)")
+            throw StellarError(.failedPrecondition, "cannot start \(end.reason)")
         }
         guard end.status <= 128 || end.status == 255 else {
-            throw SpecError(description: "\(name) got signal \(end.status - 128)")
+            throw StellarError(.failedPrecondition, "\(name) got signal \(end.status - 128)")
         }
         return end
     }

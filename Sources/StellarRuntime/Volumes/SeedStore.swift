@@ -1,3 +1,4 @@
+import StellarSystem
 import CStellarLinux
 package import FoundationEssentials
 import Glibc
@@ -41,7 +42,7 @@ package struct SeedStore: Sendable {
     package var applied: String? { read("applied").map { String(decoding: $0, as: UTF8.self) } }
 
     /// Whether the volume has nothing but the files of its seed.
-    package func isUnchanged() throws(SpecError) -> Bool {
+    package func isUnchanged() throws(StellarError) -> Bool {
         guard let manifest = manifest(applied) else { return try folders.isBlank(id) }
         return try tree().equals(manifest)
     }
@@ -49,7 +50,7 @@ package struct SeedStore: Sendable {
     // MARK: Uploads
 
     /// - Parameter deployed: The seed of the app's revision. A volume that no container has mounted yet is waiting for it.
-    package func base(deployed: String) throws(SpecError) -> SeedBase {
+    package func base(deployed: String) throws(StellarError) -> SeedBase {
         var base = SeedBase()
         base.isWritten = try !isUnchanged()
         let current = applied ?? (base.isWritten || !deployed.isSHA256Digest ? nil : deployed)
@@ -61,7 +62,7 @@ package struct SeedStore: Sendable {
         return base
     }
 
-    package func plan(_ new: SeedManifest, overwrites: Bool, untracked: UntrackedFiles?) throws(SpecError) -> SeedPlan {
+    package func plan(_ new: SeedManifest, overwrites: Bool, untracked: UntrackedFiles?) throws(StellarError) -> SeedPlan {
         let (tree, old) = (try tree(), manifest(applied))
         let isUnchanged = old.map(tree.equals) ?? false
         let changes = SeedChange.all(from: old, to: new).filter { !$0.keepsContent }
@@ -76,7 +77,7 @@ package struct SeedStore: Sendable {
     }
 
     /// The positions in `new` of the files that the client must send.
-    package func missingFiles(of new: SeedManifest, _ plan: SeedPlan) throws(SpecError) -> [Int] {
+    package func missingFiles(of new: SeedManifest, _ plan: SeedPlan) throws(StellarError) -> [Int] {
         let store = try tree().store
         return plan.written.filter {
             let entry = new.entries[$0]
@@ -89,7 +90,7 @@ package struct SeedStore: Sendable {
     /// Adds a seed whose files have arrived.
     ///
     /// - Parameter plan: nil takes the seed as the base for later merges, and leaves the volume as it is.
-    package func add(_ new: SeedManifest, _ plan: SeedPlan?, untracked: UntrackedFiles?) throws(SpecError) {
+    package func add(_ new: SeedManifest, _ plan: SeedPlan?, untracked: UntrackedFiles?) throws(StellarError) {
         try folders.create("\(id)", "seeds")
         try VolumeFolders.flush(directory)
         let digest = new.digest
@@ -109,7 +110,7 @@ package struct SeedStore: Sendable {
     }
 
     /// Deletes the old seeds that no revision needs, and their files.
-    package func prune(keeping digests: Set<String>) throws(SpecError) {
+    package func prune(keeping digests: Set<String>) throws(StellarError) {
         let store = try tree().store
         let names = try VolumeFolders.names(in: directory)
         var unused = Set(names).subtracting(["applied", "protected", "replaced", "untracked"])
@@ -127,7 +128,7 @@ package struct SeedStore: Sendable {
     }
 
     /// The directories in ``VolumeFolders/replaced(_:)`` that have been kept for long enough.
-    package func expiredReplacements() throws(SpecError) -> [String] {
+    package func expiredReplacements() throws(StellarError) -> [String] {
         let oldest = Self.replacementName(at: time(nil) - Self.replacedLifetime)
         return try VolumeFolders.names(in: folders.replaced(id)).filter { $0 < oldest }.map {
             "\(folders.replaced(id))/\($0)"
@@ -140,12 +141,12 @@ package struct SeedStore: Sendable {
     }
 
     /// Gives the seeds to the staged data of a restore, which then counts as a change by the containers.
-    package func link(toStaging token: String) throws(SpecError) {
+    package func link(toStaging token: String) throws(StellarError) {
         guard applied != nil else { return }
         try folders.create(".staging", token, "\(id)", "seeds")
         for name in try VolumeFolders.names(in: directory) {
             guard Glibc.link("\(directory)/\(name)", "\(folders.staged(id, token: token))/seeds/\(name)") == 0 else {
-                throw VolumeFolders.failure("copy", "\(directory)/\(name)")
+                throw Disk.failure("copy", "\(directory)/\(name)")
             }
         }
     }
@@ -161,7 +162,7 @@ package struct SeedStore: Sendable {
         _ digest: String,
         _ policy: SeedMergePolicy = .keep,
         containers: [ContainerInfo]
-    ) throws(SpecError) -> [String] {
+    ) throws(StellarError) -> [String] {
         guard applied != digest, try !folders.isBlank(id) else { return [] }
         // After a reset, or the promotion of an old copy, the seed is missing until the next deploy uploads it.
         guard let new = manifest(digest) else { return [] }
@@ -170,7 +171,7 @@ package struct SeedStore: Sendable {
         for entry in new.entries where entry.kind == .link {
             let parts = "\(folders.data(id))/\(entry.displayPath)".pathParts
             guard mounted.contains(where: { $0.pathParts.starts(with: parts) }) else { continue }
-            throw SpecError(description: "\(entry.displayPath) cannot become a link, because a container mounts it")
+            throw StellarError(.failedPrecondition, "\(entry.displayPath) cannot become a link, because a container mounts it")
         }
         let (tree, protected) = (try tree(), paths("protected"))
         let forced = paths("\(digest).forced").union(policy == .undo ? paths("replaced") : [])
@@ -183,14 +184,14 @@ package struct SeedStore: Sendable {
                     && (tree.find($0) == .other || tree.hasJournal($0.path))
             }
             if let path = late?.new?.displayPath {
-                throw SpecError(
-                    description:
-                        "a container has just changed \(path) in volume \(id); deploy again to choose a version"
+                throw StellarError(
+                    .failedPrecondition,
+                    "a container has just changed \(path) in volume \(id); deploy again to choose a version"
                 )
             }
         }
         guard let home = OpenDirectory(Array(folders.home(id).utf8)) else {
-            throw VolumeFolders.failure("open", folders.home(id))
+            throw Disk.failure("open", folders.home(id))
         }
         let savedFiles = "replaced/\(Self.replacementName(at: time(nil)))-\(digest.suffix(6))"
         var replaced: [UInt8] = []
@@ -227,11 +228,11 @@ package struct SeedStore: Sendable {
 
     // MARK: Files
 
-    private func tree() throws(SpecError) -> SeedTree {
+    private func tree() throws(StellarError) -> SeedTree {
         mkdir(directory, 0o700)
         guard let root = OpenDirectory(Array(folders.data(id).utf8)), let store = OpenDirectory(Array(directory.utf8))
         else {
-            throw VolumeFolders.failure("open", folders.home(id))
+            throw Disk.failure("open", folders.home(id))
         }
         return SeedTree(root: root, store: store)
     }
@@ -248,14 +249,14 @@ package struct SeedStore: Sendable {
         try? FileBytes.read("\(directory)/\(name)", limit: SeedManifest.maximumSize)
     }
 
-    private func write(_ bytes: [UInt8], to name: String) throws(SpecError) {
+    private func write(_ bytes: [UInt8], to name: String) throws(StellarError) {
         let path = "\(directory)/\(name)"
         let file = open("\(path).new", O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0o600)
         defer { close(file) }
         guard file >= 0, (try? FileBytes.write(bytes, to: file)) == true, fsync(file) == 0,
             rename("\(path).new", path) == 0
         else {
-            throw VolumeFolders.failure("write", path)
+            throw Disk.failure("write", path)
         }
     }
 }
@@ -294,7 +295,7 @@ package final class SeedWriter: Sendable {
                 let part = rest.prefix(Int(file.size - state.written))
                 guard state.descriptor >= 0, (try? FileDescriptor(rawValue: state.descriptor).writeAll(part)) != nil
                 else {
-                    throw VolumeFolders.failure("store", file.displayPath)
+                    throw Disk.failure("store", file.displayPath)
                 }
                 state.hasher.update(part)
                 state.written += UInt64(part.count)
@@ -316,7 +317,7 @@ package final class SeedWriter: Sendable {
         let time = timespec(tv_sec: Int(file.modified / 1_000_000_000), tv_nsec: Int(file.modified % 1_000_000_000))
         let path = Array(directory.utf8).appending(name: SeedTree.key(file))
         guard futimens(state.descriptor, [time, time]) == 0, rename(partial, path.cString) == 0 else {
-            throw VolumeFolders.failure("store", file.displayPath)
+            throw Disk.failure("store", file.displayPath)
         }
         close(exchange(&state.descriptor, with: -1))
         state.written = 0

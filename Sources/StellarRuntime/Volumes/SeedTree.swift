@@ -1,3 +1,5 @@
+import StellarCore
+import StellarSystem
 import Glibc
 import StellarPlatform
 import StellarTransfer
@@ -76,7 +78,7 @@ struct SeedTree {
     }
 
     /// Links the file at `path` to the same path below `prefix` in another directory, unless that has been done.
-    func save(_ path: SeedManifest.Path, in home: OpenDirectory, below prefix: String) throws(SpecError) {
+    func save(_ path: SeedManifest.Path, in home: OpenDirectory, below prefix: String) throws(StellarError) {
         guard let parent = root.directory(at: path.parent),
             [.file, .link].contains(parent.status(of: path.name).flatMap(SeedManifest.Kind.init))
         else { return }
@@ -86,7 +88,7 @@ struct SeedTree {
     }
 
     /// Puts back the file with the name ``key(displacedAt:)``.
-    func restoreDisplaced(at path: SeedManifest.Path) throws(SpecError) {
+    func restoreDisplaced(at path: SeedManifest.Path) throws(StellarError) {
         let parent = try createDirectories(path.parent, in: root)
         try check(
             renameat(store.descriptor, Self.key(displacedAt: path).cString, parent.descriptor, path.name.cString),
@@ -113,7 +115,7 @@ struct SeedTree {
     /// Applies a change, and moves the file that it displaces to the store.
     ///
     /// - Returns: false if the store lacks the new file.
-    func apply(_ change: SeedChange) throws(SpecError) -> Bool {
+    func apply(_ change: SeedChange) throws(StellarError) -> Bool {
         if let new = change.new, new.kind == .file,
             store.status(of: Self.key(new)).flatMap(SeedManifest.Kind.init) != .file
         {
@@ -149,7 +151,7 @@ struct SeedTree {
         of name: SeedManifest.Path,
         in parent: OpenDirectory,
         current: stat?
-    ) throws(SpecError) {
+    ) throws(StellarError) {
         guard let new = change.new, let top = root.status() else { return }
         let base = UserMapping.hostIDs.contains(top.st_uid) ? top.st_uid - top.st_uid % UserMapping.size : 0
         var (uid, gid, mode) = (base &+ new.uid, base &+ new.gid, mode_t(new.mode))
@@ -170,7 +172,7 @@ struct SeedTree {
     }
 
     /// Opens a directory, and creates it again if a container has deleted it.
-    private func createDirectories(_ path: SeedManifest.Path, in top: OpenDirectory) throws(SpecError) -> OpenDirectory
+    private func createDirectories(_ path: SeedManifest.Path, in top: OpenDirectory) throws(StellarError) -> OpenDirectory
     {
         var parent = top
         for name in path.split(separator: UInt8(ascii: "/")).map(Array.init) {
@@ -187,11 +189,11 @@ struct SeedTree {
         return parent
     }
 
-    private func check(_ result: CInt, _ path: SeedManifest.Path) throws(SpecError) {
+    private func check(_ result: CInt, _ path: SeedManifest.Path) throws(StellarError) {
         if result != 0 { throw failure(path) }
     }
 
-    private func failure(_ path: SeedManifest.Path) -> SpecError {
-        VolumeFolders.failure("update", String(decoding: path, as: UTF8.self))
+    private func failure(_ path: SeedManifest.Path) -> StellarError {
+        Disk.failure("update", String(decoding: path, as: UTF8.self))
     }
 }

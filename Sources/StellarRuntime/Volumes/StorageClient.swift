@@ -156,7 +156,7 @@ package struct StorageClient: Sendable {
         async let status = {
             defer { log.started() }
             let sandbox = Sandbox(readable: [program], client: launch(files: files))
-            return try await sandbox.run(program, arguments, pipes: pipes).status
+            return try await launching { try await sandbox.run(program, arguments, pipes: pipes).status }
         }()
         var lines = OutputLines()
         while let bytes = try await log.next() {
@@ -190,6 +190,13 @@ package struct StorageClient: Sendable {
     }
 }
 
+/// Reports a program that cannot start, or is killed, as `internalError`, because the storage is not at fault.
+private func launching<Result>(_ body: () async throws -> Result) async throws -> Result {
+    do { return try await body() } catch let error as StellarError where error.code == .failedPrecondition {
+        throw StellarError(.internalError, error.message)
+    }
+}
+
 extension StorageClient.SFTP {
     /// Runs ssh between two pipes, and returns the reason why the connection ended.
     fileprivate func run(from input: Int32, to output: Int32) async throws -> StellarError {
@@ -204,9 +211,10 @@ extension StorageClient.SFTP {
             "LogLevel=ERROR", "User=\(user)", "Port=\(server.port ?? 22)",
         ]
         let script = "exec \"$@\" <\(ShimPipe.path(input)) >\(ShimPipe.path(output))"
-        var command = ["/bin/sh", "-c", script, "sh", try HostProgram.path(of: "ssh"), "-F", "/dev/null"]
+        let ssh = try await launching { try HostProgram.path(of: "ssh") }
+        var command = ["/bin/sh", "-c", script, "sh", ssh, "-F", "/dev/null"]
         command += settings.flatMap { ["-o", $0] } + ["-s", "--", server.host, "sftp"]
-        let reason = try await HostProgram.run("ssh", command: command, input: []).reason
+        let reason = try await launching { try await HostProgram.run("ssh", command: command, input: []).reason }
         if reason.contains("IDENTIFICATION HAS CHANGED") || reason.contains("Host key verification failed") {
             let remedy = "if you replaced it, run `sctl backups setup` with --sftp-host-key"
             return StellarError(.permissionDenied, "the host key of \(server.host) is not the pinned one; \(remedy)")

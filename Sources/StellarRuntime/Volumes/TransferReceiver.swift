@@ -1,3 +1,4 @@
+import StellarSystem
 import Glibc
 package import NIOCore
 package import StellarCore
@@ -56,12 +57,12 @@ extension VolumeFolders {
             async let _ = try? pipes.feed(input)
             while let bytes = try await pipes.output.next() { try await output(bytes) }
             let result = try await end
-            guard step.accepts(status: result.status) else { throw SpecError(description: result.reason) }
+            guard step.accepts(status: result.status) else { throw StellarError(.failedPrecondition, result.reason) }
         }
         switch step {
         case .checkRoom:
             var message = try await input()
-            guard let size = message?.readInteger(as: UInt64.self) else { throw SpecError(description: "invalid size") }
+            guard let size = message?.readInteger(as: UInt64.self) else { throw StellarError(.failedPrecondition, "invalid size") }
             try await checkRoom(for: size, describedAs: "volume \(id)")
         case .listLinked: return try await list(in: copy, ["-links", "+1"], output)
         case .flush:
@@ -104,14 +105,14 @@ extension VolumeFolders {
         let name = place.pathParts.last ?? ""
         let parent = open(String(place.dropLast(name.count)), O_RDONLY | O_DIRECTORY | O_CLOEXEC)
         defer { close(parent) }
-        guard renameat(AT_FDCWD, path, parent, name) == 0 else { throw failure("move", path) }
+        guard renameat(AT_FDCWD, path, parent, name) == 0 else { throw Disk.failure("move", path) }
         do {
             try await body()
         } catch {
             renameat(parent, name, AT_FDCWD, path)
             throw error
         }
-        guard renameat(parent, name, AT_FDCWD, path) == 0 else { throw failure("move", place) }
+        guard renameat(parent, name, AT_FDCWD, path) == 0 else { throw Disk.failure("move", place) }
     }
 
     private func list(in folder: String, _ tests: [String], _ output: ByteSink) async throws {
@@ -120,6 +121,6 @@ extension VolumeFolders {
             [folder, "-type", "f"] + tests + ["-printf", "%P\\0"],
             output
         )
-        guard end.status == 0 else { throw SpecError(description: end.reason) }
+        guard end.status == 0 else { throw StellarError(.failedPrecondition, end.reason) }
     }
 }

@@ -1,3 +1,4 @@
+import StellarSystem
 import Glibc
 package import NIOCore
 
@@ -22,7 +23,7 @@ package enum VolumeArchive {
     package static func pack(_ folder: String, _ body: (ByteBuffer) async throws -> Void) async throws {
         // While the directory is open, its inode number cannot be reused.
         let descriptor = open(folder, O_RDONLY | O_DIRECTORY | O_CLOEXEC)
-        guard descriptor >= 0 else { throw VolumeFolders.failure("read", folder) }
+        guard descriptor >= 0 else { throw Disk.failure("read", folder) }
         defer { close(descriptor) }
         let result = try await Sandbox(readable: [folder]).read(
             "tar",

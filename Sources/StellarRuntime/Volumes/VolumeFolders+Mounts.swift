@@ -1,3 +1,4 @@
+import StellarSystem
 import FoundationEssentials
 import Glibc
 package import StellarCore
@@ -24,7 +25,7 @@ extension VolumeFolders {
         root: LayeredRoot?,
         owner: ImageUser,
         others: [ContainerInfo]
-    ) throws(SpecError) -> [StellarCore.Mount] {
+    ) throws(StellarError) -> [StellarCore.Mount] {
         let mounts = service.volumes.map { volume in
             Mount(
                 source: ([data(volume.id(for: replica))] + volume.subpath.pathParts).joined(separator: "/"),
@@ -36,7 +37,7 @@ extension VolumeFolders {
         for volume in service.volumes {
             let id = volume.id(for: replica)
             guard Self.isDirectory(data(id)) else {
-                throw SpecError(description: "the data of volume \(id) is missing: \(data(id)) is not a directory")
+                throw StellarError(.failedPrecondition, "the data of volume \(id) is missing: \(data(id)) is not a directory")
             }
             guard try isBlank(id) else { continue }
             let usesImage = volume.subpath.isEmpty && volume.source.isEmpty && volume.copiesImage
@@ -60,11 +61,12 @@ extension VolumeFolders {
         return mounts
     }
 
-    private func checkNesting(of mounts: [StellarCore.Mount], others: [ContainerInfo]) throws(SpecError) {
+    private func checkNesting(of mounts: [StellarCore.Mount], others: [ContainerInfo]) throws(StellarError) {
         for outer in mounts {
             guard let inner = mounts.first(where: { $0.source.isPath(below: outer.source) }) else { continue }
-            throw SpecError(
-                description: "the directory mounted at \(inner.destination) is inside the one mounted at "
+            throw StellarError(
+                .failedPrecondition,
+                "the directory mounted at \(inner.destination) is inside the one mounted at "
                     + "\(outer.destination); give \(outer.destination) its own volume or subpath"
             )
         }
@@ -72,9 +74,9 @@ extension VolumeFolders {
             for source in sources(of: other) where source == directory || source.isPath(below: directory) {
                 let nested = mounts.first { source.isPath(below: $0.source) || $0.source.isPath(below: source) }
                 guard let nested else { continue }
-                throw SpecError(
-                    description:
-                        "cannot mount \(nested.destination) while \(other.id) uses the same volume with another "
+                throw StellarError(
+                    .failedPrecondition,
+                    "cannot mount \(nested.destination) while \(other.id) uses the same volume with another "
                         + "subpath, because one directory is inside the other"
                 )
             }
@@ -82,43 +84,44 @@ extension VolumeFolders {
     }
 
     /// Replaces a blank volume's data with the files that the image has at `path`, in one step.
-    private func fill(_ id: VolumeID, from root: LayeredRoot?, at path: String, owner: ImageUser) throws(SpecError) {
+    private func fill(_ id: VolumeID, from root: LayeredRoot?, at path: String, owner: ImageUser) throws(StellarError) {
         let token = Self.localToken()
         defer { try? FileManager.default.removeItem(atPath: "\(staging)/\(token)") }
-        do throws(SpecError) {
+        do throws(StellarError) {
             let new = try stage(id, token: token)
             if try root?.copy(path, to: new) != true, chown(new, owner.uid, owner.gid) != 0 {
-                throw Self.failure("set the owner of", new)
+                throw Disk.failure("set the owner of", new)
             }
             try Self.flush(new)
             // This fails unless the old directory is still empty.
-            guard rename(new, data(id)) == 0 else { throw Self.failure("replace", data(id)) }
+            guard rename(new, data(id)) == 0 else { throw Disk.failure("replace", data(id)) }
             try Self.flush(directory)
         } catch {
-            throw SpecError(description: "volume \(id): \(error)", code: error.code)
+            throw StellarError(error.code, "volume \(id): \(error)")
         }
     }
 
-    private func checkFile(_ volume: Volume, at path: String) throws(SpecError) {
+    private func checkFile(_ volume: Volume, at path: String) throws(StellarError) {
         var status = stat()
         guard !volume.subpath.hasSlash, lstat(path, &status) == 0, status.st_mode & S_IFMT == S_IFREG else {
-            throw SpecError(
-                description: "volume \(volume.name) has no file \(volume.subpath); to upload it, run sctl deploy"
+            throw StellarError(
+                .failedPrecondition,
+                "volume \(volume.name) has no file \(volume.subpath); to upload it, run sctl deploy"
             )
         }
     }
 
     /// Creates the missing directories of a subpath, without following links.
-    private func createSubpath(_ subpath: String, in id: VolumeID, owner: ImageUser) throws(SpecError) {
+    private func createSubpath(_ subpath: String, in id: VolumeID, owner: ImageUser) throws(StellarError) {
         var folder = open(data(id), O_RDONLY | O_DIRECTORY | O_CLOEXEC)
         defer { close(folder) }
         for part in subpath.pathParts {
             let isNew = mkdirat(folder, part, 0o755) == 0
             let next = openat(folder, part, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC)
-            guard next >= 0 else { throw SpecError(description: "volume \(id): \(subpath) is not a directory") }
+            guard next >= 0 else { throw StellarError(.failedPrecondition, "volume \(id): \(subpath) is not a directory") }
             close(Swift.exchange(&folder, with: next))
             if isNew, fchown(folder, owner.uid, owner.gid) != 0 {
-                throw Self.failure("set the owner of", "\(data(id))/\(subpath)")
+                throw Disk.failure("set the owner of", "\(data(id))/\(subpath)")
             }
         }
     }

@@ -33,12 +33,12 @@ extension VolumeFolders {
             group.addTask {
                 do {
                     return try await body()
-                } catch let error as SpecError where error.code == .resourceExhausted {
+                } catch let error as StellarError where error.errorNumber != nil && error.code == .resourceExhausted {
                     throw Self.noRoom(for: name, because: error.description)
                 } catch {
                     // Programs such as tar and rsync report no error number, and may have deleted their partial file.
                     let full = "no space left on device"
-                    if !(error is SpecError), "\(error)".lowercased().contains(full) {
+                    if (error as? StellarError)?.errorNumber == nil, "\(error)".lowercased().contains(full) {
                         throw Self.noRoom(for: name, because: full)
                     }
                     try await checkRoom(for: 0, describedAs: name)

@@ -1,3 +1,4 @@
+import StellarSystem
 import CStellarLinux
 import FoundationEssentials
 import Glibc
@@ -36,50 +37,50 @@ package struct VolumeFolders: Sendable {
     // MARK: Blocking operations
 
     /// Creates the directory and these directories below it, if they are missing.
-    package func create(_ path: String...) throws(SpecError) {
+    package func create(_ path: String...) throws(StellarError) {
         var current = directory
         for part in [""] + path {
             current += "/\(part)"
-            guard mkdir(current, 0o700) == 0 || errno == EEXIST else { throw Self.failure("create", current) }
+            guard mkdir(current, 0o700) == 0 || errno == EEXIST else { throw Disk.failure("create", current) }
         }
         // Containers can create setuid files, which users of the host must not reach.
-        guard chmod(directory, 0o700) == 0 else { throw Self.failure("protect", directory) }
+        guard chmod(directory, 0o700) == 0 else { throw Disk.failure("protect", directory) }
     }
 
     /// Creates a volume's data directory in the staging area, if it is missing, and returns its path.
-    package func stage(_ id: VolumeID, token: String) throws(SpecError) -> String {
+    package func stage(_ id: VolumeID, token: String) throws(StellarError) -> String {
         try create(".staging", token, "\(id)")
         let path = "\(staged(id, token: token))/data"
-        guard mkdir(path, 0o755) == 0 || errno == EEXIST else { throw Self.failure("create", path) }
+        guard mkdir(path, 0o755) == 0 || errno == EEXIST else { throw Disk.failure("create", path) }
         return path
     }
 
     /// Stages a blank volume. The first container that mounts it fills it from its image.
-    package func stageBlank(_ id: VolumeID, token: String) throws(SpecError) {
+    package func stageBlank(_ id: VolumeID, token: String) throws(StellarError) {
         let path = try stage(id, token: token)
         let time = timespec(tv_sec: Self.blankTime, tv_nsec: 0)
-        guard utimensat(AT_FDCWD, path, [time, time], 0) == 0 else { throw Self.failure("mark", path) }
+        guard utimensat(AT_FDCWD, path, [time, time], 0) == 0 else { throw Disk.failure("mark", path) }
     }
 
     /// The modification time that marks a volume as blank. Copies and backups preserve it, and the first new file clears it.
     private static let blankTime = 86_400
 
-    func isBlank(_ id: VolumeID) throws(SpecError) -> Bool {
+    func isBlank(_ id: VolumeID) throws(StellarError) -> Bool {
         var status = stat()
         guard lstat(data(id), &status) == 0, status.st_mtim.tv_sec == Self.blankTime else { return false }
-        guard let stream = opendir(data(id)) else { throw Self.failure("read", data(id)) }
+        guard let stream = opendir(data(id)) else { throw Disk.failure("read", data(id)) }
         defer { closedir(stream) }
         // A container can set this time on a huge directory, so read no more than `.`, `..` and one other entry.
         return !(0..<3).allSatisfy { _ in readdir(stream) != nil }
     }
 
     /// The names in a directory; empty if it does not exist.
-    package static func names(in folder: String) throws(SpecError) -> [String] {
+    package static func names(in folder: String) throws(StellarError) -> [String] {
         guard access(folder, F_OK) == 0 || errno != ENOENT else { return [] }
         do {
             return try FileManager.default.contentsOfDirectory(atPath: folder)
         } catch {
-            throw SpecError(description: "cannot read \(folder): \(error)")
+            throw StellarError(.failedPrecondition, "cannot read \(folder): \(error)")
         }
     }
 
@@ -90,20 +91,15 @@ package struct VolumeFolders: Sendable {
     }
 
     /// Writes all changes to the file system of `path` to disk (syncfs(2)).
-    package static func flush(_ path: String) throws(SpecError) {
+    package static func flush(_ path: String) throws(StellarError) {
         errno = -CStellar_flush(path)
-        guard errno == 0 else { throw failure("write", path) }
+        guard errno == 0 else { throw Disk.failure("write", path) }
     }
 
     /// Swaps two directories atomically.
-    package static func exchange(_ path: String, with other: String) throws(SpecError) {
+    package static func exchange(_ path: String, with other: String) throws(StellarError) {
         errno = -CStellar_exchange(path, other)
-        guard errno == 0 else { throw failure("replace", other) }
-    }
-
-    /// The error for the system call that has just failed.
-    package static func failure(_ action: String, _ path: String) -> SpecError {
-        SpecError(errno: errno, "cannot \(action) \(path)")
+        guard errno == 0 else { throw Disk.failure("replace", other) }
     }
 
     // MARK: Whole trees
@@ -121,12 +117,12 @@ package struct VolumeFolders: Sendable {
         var firstError: (any Error)?
         for path in paths where !isRemoved(path) {
             do {
-                guard isDirectory(path) else { throw failure("delete", path) }
+                guard isDirectory(path) else { throw Disk.failure("delete", path) }
                 // In the sandbox the directory is a mount point, so only its contents can be deleted there.
                 let arguments = [path, "-xdev", "-ignore_readdir_race", "-mindepth", "1", "-delete"]
                 let end = try await Task { try await Sandbox(writable: [path]).run("find", arguments) }.value
-                guard end.status == 0 else { throw SpecError(description: "cannot delete \(name): \(end.reason)") }
-                guard isRemoved(path) else { throw failure("delete", path) }
+                guard end.status == 0 else { throw StellarError(.failedPrecondition, "cannot delete \(name): \(end.reason)") }
+                guard isRemoved(path) else { throw Disk.failure("delete", path) }
             } catch {
                 // Another task may have deleted it meanwhile.
                 if !isRemoved(path) { firstError = firstError ?? error }
@@ -161,7 +157,7 @@ package struct VolumeFolders: Sendable {
         let arguments = options + ["-s", "--", path]
         let end = try await Sandbox(readable: [path]).run("du", arguments)
         guard let size = end.output.split(separator: "\t").first.flatMap({ UInt64($0) }) else {
-            throw SpecError(description: "cannot measure \(path): \(end.reason)")
+            throw StellarError(.failedPrecondition, "cannot measure \(path): \(end.reason)")
         }
         return size
     }

@@ -92,7 +92,7 @@ package final class VolumeUploader: Sendable {
             }
         }
         guard let baseline = unfinished.withLock({ $0.removeValue(forKey: route) }), baseline.token == token else {
-            throw SpecError(description: "volume \(volume) was replaced during the transfer; try again")
+            throw StellarError(.failedPrecondition, "volume \(volume) was replaced during the transfer; try again")
         }
         let size: UInt64
         if let capture = captures.withLock({ $0[token] }) {
@@ -243,7 +243,7 @@ package final class VolumeUploader: Sendable {
             if let remoteError, step.accepts(status: result.status) || [10, 12, 13].contains(result.status) {
                 throw remoteError
             }
-            guard step.accepts(status: result.status) else { throw SpecError(description: result.reason) }
+            guard step.accepts(status: result.status) else { throw StellarError(.failedPrecondition, result.reason) }
             return result.status != 23
         }
     }

@@ -1,3 +1,4 @@
+import StellarSystem
 import Glibc
 import StellarCore
 import Testing
@@ -8,17 +9,18 @@ struct FileErrorTests {
     @Test(arguments: [ENOSPC, EDQUOT, EACCES]) func aFullDiskHasOneCode(number: Int32) {
         let expected: StellarError.Code = number == EACCES ? .failedPrecondition : .resourceExhausted
         errno = number
-        let error = VolumeFolders.failure("write", "/data")
+        let error = Disk.failure("write", "/data")
         #expect(error.code == expected)
     }
 
     @Test func theTextOfAnErrorDoesNotDecideItsCode() async {
         // This file system reports no size, so it is never short of room.
         let folders = VolumeFolders(directory: "/proc/volumes")
-        await #expect(throws: SpecError.self) {
+        let error = await #expect(throws: StellarError.self) {
             try await folders.withRoom(for: 0, describedAs: "a volume") { () throws -> Void in
-                throw SpecError(errno: EACCES, "cannot read no space left on device.txt")
+                throw StellarError(errno: EACCES, "cannot read no space left on device.txt")
             }
         }
+        #expect(error?.code == .failedPrecondition)
     }
 }

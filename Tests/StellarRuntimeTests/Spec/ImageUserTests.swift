@@ -55,7 +55,7 @@ struct ImageUserTests {
         do {
             _ = try resolve(user)
             Issue.record("no error for \(user)")
-        } catch let error as SpecError {
+        } catch let error as StellarError {
             #expect(error.description.hasPrefix("process.user: there is no"))
         }
     }
@@ -97,7 +97,7 @@ struct BindSourcesTests {
         let folder = try TemporaryDirectory.make()
         defer { TemporaryDirectory.remove(folder) }
         let mount = StellarCore.Mount(source: folder + "/typo", destination: "/etc/shop")
-        let error = #expect(throws: SpecError.self) {
+        let error = #expect(throws: StellarError.self) {
             try BindSources.prepare([mount], owner: ImageUser(uid: 0, gid: 0)) { _ in isFolder }
         }
         #expect(error?.description.contains(fix) ?? false)

@@ -100,10 +100,10 @@ struct OCISpecificationTests {
 
     @Test func imageWithoutCommandErrorSuggestsFix() throws {
         let image = try image("{}")
-        #expect(throws: SpecError.self) { try make { $0.image = image } }
+        #expect(throws: StellarError.self) { try make { $0.image = image } }
         do {
             _ = try make { $0.image = image }
-        } catch let error as SpecError {
+        } catch let error as StellarError {
             #expect(error.description.contains("service redis"))
             #expect(error.description.contains("process.args"))
         }
@@ -130,7 +130,7 @@ struct OCISpecificationTests {
 
     @Test(arguments: ["cpu", "memory", "pids"])
     func aLimitThatTheKernelCannotEnforceIsAnError(controller: String) throws {
-        let error = #expect(throws: SpecError.self) {
+        let error = #expect(throws: StellarError.self) {
             try make {
                 $0.service.resources = .init(cpuMillis: 500, memory: 64 << 20, pids: 7)
                 $0.host.controllers.remove(controller)
@@ -169,7 +169,7 @@ struct OCISpecificationTests {
                 $0.service.capabilities.add = ["CAP_SYS_RESOURCE"]
             }
             Issue.record("no error")
-        } catch let error as SpecError {
+        } catch let error as StellarError {
             #expect(error.description.contains("CAP_SYS_RESOURCE"))
         }
         // "ALL" is all that the daemon has.
@@ -215,7 +215,7 @@ struct OCISpecificationTests {
             ]
         )
         service.devices = [.init(source: "/dev/no-such-device")]
-        #expect(throws: SpecError.self) { try ServiceDevices(service) }
+        #expect(throws: StellarError.self) { try ServiceDevices(service) }
     }
 
     @Test(
@@ -277,7 +277,7 @@ struct OCISpecificationTests {
                 $0.host = poor
                 change(&$0)
             }
-            #expect(throws: SpecError.self) { try OCISpecification.make(input) }
+            #expect(throws: StellarError.self) { try OCISpecification.make(input) }
         }
     }
 

@@ -120,7 +120,7 @@ struct VolumeFoldersTests {
             _ = try mounts(folders, root, [volume])
             try FileManager.default.removeItem(atPath: "\(folder)/volumes/shop.x/data/a")
             symlink("/etc", "\(folder)/volumes/shop.x/data/a")
-            #expect(throws: SpecError.self) { try mounts(folders, root, [volume]) }
+            #expect(throws: StellarError.self) { try mounts(folders, root, [volume]) }
         }
     }
 
@@ -133,7 +133,7 @@ struct VolumeFoldersTests {
             _ = try mounts(folders, root, [Volume(name: "x", destination: "/x")])
             for place in ["volumes/shop.x/data", "lower"] { symlink(folder, "\(folder)/\(place)/\(link)") }
             let volume = Volume(name: "x", destination: "/x", subpath: "\(link)/\(target)")
-            #expect(throws: SpecError.self) { try mounts(folders, root, [volume]) }
+            #expect(throws: StellarError.self) { try mounts(folders, root, [volume]) }
             // The image's link must not get the node's directory copied into a volume.
             let filled = try mounts(folders, root, [Volume(name: "y", destination: "/\(link)/\(target)")])[0]
             try expectEmpty(VolumeFolders.names(in: filled.source))
@@ -145,7 +145,7 @@ struct VolumeFoldersTests {
     @Test func aMissingVolumeIsNeverCreated() async throws {
         try await with { root, folders, _ in
             let volumes = [Volume(name: "x", destination: "/data")]
-            #expect(throws: SpecError.self) { try mounts(folders, root, volumes, creating: false) }
+            #expect(throws: StellarError.self) { try mounts(folders, root, volumes, creating: false) }
             try expectEmpty(VolumeFolders.names(in: folders.directory))
             // A volume that its replica has emptied is not filled again.
             let source = try mounts(folders, root, volumes)[0].source
@@ -237,8 +237,8 @@ struct VolumeFoldersTests {
                 #expect(((try? mounts(folders, root, [volume], others: [other])) == nil) == nests, "\(source)")
             }
             #expect(folders.isAnyMounted(of: [id], in: container("nonsense")))
-            #expect(throws: SpecError.self) { try mounts(folders, root, [volume], others: [container("")]) }
-            #expect(throws: SpecError.self) {
+            #expect(throws: StellarError.self) { try mounts(folders, root, [volume], others: [container("")]) }
+            #expect(throws: StellarError.self) {
                 try mounts(folders, root, [volume, Volume(name: "x", destination: "/all")])
             }
         }

@@ -72,9 +72,7 @@ struct ResticRunner: Sendable {
         do { result = .success(try await runAsOwner(command, output: output)) } catch { result = .failure(error) }
         try await blocking { workspace.leave() }
         try Task.checkCancellation()
-        do { return try result.get() } catch let error as SpecError {
-            throw StellarError(.internalError, error.description)
-        }
+        return try result.get()
     }
 
     /// Whether `restic restore` has `--sparse`, which came with version 0.15. Asking for help takes no time.

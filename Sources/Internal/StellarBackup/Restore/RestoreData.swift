@@ -129,7 +129,7 @@ struct RestoreData: BackupTask {
                 try folders.create(".staging", token, "\(id)")
                 for part in ["data", "seeds"] where VolumeFolders.isDirectory("\(source)/\(part)") {
                     guard rename("\(source)/\(part)", "\(folders.staged(id, token: token))/\(part)") == 0 else {
-                        throw VolumeFolders.failure("move", source)
+                        throw Disk.failure("move", source)
                     }
                 }
             }

@@ -111,7 +111,7 @@ package final class ContainerFreezer: Sendable {
         try await VolumeFolders.blocking { [directory] in
             mkdir(directory, 0o700)
             let file = open("\(directory)/\(id)", O_WRONLY | O_CREAT | O_CLOEXEC, 0o600)
-            guard file >= 0 else { throw VolumeFolders.failure("create", "\(directory)/\(id)") }
+            guard file >= 0 else { throw Disk.failure("create", "\(directory)/\(id)") }
             close(file)
         }
     }

@@ -231,7 +231,7 @@ struct VolumeDisk: Sendable {
 
     /// Fails if the target is a directory with any content.
     private func move(_ path: String, to target: String) throws {
-        guard rename(path, target) == 0 else { throw VolumeFolders.failure("move \(path) to", target) }
+        guard rename(path, target) == 0 else { throw Disk.failure("move \(path) to", target) }
     }
 
     private func remember(_ status: VolumeStatus) throws {
@@ -267,8 +267,8 @@ struct VolumeDisk: Sendable {
     /// Makes the renames in a directory durable.
     private func synchronize(_ path: String) throws {
         let descriptor = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC)
-        guard descriptor >= 0 else { throw VolumeFolders.failure("open", path) }
+        guard descriptor >= 0 else { throw Disk.failure("open", path) }
         defer { close(descriptor) }
-        guard fsync(descriptor) == 0 else { throw VolumeFolders.failure("write", path) }
+        guard fsync(descriptor) == 0 else { throw Disk.failure("write", path) }
     }
 }

@@ -124,7 +124,7 @@ package actor VolumeCapture {
         try await VolumeFolders.remove(["\(directory)/\(volume)/inodes"])
         let watcher = CStellar_read_watcher()
         guard watcher >= 0 else {
-            throw SpecError(description: "capturing volume \(volume) needs fanotify(7): \(Errno(rawValue: -watcher))")
+            throw StellarError(.failedPrecondition, "capturing volume \(volume) needs fanotify(7): \(Errno(rawValue: -watcher))")
         }
         defer { close(watcher) }
         let tree = try await withMirror(of: volume) {
@@ -167,7 +167,7 @@ package actor VolumeCapture {
         of volume: VolumeID,
         _ body: (VolumeMirror) throws -> Result
     ) async throws -> Result {
-        guard let mirror = mirrors[volume] else { throw SpecError(description: "volume \(volume) was not captured") }
+        guard let mirror = mirrors[volume] else { throw StellarError(.failedPrecondition, "volume \(volume) was not captured") }
         do {
             return try await withTaskCancellationHandler {
                 try body(mirror)
@@ -177,7 +177,7 @@ package actor VolumeCapture {
         } catch Errno.noSpace {
             throw noRoom(for: volume)
         } catch  where !(error is CancellationError) {
-            throw SpecError(description: "cannot capture volume \(volume): \(error)")
+            throw StellarError(.failedPrecondition, "cannot capture volume \(volume): \(error)")
         }
     }
 }

@@ -1,3 +1,4 @@
+import StellarCore
 import CStellarLinux
 import Glibc
 import SystemPackage
@@ -124,13 +125,13 @@ final class VolumeMirror {
     private func checkLimits(at place: Place) throws {
         try cancellation.check()
         guard place.length < PATH_MAX, place.depth <= Self.maximumDepth else {
-            throw SpecError(
-                description:
-                    "a path is longer than \(PATH_MAX) bytes or \(Self.maximumDepth) directories; shorten or delete it"
+            throw StellarError(
+                .failedPrecondition,
+                "a path is longer than \(PATH_MAX) bytes or \(Self.maximumDepth) directories; shorten or delete it"
             )
         }
         guard max(baseline.count, entries.count + inodes.count) <= Self.maximumFiles else {
-            throw SpecError(description: "this node has too little memory for more than \(Self.maximumFiles) files")
+            throw StellarError(.failedPrecondition, "this node has too little memory for more than \(Self.maximumFiles) files")
         }
     }
 
@@ -170,7 +171,7 @@ final class VolumeMirror {
                 return
             }
             guard let file = try source.entry(name, listedAs: status) else {
-                if isFrozen { throw SpecError(description: "a process outside its containers is changing it") }
+                if isFrozen { throw StellarError(.failedPrecondition, "a process outside its containers is changing it") }
                 hasChanged = true
                 isStale = true
                 isExact = false
