@@ -1,3 +1,4 @@
+import StellarSystem
 import NIOPosix
 
 /// Threads for calls that block in the kernel: namespaces, mounts, netlink, small files under `/proc` and `/run`.
@@ -19,6 +20,8 @@ enum BlockingThreads {
             return try await pool.runIfActive(body)
         } catch let error as SystemCallError {
             throw error.stellarError
+        } catch let error as FileReplacement.Failure {
+            throw SystemCallError(error.code, "\(error.operation) \(error.path)").stellarError
         }
     }
 }

@@ -304,7 +304,7 @@ extension ContainerNetwork {
     /// Stores the result of ADD, which completes the attachment.
     private func keep(_ result: [UInt8], of id: String) async throws {
         let path = resultPath(id)
-        try await BlockingThreads.run { try FileSystem.replace(path, with: result) }
+        try await BlockingThreads.run { try FileReplacement.replace(path, with: result, mode: 0o600) }
     }
 
     private func attachment(_ id: String, _ address: CNIResult.Address) -> NetworkAttachment {

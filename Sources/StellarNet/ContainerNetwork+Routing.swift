@@ -1,3 +1,4 @@
+import StellarSystem
 import StellarCore
 
 /// The routes and firewall rules inside a container's network namespace.
@@ -24,9 +25,9 @@ extension ContainerNetwork {
             COMMIT
 
             """
-        let program = try await BlockingThreads.run { try HostPrograms.requireIptables() + "-restore" }
+        let program = try await BlockingThreads.run { try ProgramSearch.require("iptables") + "-restore" }
         let arguments = ["--net=\(namespacePath(id))", program, "--wait=5"]
-        _ = try await HostPrograms.run("/usr/bin/nsenter", arguments, input: rules, command: "\(program) for \(id)")
+        _ = try await ProgramRun.output(of: "/usr/bin/nsenter", arguments, input: rules, command: "\(program) for \(id)")
     }
 
     /// Sends a container's packets for its own subnet through the gateway instead of directly over the bridge.

@@ -282,7 +282,7 @@ public final class ContainerNetwork: Sendable {
         let (remote, file) = (firewall.rules.remoteSubnets, "\(configuration.stateDirectory)/loopback-links")
         try await BlockingThreads.run {
             // The file lists every link enabled since boot, because a departed node's link can't be found from routes.
-            let known = ((try? FileSystem.read(file)) ?? "").split(separator: "\n").map(String.init)
+            let known = (ProcFile.read(file) ?? "").split(separator: "\n").map(String.init)
             // Touch only those links: other software may have enabled `route_localnet` on its own.
             let links = Set((isOn ? try LoopbackRouting.links(to: remote) : []) + known).sorted()
             if isOn, links != known {

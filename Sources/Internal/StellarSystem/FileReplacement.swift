@@ -5,12 +5,13 @@ import SystemPackage
 /// the new content, even after a crash.
 package enum FileReplacement {
     /// A failed operation, with the file and errno.
-    package struct Failure: Error, Sendable, Hashable {
+    package struct Failure: Error, Sendable, Hashable, CustomStringConvertible {
         package let operation: String
         package let path: String
         package let code: Int32
 
         package var reason: String { Errno(rawValue: code).description }
+        package var description: String { "\(operation) \(path): \(reason)" }
     }
 
     /// Replaces the file.

@@ -42,6 +42,12 @@ package enum ProcFile {
         bytes("/proc/\(pid)/cmdline")?.split(separator: 0).map { String(decoding: $0, as: UTF8.self) }
     }
 
+    /// Whether a process is in the same namespace as this one (namespaces(7)). `kind` is a type such as `mnt` or `net`.
+    package static func sharesNamespace(_ kind: String, with pid: Int32) -> Bool {
+        let own = Disk.linkTarget("/proc/self/ns/\(kind)")
+        return !own.isEmpty && own == Disk.linkTarget("/proc/\(pid)/ns/\(kind)")
+    }
+
     /// Splits a process's `stat` file into fields, starting with the third, its state (proc_pid_stat(5)). Empty if the
     /// text is malformed.
     ///

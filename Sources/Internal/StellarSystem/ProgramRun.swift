@@ -1,3 +1,4 @@
+import StellarCore
 import CStellarLinux
 import Subprocess
 import SystemPackage
@@ -63,6 +64,30 @@ package struct ProgramRun: Sendable, Hashable {
             // Wait until the child is reaped, so that the caller can safely clean up.
             while await group.nextResult() != nil {}
             return first
+        }
+    }
+
+    /// Runs a system tool, and returns its output. The limits are enough for iptables with ten thousand services.
+    ///
+    /// - Parameter command: The name to use in errors.
+    /// - Throws: `StellarError` with the process's error output, or `CancellationError`.
+    package static func output(of path: String, _ arguments: [String], input: String = "", command: String) async throws -> String {
+        let run = ProgramRun(
+            path: path,
+            arguments: arguments,
+            environment: ["PATH": ProgramSearch.system],
+            input: Array(input.utf8),
+            outputLimit: 16 << 20,
+            timeLimit: .seconds(20)
+        )
+        switch try await run.outcome() {
+        case .ended(.exited(0), let output, _): return String(decoding: output, as: UTF8.self)
+        case .ended(let end, _, let errors):
+            let text = String(decoding: errors, as: UTF8.self).split(separator: "\n").joined(separator: "; ")
+            throw StellarError(.internalError, "\(command) failed (\(end)): \(text)")
+        case .failed(let reason): throw StellarError(.internalError, "\(command) \(reason)")
+        case .timedOut:
+            throw StellarError(.deadlineExceeded, "\(command) timed out after \(run.timeLimit) and was killed")
         }
     }
 

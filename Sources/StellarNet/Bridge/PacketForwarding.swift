@@ -1,3 +1,4 @@
+import StellarSystem
 import StellarCore
 
 /// Forwarding of packets between the host's interfaces (sysctl `net.ipv4.ip_forward`, ip-sysctl.rst).
@@ -13,21 +14,21 @@ enum PacketForwarding {
         // List the interfaces first: one that appears after another program enables forwarding must not be included.
         let names = try interfaces(in: &session)
         if try FileSystem.read(path) != "1\n" {
-            try FileSystem.replace(record, with: Array(names.sorted().joined(separator: "\n").utf8))
+            try FileReplacement.replace(record, with: Array(names.sorted().joined(separator: "\n").utf8), mode: 0o600)
             try FileSystem.write("1\n", to: path)
         }
         return recordedInterfaces(in: record)
     }
 
     static func recordedInterfaces(in record: String) -> [String] {
-        let recorded = ((try? FileSystem.read(record)) ?? "").split(separator: "\n").map(String.init)
+        let recorded = (ProcFile.read(record) ?? "").split(separator: "\n").map(String.init)
         // iptables gives other characters a special meaning.
         return recorded.filter { $0.allSatisfy { $0.isLetter || $0.isNumber || "._-".contains($0) } }
     }
 
     /// Disables forwarding if ``enable(record:in:)`` enabled it, unless a newer interface may rely on it. Blocks.
     static func restore(record: String, in session: inout RouteSession) throws {
-        guard let recorded = try? FileSystem.read(record).split(separator: "\n").map(String.init) else { return }
+        guard let recorded = ProcFile.read(record)?.split(separator: "\n").map(String.init) else { return }
         if try interfaces(in: &session).allSatisfy(recorded.contains) { try FileSystem.write("0\n", to: path) }
         try FileSystem.remove(record)
     }
@@ -54,7 +55,7 @@ enum LoopbackRouting {
         let wanted = isOn ? "1\n" : "0\n"
         for interface in interfaces {
             let path = "/proc/sys/net/ipv4/conf/\(interface)/route_localnet"
-            guard let present = try? FileSystem.read(path), present != wanted else { continue }
+            guard let present = ProcFile.read(path), present != wanted else { continue }
             try FileSystem.write(wanted, to: path)
         }
     }

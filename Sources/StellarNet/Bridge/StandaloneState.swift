@@ -39,8 +39,8 @@ struct StandaloneState: Sendable {
         guard try Disk.names(in: directory).allSatisfy({ $0 == "network.new" }) else {
             throw StellarError(.alreadyExists, "\(directory) is not empty; choose another state directory")
         }
-        try FileSystem.makeDirectories(directory)
-        try FileSystem.replace(file, with: Array(identity.utf8))
+        try Disk.makeDirectory(directory, mode: 0o711)
+        try FileReplacement.replace(file, with: Array(identity.utf8), mode: 0o600)
     }
 
     /// Removes the leases of `host-local`, the record, and the directory if nothing else is in it.

@@ -1,3 +1,4 @@
+import StellarSystem
 /// The two networks of each container, loopback and bridge, with their plugins.
 struct CNINetworks: Sendable {
     var loopback: CNINetwork
@@ -7,7 +8,7 @@ struct CNINetworks: Sendable {
 
     /// Whether the plugins and iptables are still installed. Blocks.
     var areInstalled: Bool {
-        executables.allSatisfy(FileSystem.isExecutable) && HostPrograms.iptables() != nil
+        executables.allSatisfy(ProgramSearch.isExecutable) && ProgramSearch.path(of: "iptables") != nil
     }
 
     /// Finds the plugins and the newest CNI version they have in common.
@@ -24,7 +25,7 @@ struct CNINetworks: Sendable {
         ]
         let timeout = configuration.pluginTimeout
         let plugins = try await BlockingThreads.run {
-            try HostPrograms.requireIptables()
+            try ProgramSearch.require("iptables")
             return try places.map { name, paths in
                 CNIPlugin(name: name, path: try CNIPluginPaths.find(name, in: paths), timeout: timeout)
             }

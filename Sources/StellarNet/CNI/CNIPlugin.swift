@@ -18,7 +18,7 @@ struct CNIInvocation: Sendable, Hashable {
         var variables = [
             "CNI_COMMAND": command.rawValue,
             "CNI_PATH": pluginPaths.joined(separator: ":"),
-            "PATH": HostPrograms.searchPath,
+            "PATH": ProgramSearch.system,
         ]
         guard command != .version else { return variables }
         variables["CNI_CONTAINERID"] = containerID

@@ -1,3 +1,4 @@
+import StellarSystem
 import StellarCore
 
 /// Locates CNI plugin binaries.
@@ -11,7 +12,7 @@ package enum CNIPluginPaths {
     static func find(_ plugin: String, in directories: [String]) throws(StellarError) -> String {
         let isPlainName = !plugin.isEmpty && !plugin.hasSlash && plugin != "." && plugin != ".."
         if isPlainName {
-            for directory in directories where FileSystem.isExecutable("\(directory)/\(plugin)") {
+            for directory in directories where ProgramSearch.isExecutable("\(directory)/\(plugin)") {
                 return "\(directory)/\(plugin)"
             }
         }

@@ -7,14 +7,13 @@ enum OrphanedPlugins {
     /// namespaces, where the same path may refer to different files.
     static func find(under directory: String) throws -> [pid_t] {
         let prefix = "CNI_NETNS=\(directory)/"
-        let own = try FileSystem.namespace("mnt", of: "self")
         return try Disk.names(in: "/proc").compactMap { pid_t($0) }.filter { pid in
             // The environment is unreadable if the process has exited or belongs to another user.
-            guard pid != getpid(), let environment = try? FileSystem.read("/proc/\(pid)/environ") else { return false }
+            guard pid != getpid(), let environment = ProcFile.read("/proc/\(pid)/environ") else { return false }
             guard has(environment, prefix) else { return false }
             // A daemon with private mounts gets a new mount namespace on every start.
             if HostMounts.areSeparate { return isSame("/proc/\(pid)/root\(directory)", directory) }
-            return (try? FileSystem.namespace("mnt", of: "\(pid)")) == own
+            return ProcFile.sharesNamespace("mnt", with: pid)
         }
     }
 

@@ -1,5 +1,6 @@
 import Glibc
 import StellarCore
+import StellarSystem
 
 /// Reads and changes the host's firewall with `iptables-save` and `iptables-restore`.
 ///
@@ -28,7 +29,7 @@ struct Firewall: Sendable {
 
     /// Removes the rules, if present.
     func remove() async throws {
-        guard try await BlockingThreads.run({ HostPrograms.iptables() }) != nil else { return }
+        guard try await BlockingThreads.run({ ProgramSearch.path(of: "iptables") }) != nil else { return }
         try await apply { saved in rules.removal(from: saved).map { [.init(text: $0)] } ?? [] }
     }
 
@@ -71,13 +72,13 @@ struct Firewall: Sendable {
     }
 
     private func path(_ suffix: String) throws -> String {
-        let iptables = try HostPrograms.requireIptables()
+        let iptables = try ProgramSearch.require("iptables")
         return (isIPv6 ? iptables.replacing("iptables", with: "ip6tables") : iptables) + suffix
     }
 
     private func run(_ suffix: String, _ arguments: [String], input: String) async throws -> String {
         let program = try await BlockingThreads.run { try path(suffix) }
         let command = ([program] + arguments).joined(separator: " ")
-        return try await HostPrograms.run(program, arguments, input: input, command: command)
+        return try await ProgramRun.output(of: program, arguments, input: input, command: command)
     }
 }

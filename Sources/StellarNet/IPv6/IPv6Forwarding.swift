@@ -9,7 +9,7 @@ struct IPv6Forwarding {
     /// forwarding. Like the sysctl, it must not survive a reboot.
     var record: String
 
-    var isRecorded: Bool { (try? FileSystem.read(record)) != nil }
+    var isRecorded: Bool { ProcFile.read(record) != nil }
 
     /// Records and returns the interfaces that must not start to forward, and whether each is a bridge.
     func closedInterfaces() throws -> [(name: String, isBridge: Bool)] {
@@ -17,7 +17,7 @@ struct IPv6Forwarding {
         let links = try session.links().filter { $0.master == nil && $0.name != "lo" }
         let isOff = try FileSystem.read(Self.path) == "0\n"
         if isOff || !isRecorded {
-            try FileSystem.replace(record, with: isOff ? Array(links.map(\.name).joined(separator: "\n").utf8) : [])
+            try FileReplacement.replace(record, with: isOff ? Array(links.map(\.name).joined(separator: "\n").utf8) : [], mode: 0o600)
         }
         let bridges = links.filter { $0.kind == "bridge" }.map(\.name)
         return PacketForwarding.recordedInterfaces(in: record).map { ($0, bridges.contains($0)) }
@@ -31,7 +31,7 @@ struct IPv6Forwarding {
         guard try FileSystem.read(Self.path) == "0\n" else { return }
         let interfaces = try Disk.names(in: Self.directory).filter { $0 != "all" }
         func paths(of setting: String, at value: String) -> [String] {
-            interfaces.map { "\(Self.directory)/\($0)/\(setting)" }.filter { (try? FileSystem.read($0)) == value }
+            interfaces.map { "\(Self.directory)/\($0)/\(setting)" }.filter { ProcFile.read($0) == value }
         }
         let hosts = paths(of: "forwarding", at: "0\n")
         let listeners = paths(of: "accept_ra", at: "1\n")

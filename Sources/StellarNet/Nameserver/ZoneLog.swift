@@ -1,3 +1,4 @@
+import StellarSystem
 import FoundationEssentials
 import Glibc
 package import StellarCore
@@ -87,7 +88,7 @@ struct ZoneLogWriter: ~Copyable {
     private mutating func rewrite(_ path: String) throws {
         if let old = file.take() { close(old.descriptor) }
         let bytes = try latest.values.flatMap { try $0.line() }
-        try FileSystem.replace(path, with: bytes)
+        try FileReplacement.replace(path, with: bytes, mode: 0o600)
         let descriptor = Glibc.open(path, O_WRONLY | O_APPEND | O_CLOEXEC)
         guard descriptor >= 0 else { throw SystemCallError(errno, "open \(path)") }
         file = (path, descriptor)

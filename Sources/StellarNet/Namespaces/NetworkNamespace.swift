@@ -28,7 +28,7 @@ package enum NetworkNamespace {
     ///
     /// Unmounts then propagate to other mount namespaces, so the kernel frees a deleted namespace immediately.
     static func prepareDirectoryNow(_ directory: String) throws {
-        try FileSystem.makeDirectories(directory)
+        try Disk.makeDirectory(directory, mode: 0o711)
         let mounts = MountTable.parse(try HostMounts.run { try FileSystem.read("/proc/thread-self/mountinfo") })
         guard MountTable.mount(holding: directory, in: mounts)?.isShared != true else { return }
         // Without propagation, a daemon with private mounts would not see the namespaces that it creates.
@@ -84,7 +84,7 @@ package enum NetworkNamespace {
     }
 
     private static func makeFile(_ path: String) throws {
-        try FileSystem.makeDirectories(Disk.parent(of: path))
+        try Disk.makeDirectory(Disk.parent(of: path), mode: 0o711)
         let file = open(path, O_CREAT | O_RDONLY | O_CLOEXEC, 0o444)
         guard file >= 0 else { throw SystemCallError(errno, "create \(path)") }
         close(file)

@@ -116,7 +116,7 @@ extension Overlay {
     private static let packages = ["wg": "wireguard-tools", "wireguard-go": "wireguard-go"]
 
     private func run(_ program: String, _ arguments: [String], input: String = "") async throws -> String {
-        guard let path = ProgramSearch.path(of: program, in: HostPrograms.searchPath) else {
+        guard let path = ProgramSearch.path(of: program) else {
             let kernel = program == "wg" ? "" : "the kernel has no WireGuard (modprobe wireguard), and "
             throw StellarError(
                 .failedPrecondition,
@@ -124,8 +124,8 @@ extension Overlay {
                     + "\(Self.packages[program] ?? program)"
             )
         }
-        return try await HostPrograms.run(
-            path,
+        return try await ProgramRun.output(
+            of: path,
             arguments,
             input: input,
             command: "\(program) \(arguments.first ?? "")"

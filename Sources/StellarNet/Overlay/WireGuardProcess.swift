@@ -14,11 +14,10 @@ struct WireGuardProcess {
 
     /// Finds the process for a device. Blocks.
     init?(device: String) {
-        let network = try? FileSystem.namespace("net", of: "self")
         let found = ((try? Disk.names(in: "/proc")) ?? []).compactMap { Int32($0) }.first { pid in
             // The name alone proves nothing, because any user or container can choose it.
             guard ProcFile.read("/proc/\(pid)/comm") == "wireguard-go\n",
-                (try? FileSystem.namespace("net", of: "\(pid)")) == network,
+                ProcFile.sharesNamespace("net", with: pid),
                 Self.realUser(status: ProcFile.read("/proc/\(pid)/status") ?? "") == getuid()
             else { return false }
             return ProcFile.commandLine(of: pid)?.last == device

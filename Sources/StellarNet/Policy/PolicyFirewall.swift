@@ -98,9 +98,9 @@ actor PolicyFirewall {
     }
 
     private func nft(_ commands: [String]) async throws -> String {
-        let path = try await BlockingThreads.run { try HostPrograms.requireNft() }
-        return try await HostPrograms.run(
-            path,
+        let path = try await BlockingThreads.run { try ProgramSearch.require("nft", from: "nftables") }
+        return try await ProgramRun.output(
+            of: path,
             ["-f", "-"],
             input: commands.joined(separator: "\n") + "\n",
             command: "nft"

@@ -1,3 +1,4 @@
+import StellarSystem
 import Glibc
 import StellarCore
 import StellarTestKit
@@ -114,8 +115,8 @@ private func invocation(_ command: CNICommand = .add, input: [UInt8] = Array("{}
     @Test func missingPluginErrorListsPathsAndPackage() async throws {
         try await TemporaryDirectory.with { directory in
             // A directory, and a file that is not executable, are not plugins.
-            try FileSystem.makeDirectories("\(directory)/one/bridge")
-            try FileSystem.makeDirectories("\(directory)/two")
+            try Disk.makeDirectory("\(directory)/one/bridge", mode: 0o711)
+            try Disk.makeDirectory("\(directory)/two", mode: 0o711)
             try TemporaryDirectory.write([], to: "\(directory)/two/bridge")
             let paths = ["\(directory)/one", "\(directory)/two"]
             let error = #expect(throws: StellarError.self) { try CNIPluginPaths.find("bridge", in: paths) }

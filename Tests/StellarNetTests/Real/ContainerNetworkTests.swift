@@ -501,12 +501,12 @@ struct ContainerNetworkTests {
     }
 
     @Test func missingIptablesIsReported() throws {
-        let error = #expect(throws: StellarError.self) { try HostPrograms.requireIptables(in: ["/nowhere", "/here"]) }
+        let error = #expect(throws: StellarError.self) { try ProgramSearch.require("iptables", in: "/nowhere:/here") }
         #expect(error?.code == .failedPrecondition)
         for part in ["iptables", "/nowhere, /here", "install the Debian package iptables"] {
             #expect(error?.message.contains(part) == true)
         }
-        try HostPrograms.requireIptables()
+        try ProgramSearch.require("iptables")
     }
 
     @Test(arguments: ["", "..", "a/b", "-x", ".hidden", "a b", String(repeating: "x", count: 77)])
