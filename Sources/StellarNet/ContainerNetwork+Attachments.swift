@@ -83,11 +83,11 @@ extension ContainerNetwork {
             if !isNew, try await !check(id), let failure = try await undo(id) { throw failure }
             do {
                 // Cancellation must not kill `host-local`, which could leave a lease without an owner.
-                let attachment = try await Task { try await connect(id, loopbackOnly: loopbackOnly) }.value
+                let attachment = try await shielded { try await self.connect(id, loopbackOnly: loopbackOnly) }
                 try Task.checkCancellation()
                 return attachment
             } catch {
-                if isNew { try? await Task { try await disconnect(id) }.value }
+                if isNew { try? await shielded { try await self.disconnect(id) } }
                 throw error
             }
         }

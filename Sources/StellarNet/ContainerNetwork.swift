@@ -124,9 +124,9 @@ public final class ContainerNetwork: Sendable {
     /// Runs a change that removes something. In a standalone network, it ignores cancellation, because nothing would retry it.
     func removing(_ body: @escaping @Sendable () async throws -> Void) async throws {
         guard let standalone else { return try await body() }
-        try await Task {
+        try await shielded { [self] in
             try await changing { if try await BlockingThreads.run({ try standalone.exists() }) { try await body() } }
-        }.value
+        }
     }
 
     var isPrepared: Bool { place.withLock { $0.isPrepared } }

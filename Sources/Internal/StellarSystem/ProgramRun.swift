@@ -53,18 +53,10 @@ package struct ProgramRun: Sendable, Hashable {
     ///
     /// - Throws: CancellationError.
     package func outcome() async throws -> Outcome {
-        try await withThrowingTaskGroup(of: Outcome.self) { group in
-            group.addTask { try await spawn() }
-            group.addTask {
+        try await race { try await spawn() } against: {
                 try await Task.sleep(for: timeLimit)
                 return .timedOut
             }
-            guard let first = try await group.next() else { return .failed("was not started") }
-            group.cancelAll()
-            // Wait until the child is reaped, so that the caller can safely clean up.
-            while await group.nextResult() != nil {}
-            return first
-        }
     }
 
     /// Runs a system tool, and returns its output. The limits are enough for iptables with ten thousand services.

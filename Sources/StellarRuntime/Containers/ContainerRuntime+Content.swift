@@ -1,5 +1,5 @@
+import StellarSystem
 import Glibc
-import NIOPosix
 import StellarCore
 
 extension ContainerRuntime {
@@ -23,7 +23,7 @@ extension ContainerRuntime {
                 image: image
             )
             let path = LayeredRoot(mounts: snapshot)?.layers.last.map { "\($0)/\(Mount.contentName)" }
-            guard let path, try await NIOThreadPool.singleton.runIfActive({ Self.isFileOrDirectory(path) }) else {
+            guard let path, try await blocking({ Self.isFileOrDirectory(path) }) else {
                 throw StellarError(
                     .failedPrecondition,
                     "cannot mount \(mount.destination): the first layer of \(image) has no /\(Mount.contentName), "

@@ -1,6 +1,5 @@
 import FoundationEssentials
 import Logging
-import NIOPosix
 import StellarCore
 import StellarRPC
 import StellarSystem
@@ -70,7 +69,7 @@ extension ContainerRuntime {
         let prepared = clock.now
         do {
             if !specification.isReplica, specification.hosts == nil {
-                try await NIOThreadPool.singleton.runIfActive { try LayeredRoot(mounts: mounts)?.addDefaultHosts() }
+                try await blocking { try LayeredRoot(mounts: mounts)?.addDefaultHosts() }
             }
             let owner = if let user { user } else { try await lookUp(service, image, in: mounts) }
             var record = ContainerdContainersContainer()
@@ -120,7 +119,7 @@ extension ContainerRuntime {
         _ mounts: [ContainerdMount]
     ) async throws {
         let mapping = UserMapping(container: record.id)
-        try await NIOThreadPool.singleton.runIfActive {
+        try await blocking {
             try self.specified(specification) { () throws(StellarError) in try OwnerShift.shift(root: mounts, mapping) }
         }
         options.ioUid = mapping.hostID
@@ -203,7 +202,7 @@ extension ContainerRuntime {
                 )
             }
         }
-        let (passwd, group) = try await NIOThreadPool.singleton.runIfActive {
+        let (passwd, group) = try await blocking {
             (try root.contents("/etc/passwd"), try root.contents("/etc/group"))
         }
         do {
@@ -226,7 +225,7 @@ extension ContainerRuntime {
         let others = try await containers(filters: []).filter {
             $0.id != specification.id && ContainerID($0.id)?.app == replica.app
         }
-        return try await NIOThreadPool.singleton.runIfActive {
+        return try await blocking {
             try self.specified(specification) { () throws(StellarError) in
                 try VolumeFolders(directory: directory)
                     .mounts(of: service, replica: replica, root: LayeredRoot(mounts: root), owner: user, others: others)
@@ -248,7 +247,7 @@ extension ContainerRuntime {
             $0.settings.destination.pathParts.count > $1.settings.destination.pathParts.count
         }
         for file in files {
-            try await NIOThreadPool.singleton.runIfActive {
+            try await blocking {
                 try self.specified(specification) { () throws(StellarError) in
                     try file.write(user: user, mapping: mapping, others: all)
                 }
@@ -284,7 +283,7 @@ extension ContainerRuntime {
             || service.mounts.contains { $0.type == "bind" }
         let devices =
             touchesHost
-            ? try await NIOThreadPool.singleton.runIfActive { () throws -> ServiceDevices in
+            ? try await blocking { () throws -> ServiceDevices in
                 try HostMounts.run {
                     try self.specified(specification) { () throws(StellarError) in
                         try BindSources.prepare(service.mounts, owner: owner) { path in

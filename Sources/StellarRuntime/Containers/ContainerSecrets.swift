@@ -1,7 +1,6 @@
 import CStellarLinux
 import FoundationEssentials
 import Glibc
-import NIOPosix
 package import StellarCore
 import StellarSystem
 import Synchronization
@@ -38,7 +37,7 @@ package struct ContainerSecrets: Sendable {
             exec runc "$@"
 
             """
-        try await NIOThreadPool.singleton.runIfActive {
+        try await blocking {
             guard ProcFile.read(wrapper) != script else { return }
             try Self.write(Array(script.utf8), to: wrapper, mode: 0o700)
         }
@@ -61,7 +60,7 @@ package struct ContainerSecrets: Sendable {
         let mapping = service.userNamespace == .auto ? UserMapping(container: id) : nil
         try await remove(id)
         guard !values.isEmpty else { return }
-        try await NIOThreadPool.singleton.runIfActive {
+        try await blocking {
             try mountTmpfs()
             try Self.makeDirectory("\(directory)/\(id)")
             for (file, mount) in zip(service.secrets, mounts(of: service, container: id)) {
@@ -78,7 +77,7 @@ package struct ContainerSecrets: Sendable {
     package func remove(_ id: String) async throws {
         let path = "\(directory)/\(id)"
         guard ContainerID(id) != nil, access(path, F_OK) == 0 else { return }
-        try await NIOThreadPool.singleton.runIfActive { try FileManager.default.removeItem(atPath: path) }
+        try await blocking { try FileManager.default.removeItem(atPath: path) }
     }
 
     /// Whether a container has secrets in its environment, and so needs the wrapper.
@@ -100,7 +99,7 @@ package struct ContainerSecrets: Sendable {
 
     /// Writes the OCI spec that the wrapper passes to runc.
     func writeSpecification(_ stored: [UInt8], container id: String) async throws {
-        try await NIOThreadPool.singleton.runIfActive {
+        try await blocking {
             try Self.write(try resolve(stored, container: id), to: "\(directory)/\(id)/config.json")
         }
     }

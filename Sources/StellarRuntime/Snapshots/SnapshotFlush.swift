@@ -1,6 +1,6 @@
+import StellarSystem
 import CStellarLinux
 import Glibc
-import NIOPosix
 import StellarCore
 import SystemPackage
 
@@ -13,7 +13,7 @@ enum SnapshotFlush {
     /// - Throws: `StellarError` (dataLoss) if the disk reports a write error.
     static func flush(_ mounts: [ContainerdMount], name: String) async throws {
         let directory = LayeredRoot(mounts: mounts)?.layers.first
-        let number = try await NIOThreadPool.singleton.runIfActive { () -> Int32 in
+        let number = try await blocking { () -> Int32 in
             if let directory, access(directory, F_OK) == 0 { return -CStellar_flush(directory) }
             // The snapshot has no directory that this process can see (btrfs, devmapper), so flush all file systems.
             sync()

@@ -1,5 +1,4 @@
 import Glibc
-import NIOPosix
 package import StellarCore
 import StellarSystem
 
@@ -32,7 +31,7 @@ package enum BindSources {
 
     /// Looks up paths on the host, so that the scheduler can choose the node that has a service's data.
     package static func find(_ paths: [String]) async throws -> HostPathContents {
-        try await NIOThreadPool.singleton.runIfActive {
+        try await blocking {
             try HostMounts.run { paths.prefix(HostPaths.maximumCount).reduce(into: [:]) { $0[$1] = hasContent($1) } }
         }
     }

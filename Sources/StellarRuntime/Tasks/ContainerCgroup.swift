@@ -57,7 +57,7 @@ package struct ContainerCgroup: Sendable {
 
     static func write(_ value: String, to control: String) async throws {
         // systemd can make the daemon's own view of the cgroups read-only.
-        try await VolumeFolders.blocking {
+        try await blocking(evenIfCancelled: true) {
             try HostMounts.run {
                 let file = open(control, O_WRONLY | O_CLOEXEC)
                 guard file >= 0 else { throw Disk.failure("open", control) }

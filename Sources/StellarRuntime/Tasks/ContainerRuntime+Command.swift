@@ -1,6 +1,6 @@
+import StellarSystem
 import FoundationEssentials
 public import NIOCore
-import NIOPosix
 import StellarCore
 import StellarRPC
 import SwiftProtobuf
@@ -209,7 +209,7 @@ extension ContainerRuntime {
 
     /// Kills and deletes a command, even if the calling task is cancelled.
     private func end(_ name: String, in id: String, _ pid: UInt32?) async {
-        await Task { try? await endCommand(name, in: id, pid: pid) }.value
+        await shielded { try? await self.endCommand(name, in: id, pid: pid) }
     }
 
     /// Returns the container's OCI process spec with the command's overrides applied.
@@ -253,7 +253,7 @@ extension ContainerRuntime {
         let record = try await record(id)
         let mounts = try await mounts(of: record.snapshotKey, snapshotter: record.snapshotter)
         let root = LayeredRoot(mounts: mounts)
-        let (passwd, group) = try await NIOThreadPool.singleton.runIfActive {
+        let (passwd, group) = try await blocking {
             (try root?.contents("/etc/passwd"), try root?.contents("/etc/group"))
         }
         do {

@@ -7,7 +7,7 @@ extension ContainerRuntime {
     package func freezeWatchdog(for id: String) async throws -> FreezeWatchdog? {
         guard try await taskProcess(id)?.status ?? .stopped != .stopped else { return nil }
         let cgroup = ContainerCgroup(namespace: namespace, id: id)
-        return try await VolumeFolders.blocking { try FreezeWatchdog(for: cgroup) }
+        return try await blocking(evenIfCancelled: true) { try FreezeWatchdog(for: cgroup) }
     }
 
     /// Ends a freeze. Does nothing if the container is not frozen, or is gone.

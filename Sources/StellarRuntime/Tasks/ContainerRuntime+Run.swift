@@ -1,3 +1,4 @@
+import StellarSystem
 public import NIOCore
 import StellarCore
 

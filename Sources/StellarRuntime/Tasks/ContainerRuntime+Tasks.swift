@@ -1,6 +1,6 @@
+import StellarSystem
 import FoundationEssentials
 import Glibc
-import NIOPosix
 import StellarCore
 import StellarRPC
 import SwiftProtobuf
@@ -163,7 +163,7 @@ extension ContainerRuntime {
         guard path.hasPrefix("/"), !path.contains("%") else {
             throw StellarError(.invalidArgument, "log file \"\(path)\": the path must be absolute, without \"%\"")
         }
-        try await NIOThreadPool.singleton.runIfActive {
+        try await blocking {
             let folder = path.pathParts.dropLast().reduce("") { "\($0)/\($1)" }
             if !folder.isEmpty, access(folder, F_OK) != 0 {
                 do { try FileManager.default.createDirectory(atPath: folder, withIntermediateDirectories: true) } catch

@@ -75,9 +75,9 @@ package struct FreezeWatchdog: Sendable {
         process.signal(SIGKILL)
         close(pipe.reader)
         close(pipe.writer)
-        await Task {
+        await shielded {
             while waitpid(process.pid, nil, WNOHANG) == 0 { try? await Task.sleep(for: .milliseconds(2)) }
-        }.value
+        }
     }
 }
 
@@ -87,18 +87,18 @@ extension FreezeWatchdog {
     /// - Returns: The function that thaws them, or nil if the namespace has no cgroup.
     package static func freezeAll(in namespace: String, for limit: Duration) async -> (@Sendable () async -> Void)? {
         let parent = ContainerCgroup(namespace: namespace, id: "")
-        guard parent.hasFreezer, let watchdog = try? await VolumeFolders.blocking({ try Self(for: parent) }) else {
+        guard parent.hasFreezer, let watchdog = try? await blocking(evenIfCancelled: true, { try Self(for: parent) }) else {
             return nil
         }
         // The caller's work may succeed without the freeze.
         try? await watchdog.freeze(for: limit)
         return {
             // The watchdog stays until the thaw has succeeded, even in a cancelled task.
-            await Task {
+            await shielded {
                 while parent.hasFreezer, (try? await parent.setFrozen(false)) == nil {
                     try? await Task.sleep(for: limit)
                 }
-            }.value
+            }
             await watchdog.dismiss()
         }
     }

@@ -2,7 +2,6 @@ import CStellarLinux
 import FoundationEssentials
 import Glibc
 import Logging
-import NIOPosix
 import StellarCore
 import StellarSystem
 import SystemPackage
@@ -116,7 +115,7 @@ extension ContainerRuntime {
             metadata: ["id": "\(id)", "bundle": "\(bundle.path)"]
         )
         try await endOrphanedShim(id)
-        try await NIOThreadPool.singleton.runIfActive { try bundle.remove() }
+        try await blocking { try bundle.remove() }
         return true
     }
 }

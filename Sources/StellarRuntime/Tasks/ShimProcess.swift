@@ -1,7 +1,6 @@
 import FoundationEssentials
 import Glibc
 import Logging
-import NIOPosix
 import StellarCore
 import StellarRPC
 import StellarSystem
@@ -110,14 +109,14 @@ extension ContainerRuntime {
 
     /// The shims of this namespace.
     func shims() async throws -> [ShimProcess] {
-        try await NIOThreadPool.singleton.runIfActive { [namespace, address] in
+        try await blocking { [namespace, address] in
             ShimProcess.all(namespace: namespace, address: address)
         }
     }
 
     /// The owner of the bundle that a shim works in.
     func bundle(of shim: ShimProcess) async throws -> ShimProcess.Bundle {
-        try await NIOThreadPool.singleton.runIfActive { shim.bundle() }
+        try await blocking { shim.bundle() }
     }
 
     /// Waits for containerd to finish a crashed client's requests, and stops orphaned shims. Afterwards containerd's

@@ -47,7 +47,7 @@ extension VolumeFolders {
         output: @escaping ByteSink
     ) async throws {
         let copy = data(id)
-        let (target, hasCopy) = try await Self.blocking { (try stage(id, token: token), Self.isDirectory(copy)) }
+        let (target, hasCopy) = try await blocking(evenIfCancelled: true) { (try stage(id, token: token), Self.isDirectory(copy)) }
         func rsync(into target: String, _ options: [String] = [], in sandbox: Sandbox) async throws {
             let arguments = TransferStep.receiverOptions + step.options + options + [".", "\(target)/"]
             let pipes = try await HostProgram.Pipes()
@@ -66,7 +66,7 @@ extension VolumeFolders {
             try await checkRoom(for: size, describedAs: "volume \(id)")
         case .listLinked: return try await list(in: copy, ["-links", "+1"], output)
         case .flush:
-            try await Self.blocking { try Self.flush(target) }
+            try await blocking(evenIfCancelled: true) { try Self.flush(target) }
             return try await list(in: target, ["-links", "1", "-size", "+1M"], output)
         case .copyChanged where hasCopy:
             try await rsync(into: target, ["--copy-dest", copy], in: Sandbox(writable: [target], readable: [copy]))
@@ -77,7 +77,7 @@ extension VolumeFolders {
                 try await rsync(into: incoming, ["--link-dest", copy], in: Sandbox(writable: [home(id)]))
             }
         case .copySeeds:
-            try await Self.blocking { try create(".staging", token, "\(id)", "seeds") }
+            try await blocking(evenIfCancelled: true) { try create(".staging", token, "\(id)", "seeds") }
             let (new, earlier) = ("\(staged(id, token: token))/seeds", [seeds(id)].filter(Self.isDirectory))
             try await rsync(
                 into: new,

@@ -12,7 +12,7 @@ extension VolumeFolders {
 
     /// Throws `resourceExhausted` unless the disk can take `bytes` more and keep its reserve.
     package func checkRoom(for bytes: UInt64, describedAs name: String) async throws {
-        if let reason = try await Self.blocking({ room?.shortage(for: bytes) }) {
+        if let reason = try await blocking(evenIfCancelled: true, { room?.shortage(for: bytes) }) {
             throw Self.noRoom(for: name, because: reason)
         }
     }
@@ -29,8 +29,7 @@ extension VolumeFolders {
         _ body: @escaping @Sendable () async throws -> Result
     ) async throws -> Result {
         try await checkRoom(for: bytes, describedAs: name)
-        return try await withThrowingTaskGroup(of: Result.self) { group in
-            group.addTask {
+        let result: Result = try await race {
                 do {
                     return try await body()
                 } catch let error as StellarError where error.errorNumber != nil && error.code == .resourceExhausted {
@@ -44,18 +43,14 @@ extension VolumeFolders {
                     try await checkRoom(for: 0, describedAs: name)
                     throw error
                 }
-            }
-            group.addTask {
+            } against: {
                 while true {
                     try await Task.sleep(for: Self.roomInterval)
                     try await checkRoom(for: 0, describedAs: name)
                 }
             }
-            defer { group.cancelAll() }
-            guard let result = try await group.next() else { throw CancellationError() }
-            try await checkRoom(for: 0, describedAs: name)
-            return result
-        }
+        try await checkRoom(for: 0, describedAs: name)
+        return result
     }
 
     private static func noRoom(for name: String, because reason: String) -> StellarError {

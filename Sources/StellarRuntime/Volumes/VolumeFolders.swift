@@ -2,7 +2,6 @@ import StellarSystem
 import CStellarLinux
 import FoundationEssentials
 import Glibc
-import NIOPosix
 package import StellarCore
 
 /// The directory with a node's volumes.
@@ -104,13 +103,6 @@ package struct VolumeFolders: Sendable {
 
     // MARK: Whole trees
 
-    /// Runs blocking file operations outside the cooperative thread pool, even if the calling task is cancelled.
-    package static func blocking<Result: Sendable>(
-        _ body: @escaping @Sendable () throws -> Result
-    ) async throws -> Result {
-        try await Task { try await NIOThreadPool.singleton.runIfActive(body) }.value
-    }
-
     /// Deletes directories of any depth, even if the calling task is cancelled.
     package static func remove(_ paths: [String], describedAs name: String = "the volume's data") async throws {
         func isRemoved(_ path: String) -> Bool { Glibc.remove(path) == 0 || errno == ENOENT }
@@ -120,7 +112,7 @@ package struct VolumeFolders: Sendable {
                 guard isDirectory(path) else { throw Disk.failure("delete", path) }
                 // In the sandbox the directory is a mount point, so only its contents can be deleted there.
                 let arguments = [path, "-xdev", "-ignore_readdir_race", "-mindepth", "1", "-delete"]
-                let end = try await Task { try await Sandbox(writable: [path]).run("find", arguments) }.value
+                let end = try await shielded { try await Sandbox(writable: [path]).run("find", arguments) }
                 guard end.status == 0 else { throw StellarError(.failedPrecondition, "cannot delete \(name): \(end.reason)") }
                 guard isRemoved(path) else { throw Disk.failure("delete", path) }
             } catch {

@@ -1,3 +1,4 @@
+import StellarSystem
 import CStellarLinux
 import Glibc
 import NIOCore
@@ -119,7 +120,7 @@ package final class VolumeUploader: Sendable {
         var now = timespec()
         clock_gettime(CLOCK_REALTIME, &now)
         if files.newestChange >= now.tv_sec - 2 { try await Task.sleep(for: Self.timeResolution) }
-        try await VolumeFolders.blocking { try VolumeFolders.flush(pass.source) }
+        try await blocking(evenIfCancelled: true) { try VolumeFolders.flush(pass.source) }
 
         guard let snapshot = try await pass.receiver.snapshot() else {
             try await pass.receiver.checkRoom(for: files.size)

@@ -27,7 +27,7 @@ struct DumpContainer: Sendable {
     /// The fixed TCP ports that other hosts can connect to.
     func openPorts() async throws -> Set<UInt16> {
         guard let pid = runningStatus?.pid else { return [] }
-        let listeners = try await VolumeFolders.blocking { PortHolder.listeners(ofProcess: pid) }
+        let listeners = try await blocking(evenIfCancelled: true) { PortHolder.listeners(ofProcess: pid) }
         return Set(
             listeners.filter { !$0.host.hasPrefix("127.") && $0.host != "[::1]" && $0.port < Self.firstEphemeralPort }
                 .map(\.port)

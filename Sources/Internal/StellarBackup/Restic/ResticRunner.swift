@@ -67,10 +67,10 @@ struct ResticRunner: Sendable {
     /// Runs restic until it exits. `output` returns whether the bytes show progress.
     func run(_ command: ResticCommand, output: (ByteBuffer) async throws -> Bool) async throws -> End {
         try await checkConnection()
-        try await blocking { try workspace.enter() }
+        try await blocking(evenIfCancelled: true) { try workspace.enter() }
         let result: Result<End, any Error>
         do { result = .success(try await runAsOwner(command, output: output)) } catch { result = .failure(error) }
-        try await blocking { workspace.leave() }
+        try await blocking(evenIfCancelled: true) { workspace.leave() }
         try Task.checkCancellation()
         return try result.get()
     }
@@ -90,7 +90,7 @@ struct ResticRunner: Sendable {
     }
 
     private func runAsOwner(_ command: ResticCommand, output: (ByteBuffer) async throws -> Bool) async throws -> End {
-        var client = try await blocking { try self.client(for: command) }
+        var client = try await blocking(evenIfCancelled: true) { try self.client(for: command) }
         guard command.access == .write else { return try await supervise(client, command, output: output) }
         // Reusing names keeps repeated failures from piling them up.
         let dead = workspace.claimDeadOwner()
@@ -230,11 +230,5 @@ struct ResticRunner: Sendable {
             let problem = "cannot reach the backup storage at \(server.host) port \(port) from \(node)"
             throw StellarError(.unavailable, "\(problem); check the address, the server and the network")
         }
-    }
-
-    /// Runs `body` even if the task is cancelled.
-    private func blocking<Value: Sendable>(_ body: @escaping @Sendable () throws -> Value) async throws -> Value {
-        try await NIOThreadPool.singleton.runIfActive(eventLoop: MultiThreadedEventLoopGroup.singleton.any(), body)
-            .get()
     }
 }

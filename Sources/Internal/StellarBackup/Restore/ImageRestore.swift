@@ -1,7 +1,6 @@
 import FoundationEssentials
 import Glibc
 import NIOCore
-import NIOPosix
 import StellarCore
 import StellarHost
 import StellarPeers
@@ -140,7 +139,7 @@ final class BlobFile: ContentSource {
     func write(_ bytes: ByteBuffer, at position: Int64) async throws {
         let part = position..<position + Int64(bytes.readableBytes)
         guard layout.ranges.values.contains(where: { $0.overlaps(part) }) else { return }
-        _ = try await NIOThreadPool.singleton.runIfActive {
+        _ = try await blocking {
             try self.file.writeAll(toAbsoluteOffset: position, bytes.readableBytesView)
         }
     }
@@ -159,7 +158,7 @@ final class BlobFile: ContentSource {
         }
         for start in stride(from: range.lowerBound + offset, to: range.upperBound, by: Int(Self.chunkSize)) {
             idle()
-            let chunk = try await NIOThreadPool.singleton.runIfActive {
+            let chunk = try await blocking {
                 var bytes = Data(count: Int(min(Self.chunkSize, range.upperBound - start)))
                 let count = try bytes.withUnsafeMutableBytes { try self.file.read(fromAbsoluteOffset: start, into: $0) }
                 return bytes.prefix(count)

@@ -77,7 +77,7 @@ struct RestoreData: BackupTask {
     private func download(in session: BackupSession) async throws {
         let disk = session.context.volumes
         let folders = disk.folders
-        for name in try await VolumeFolders.blocking({ try VolumeFolders.names(in: folders.staging) })
+        for name in try await blocking(evenIfCancelled: true, { try VolumeFolders.names(in: folders.staging) })
         where name.hasPrefix(tokenPrefix) {
             await disk.discardStaging(token: name)
         }
@@ -85,16 +85,16 @@ struct RestoreData: BackupTask {
         let size = Self.sum(volumes.compactMap(\.saved?.size) + (dumps + dumps).map(\.size))
         do {
             try await folders.withRoom(for: size, describedAs: "the restore of \(app) on \(session.context.own)") {
-                try await VolumeFolders.blocking { try folders.create(".staging", token, ".download") }
+                try await blocking(evenIfCancelled: true) { try folders.create(".staging", token, ".download") }
                 for snapshot in Set(volumes.compactMap(\.saved?.snapshot)).sorted() {
                     try await download(snapshot, in: session)
                 }
                 for dump in dumps { try await download(dump, in: session) }
                 // Otherwise the data would be written to disk while the app is stopped.
-                try await VolumeFolders.blocking { try VolumeFolders.flush(folders.directory) }
+                try await blocking(evenIfCancelled: true) { try VolumeFolders.flush(folders.directory) }
             }
         } catch {
-            await Task { await disk.discardStaging(token: token) }.value
+            await shielded { await disk.discardStaging(token: token) }
             throw error
         }
     }
@@ -109,7 +109,7 @@ struct RestoreData: BackupTask {
             $0.saved.snapshot == snapshot
         }
         let directory = path("files", in: folders)
-        try await VolumeFolders.blocking { try folders.create(".staging", token, ".download", "files") }
+        try await blocking(evenIfCancelled: true) { try folders.create(".staging", token, ".download", "files") }
         let progress = session.step("Downloading volume \(wanted.map(\.id.description).joined(separator: ", "))")
         try await session.repository.restore(
             snapshot,
@@ -117,7 +117,7 @@ struct RestoreData: BackupTask {
             size: Self.sum(wanted.map(\.saved.size)),
             progress: progress
         )
-        try await VolumeFolders.blocking {
+        try await blocking(evenIfCancelled: true) {
             for (id, saved) in wanted {
                 let source = "\(directory)/\(saved.status.volume)"
                 guard VolumeFolders.isDirectory(source), VolumeFolders.isDirectory("\(source)/data") else {
@@ -149,7 +149,7 @@ struct RestoreData: BackupTask {
         defer { try? file.close() }
         var size: UInt64 = 0
         try await session.repository.read(file: dump.file, of: dump.snapshot) { buffer in
-            let count = try await VolumeFolders.blocking { try file.writeAll(buffer.readableBytesView) }
+            let count = try await blocking(evenIfCancelled: true) { try file.writeAll(buffer.readableBytesView) }
             size += UInt64(count)
             if Self.isWorthReporting(size, after: count) { progress(size, dump.size) }
         }
@@ -209,7 +209,7 @@ struct RestoreData: BackupTask {
         let progress = session.step("Loading the dump of \(container.replica)")
         try await session.context.volumes.folders.withRoom(for: 0, describedAs: "the data of \(container.replica)") {
             try await container.load(dump.commands.restore) {
-                try await VolumeFolders.blocking {
+                try await blocking(evenIfCancelled: true) {
                     var buffer = ByteBuffer()
                     let count = try buffer.writeWithUnsafeMutableBytes(minimumWritableBytes: Self.chunkSize) {
                         try file.read(into: $0)

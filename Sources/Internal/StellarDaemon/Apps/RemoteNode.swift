@@ -1,3 +1,4 @@
+import StellarSystem
 import FoundationEssentials
 import StellarAPI
 import StellarAgent
@@ -158,17 +159,12 @@ struct RemoteNode: AppNode {
             distance: view.distance
         )
         do {
-            try await withThrowingTaskGroup(of: Void.self) { group in
-                group.addTask {
+            try await race {
                     try await call(client.peerApps) { event in
                         events.receive(event)
                         if event.hasProgress, let line = SlotProgress(event.progress) { progress(line) }
                     }
-                }
-                group.addTask { try await events.waitForSilence("no response from \(view.address)") }
-                defer { group.cancelAll() }
-                try await group.next()
-            }
+                } against: { try await events.waitForSilence("no response from \(view.address)") }
         } catch let error as RPCError where error.code == .deadlineExceeded {
             // The host may be gone. Drop the connection so that the next call reconnects.
             await clients.drop(view)

@@ -80,13 +80,7 @@ final class NodeGossip: GossipBackend {
 
     /// Participates in gossip until the task is cancelled, the daemon stops, or an operator asks the node to leave.
     func run() async throws {
-        try await withThrowingTaskGroup(of: Void.self) { group in
-            group.addTask { try await self.node.run() }
-            group.addTask { for await _ in self.leaving {} }
-            defer { group.cancelAll() }
-            // The first task finishes only on an error, after leaving the cluster, or on cancellation.
-            try await group.next()
-        }
+        try await race { try await self.node.run() } against: { for await _ in self.leaving {} }
     }
 
     func leave() async {

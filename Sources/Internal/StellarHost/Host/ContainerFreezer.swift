@@ -72,22 +72,14 @@ package final class ContainerFreezer: Sendable {
         do {
             for id in watchdogs.keys { try await markFrozen(id) }
             start = clock.now
-            // The group waits for both tasks, so a freeze cannot take effect after the thaw.
-            try await withThrowingTaskGroup(of: Void.self) { [clock, start] group in
-                group.addTask {
+            // A timeout waits for the closure, so a freeze cannot take effect after the thaw.
+            try await clock.withTimeout(limit) { [clock, start] in
                     for watchdog in watchdogs.values { try await watchdog.freeze(for: start + limit - clock.now) }
                     try await body()
                     guard watchdogs.values.allSatisfy(\.isFrozen) else {
                         throw StellarError(.aborted, "a container was stopped or resumed during its freeze; try again")
                     }
                 }
-                group.addTask {
-                    try await clock.sleep(for: limit)
-                    throw CancellationError()
-                }
-                defer { group.cancelAll() }
-                try await group.next()
-            }
         } catch {
             failure = error
         }
@@ -108,7 +100,7 @@ package final class ContainerFreezer: Sendable {
 
     private func markFrozen(_ id: ContainerID) async throws {
         thawedAt.withLock { $0[id] = .some(nil) }
-        try await VolumeFolders.blocking { [directory] in
+        try await blocking(evenIfCancelled: true) { [directory] in
             mkdir(directory, 0o700)
             let file = open("\(directory)/\(id)", O_WRONLY | O_CREAT | O_CLOEXEC, 0o600)
             guard file >= 0 else { throw Disk.failure("create", "\(directory)/\(id)") }

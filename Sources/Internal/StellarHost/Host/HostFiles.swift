@@ -1,5 +1,4 @@
 import Glibc
-import NIOPosix
 import StellarAgent
 package import StellarCore
 import StellarLogs
@@ -26,14 +25,14 @@ package struct HostFiles: FilesBackend {
     package func prepareDirectory() async throws {
         for path in [containers, ended] {
             // Container logs can contain sensitive data, so only root may read them.
-            try await NIOThreadPool.singleton.runIfActive { try Disk.makeDirectory(path, mode: 0o700) }
+            try await blocking { try Disk.makeDirectory(path, mode: 0o700) }
         }
     }
 
     /// Writes the resolv.conf for new containers. Running containers keep their existing copy.
     func setNameserver(_ gateway: IPv4Address) async throws {
         let path = "\(dataDirectory)/resolv.conf"
-        try await NIOThreadPool.singleton.runIfActive {
+        try await blocking {
             let text = Self.resolvConf(gateway: gateway, domains: HostResolvers().current().domains)
             // A needless write would keep the daemon from starting on a full disk.
             if ProcFile.read(path) != text { try Disk.replace(path, with: text) }
@@ -45,7 +44,7 @@ package struct HostFiles: FilesBackend {
     package func prepare(_ slot: Slot, address: IPv4Address?) async throws -> SlotFiles {
         let files = files(slot.id)
         let (directory, shared) = ("\(containers)/\(slot.id)", "\(dataDirectory)/resolv.conf")
-        try await NIOThreadPool.singleton.runIfActive {
+        try await blocking {
             try Disk.makeDirectory(directory)
             RetainedLogs(directory: ended).restore(slot.id.description, to: directory)
             let resolvConf = ProcFile.read(shared) ?? ""
@@ -64,7 +63,7 @@ package struct HostFiles: FilesBackend {
         guard !id.hasSlash, id != ".", id != "..", !id.isEmpty else { return }
         let (directory, ended) = ("\(containers)/\(id)", ended)
         try await ContainerFile.remove([SlotFiles(directory: directory).copies])
-        try await NIOThreadPool.singleton.runIfActive {
+        try await blocking {
             RetainedLogs(directory: ended).take(id, from: directory)
             try Disk.removeDirectory(directory)
         }
@@ -72,7 +71,7 @@ package struct HostFiles: FilesBackend {
 
     func removeOldLogs() async {
         let ended = ended
-        try? await NIOThreadPool.singleton.runIfActive { RetainedLogs(directory: ended).removeOld() }
+        try? await blocking { RetainedLogs(directory: ended).removeOld() }
     }
 
     /// The path of this node's event log.
@@ -102,7 +101,7 @@ package struct HostFiles: FilesBackend {
 
     package func ids() async throws -> [String] {
         let containers = containers
-        return try await NIOThreadPool.singleton.runIfActive { try Disk.names(in: containers) }
+        return try await blocking { try Disk.names(in: containers) }
     }
 
     func shortage() async -> String? {
@@ -114,7 +113,7 @@ package struct HostFiles: FilesBackend {
 
     package func lastLines(_ id: ContainerID, count: Int, since: Int64) async -> [String] {
         let path = files(id).log
-        let records = try? await NIOThreadPool.singleton.runIfActive {
+        let records = try? await blocking {
             let start = LogStarts.nearest(to: since, in: LogStarts.read(of: path)) ?? 0
             var reader = LogReader(path)
             return reader.last(count) { $0.time == 0 || $0.time >= start }

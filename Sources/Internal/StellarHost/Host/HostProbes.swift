@@ -1,5 +1,4 @@
 import NIOCore
-import NIOPosix
 package import StellarAgent
 package import StellarCore
 import StellarNet
@@ -48,7 +47,7 @@ package struct HostProbes: ProbeBackend {
     }
 
     package func listeningSockets(ofProcess pid: UInt32) async -> [Listener] {
-        (try? await NIOThreadPool.singleton.runIfActive { PortHolder.listeners(ofProcess: pid) }) ?? []
+        (try? await blocking { PortHolder.listeners(ofProcess: pid) }) ?? []
     }
 
     package func proxyAnswers(at address: String) async -> Bool {

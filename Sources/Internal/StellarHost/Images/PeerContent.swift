@@ -331,17 +331,12 @@ extension RPCResponses where Element: Sendable {
     ///
     /// - Throws: deadlineExceeded if none arrives in time.
     func next(before deadline: ContinuousClock.Instant, on clock: HostClock) async throws -> Element? {
-        try await withThrowingTaskGroup(of: Element?.self) { group in
-            group.addTask {
+        try await race {
                 var iterator = makeAsyncIterator()
                 return try await iterator.next()
-            }
-            group.addTask {
+            } against: {
                 try await clock.sleep(until: deadline)
                 throw StellarError(.deadlineExceeded, "the transfer is too slow")
             }
-            defer { group.cancelAll() }
-            return try await group.next() ?? nil
-        }
     }
 }

@@ -1,4 +1,4 @@
-import NIOPosix
+import StellarSystem
 import StellarAPI
 import StellarCore
 import StellarLogs
@@ -57,7 +57,7 @@ final class ReplicaLog: LogSource {
 
     func next() async throws -> [ReplicaLogRecord] {
         while true {
-            let records = try await NIOThreadPool.singleton.runIfActive { [self] in read() }
+            let records = try await blocking { [self] in read() }
             guard !records.isEmpty else { return [] }
             let starts = id == nil ? [] : LogStarts.read(of: path)
             let wanted = records.filter(isWanted).map { message($0, starts) }

@@ -46,7 +46,7 @@ package struct HostVolumes: VolumeBackend {
         _ body: @escaping @Sendable (VolumeDisk) throws -> Result
     ) async throws -> Result {
         try await lock.withLock {
-            try await VolumeFolders.blocking { [folders] in try body(VolumeDisk(folders: folders)) }
+            try await blocking(evenIfCancelled: true) { [folders] in try body(VolumeDisk(folders: folders)) }
         }
     }
 
@@ -90,7 +90,7 @@ package struct HostVolumes: VolumeBackend {
                 try await containers.delete(container.id)
             }
         }
-        if case .staged = source { try await VolumeFolders.blocking { try VolumeFolders.flush(folders.directory) } }
+        if case .staged = source { try await blocking(evenIfCancelled: true) { try VolumeFolders.flush(folders.directory) } }
         removeInBackground(try await onDisk { try $0.install(source, as: status, displaced: displaced) })
         uploader.forget(status.volume)
         if case .volume(let old) = source { uploader.forget(old) }
@@ -106,16 +106,16 @@ package struct HostVolumes: VolumeBackend {
 
     package func apply(seed: String, to volume: VolumeID, _ policy: SeedMergePolicy) async throws -> [String] {
         let seeds = SeedStore(of: volume, in: folders)
-        let (applied, expired) = try await VolumeFolders.blocking { (seeds.applied, try? seeds.expiredReplacements()) }
+        let (applied, expired) = try await blocking(evenIfCancelled: true) { (seeds.applied, try? seeds.expiredReplacements()) }
         // The node calls this periodically for each seeded volume.
         removeInBackground(expired ?? [])
         guard applied != seed else { return [] }
         let users = try await mounting([volume])
-        return try await VolumeFolders.blocking { try seeds.apply(seed, policy, containers: users) }
+        return try await blocking(evenIfCancelled: true) { try seeds.apply(seed, policy, containers: users) }
     }
 
     package func isUnchanged(_ volume: VolumeID) async throws -> Bool {
-        try await VolumeFolders.blocking { try SeedStore(of: volume, in: folders).isUnchanged() }
+        try await blocking(evenIfCancelled: true) { try SeedStore(of: volume, in: folders).isUnchanged() }
     }
 
     package func isModified(_ volume: VolumeID, since time: Int64) async throws -> Bool {
@@ -214,7 +214,7 @@ package struct HostVolumes: VolumeBackend {
     func unpack(_ id: VolumeID, token: String, _ next: () async throws -> ArchivePart?) async throws {
         do {
             try await stageArchive(of: id, token: token, next)
-            try await VolumeFolders.blocking { try SeedStore(of: id, in: folders).link(toStaging: token) }
+            try await blocking(evenIfCancelled: true) { try SeedStore(of: id, in: folders).link(toStaging: token) }
         } catch {
             let cause = StellarError(of: error)
             throw StellarError(cause.code, "cannot restore volume \(id), so nothing was changed: \(cause.message)")
@@ -222,7 +222,7 @@ package struct HostVolumes: VolumeBackend {
     }
 
     private func stageArchive(of id: VolumeID, token: String, _ next: () async throws -> ArchivePart?) async throws {
-        let target = try await VolumeFolders.blocking { try folders.stage(id, token: token) }
+        let target = try await blocking(evenIfCancelled: true) { try folders.stage(id, token: token) }
         var hasher = ContentHasher(.sha256)
         var hasEnded = false
         var expected: ContentDigest?

@@ -41,7 +41,7 @@ extension VolumeOperations {
         }
         let seeds = SeedStore(of: id, in: host.folders)
         guard start.action != .describe else {
-            return try await describe(VolumeFolders.blocking { try seeds.base(deployed: start.digest) }, to: responses)
+            return try await describe(blocking(evenIfCancelled: true) { try seeds.base(deployed: start.digest) }, to: responses)
         }
         guard start.action != .compare else {
             _ = try await receiveFiles(
@@ -59,7 +59,7 @@ extension VolumeOperations {
                 start.action == .adopt
                 ? nil : try await receiveFiles(of: manifest, into: seeds, start, requests, responses)
             try await keeper.changingSeeds(of: id) { needed in
-                try await VolumeFolders.blocking {
+                try await blocking(evenIfCancelled: true) {
                     try seeds.add(manifest, plan, untracked: start.choice)
                     try seeds.prune(keeping: needed)
                 }
@@ -93,7 +93,7 @@ extension VolumeOperations {
         try await responses.send(.with { $0.needsManifest = true })
         var bytes: [UInt8] = []
         while bytes.count < start.manifestSize { bytes += try await requests.nextData() }
-        return try await VolumeFolders.blocking { [bytes] in
+        return try await blocking(evenIfCancelled: true) { [bytes] in
             guard let manifest = SeedManifest(encoded: bytes), manifest.digest == start.digest else {
                 throw StellarError(.invalidArgument, "invalid manifest")
             }
@@ -108,10 +108,10 @@ extension VolumeOperations {
         _ requests: RPCRequests<VolumeSeedRequest>,
         _ responses: RPCResponseWriter<VolumeSeedResponse>
     ) async throws -> SeedPlan {
-        let plan = try await VolumeFolders.blocking {
+        let plan = try await blocking(evenIfCancelled: true) {
             try seeds.plan(manifest, overwrites: start.action == .overwrite, untracked: start.choice)
         }
-        var missing = try await VolumeFolders.blocking { try seeds.missingFiles(of: manifest, plan) }[...]
+        var missing = try await blocking(evenIfCancelled: true) { try seeds.missingFiles(of: manifest, plan) }[...]
         let size = missing.reduce(0) { $0 &+ manifest.entries[$1].size }
         try await responses.send(.with { $0.changes = VolumeSeedChanges(plan, size: size) })
         guard start.action != .compare else { return plan }
@@ -140,7 +140,7 @@ extension VolumeOperations {
             try await responses.send(.with { $0.files = batch.map { UInt32($0) } })
             let writer = seeds.writer(of: batch.map { manifest.entries[$0] })
             var data = Data()
-            while try await !VolumeFolders.blocking({ [data] in try writer.write(data) }) {
+            while try await !blocking(evenIfCancelled: true, { [data] in try writer.write(data) }) {
                 data = try await requests.nextData()
             }
         }

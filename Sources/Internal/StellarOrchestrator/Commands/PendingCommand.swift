@@ -153,18 +153,12 @@ final class PendingCommands: Sendable {
     ) async throws -> Result {
         let changes = context.cache.changes()
         return try await pulls.run(name, isEndedAs: "app \(name) was deleted during this command") {
-            try await withThrowingTaskGroup(of: Result.self) { group in
-                group.addTask { try await body() }
-                group.addTask {
+            try await race { try await body() } against: {
                     for await names in changes where names.contains(name) {
                         try self.checkNotSuperseded(name, since: start)
                     }
                     throw CancellationError()
                 }
-                defer { group.cancelAll() }
-                guard let result = try await group.next() else { throw CancellationError() }
-                return result
-            }
         }
     }
 

@@ -173,8 +173,8 @@ package final class Admissions: Sendable {
         _ requests: Requests,
         _ responses: Responses
     ) async throws -> (hello: AccessJoinRequest.Hello, nonces: (host: [UInt8], node: [UInt8])) {
-        try await withThrowingTaskGroup { group in
-            group.addTask {
+        let late = StellarError(.deadlineExceeded, "timed out waiting for the joining node to identify itself")
+        return try await clock.withTimeout(Self.greetingLimit, throwing: late) {
                 var messages = requests.makeAsyncIterator()
                 guard case .hello(let hello)? = try await messages.next()?.step else {
                     throw StellarError(.invalidArgument, "invalid join request: the first message must be a hello")
@@ -193,14 +193,6 @@ package final class Admissions: Sendable {
                 }
                 return (hello, (Array(nonce), own))
             }
-            group.addTask {
-                try await self.clock.sleep(for: Self.greetingLimit)
-                throw StellarError(.deadlineExceeded, "timed out waiting for the joining node to identify itself")
-            }
-            defer { group.cancelAll() }
-            guard let greeted = try await group.next() else { throw CancellationError() }
-            return greeted
-        }
     }
 
     /// Validates the request early, so that a host that could never get a certificate does not wait for approval.

@@ -1,4 +1,3 @@
-import NIOPosix
 import StellarCore
 package import StellarGossip
 package import StellarState
@@ -62,7 +61,7 @@ package actor KeyringKeeper {
         }
         guard changed != keyring else { return key.fingerprint }
         let (file, written) = (file, changed)
-        try await NIOThreadPool.singleton.runIfActive { try file.save(written) }
+        try await blocking { try file.save(written) }
         keyring = changed
         try await gossip.change(change, key)
         return key.fingerprint

@@ -175,17 +175,12 @@ extension ReplicatedStore {
     package func handOver(to peers: any StoreTransport) async {
         let stamp = ownStamp
         guard stamp > .zero, !seen().values.contains(where: { $0 >= stamp }) else { return }
-        await withTaskGroup(of: Void.self) { group in
-            group.addTask {
+        try? await clock.withTimeout(Self.handOverLimit) {
                 let alive = await peers.others().filter { $0.state == .alive }
                 for peer in self.shuffled(alive).prefix(Self.handOverTries) {
                     if (try? await self.exchange(with: peer.name, isFull: false, peers: peers)) != nil { return }
                 }
             }
-            group.addTask { [clock] in _ = try? await clock.sleep(for: Self.handOverLimit) }
-            await group.next()
-            group.cancelAll()
-        }
     }
 
     private func shuffled(_ peers: [StorePeer]) -> [StorePeer] {

@@ -1,3 +1,4 @@
+import StellarSystem
 import CStellarLinux
 import Dispatch
 import Glibc
@@ -130,15 +131,9 @@ package actor VolumeCapture {
         let tree = try await withMirror(of: volume) {
             Tree(directory: $0.tree, changed: try $0.watchPlaceholders(with: watcher), size: $0.size)
         }
-        let result = try await withThrowingTaskGroup(of: Result.self) { group in
-            group.addTask { try await body(tree) }
-            group.addTask {
+        let result = try await race { try await body(tree) } against: {
                 while true { try await self.checkRoomLater(for: volume) }
             }
-            defer { group.cancelAll() }
-            guard let result = try await group.next() else { throw CancellationError() }
-            return result
-        }
         var events = pollfd(fd: watcher, events: Int16(POLLIN), revents: 0)
         guard poll(&events, 1, 0) == 0 else {
             throw StellarError(
