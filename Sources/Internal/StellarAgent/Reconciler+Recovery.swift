@@ -123,10 +123,10 @@ extension Reconciler {
     func removeForeign(_ ids: [String]) async {
         for id in ids {
             logger.info("removing an orphaned container", metadata: ["id": "\(id)"])
-            var delay = SlotMachine.firstRetry
+            var delay = SlotMachine.backoff.first
             while await !tryRemoveForeign(id) {
                 guard (try? await clock.sleep(for: delay)) != nil else { return }
-                delay = min(delay * 2, Self.period)
+                delay = SlotMachine.backoff.delay(after: delay)
             }
         }
     }

@@ -1,3 +1,4 @@
+import StellarSystem
 import StellarInvariants
 
 /// A state machine that schedules reconnection attempts to configured peers and former members.
@@ -188,11 +189,8 @@ package struct Rejoin: Sendable {
 
     /// The delay before the next attempt: `first × factor ^ (failures - 1)`, up to the longest, less the jitter.
     private func delay(_ failures: Int, using random: inout some RandomNumberGenerator) -> Duration {
-        var delay = configuration.firstDelay
-        for _ in 1..<max(failures, 1) where delay < configuration.longestDelay {
-            delay = delay * max(configuration.factor, 1)
-        }
-        return min(delay, configuration.longestDelay)
+        Backoff(from: configuration.firstDelay, to: configuration.longestDelay, factor: configuration.factor)
+            .delay(failures: failures)
             * (1 - Double.random(in: 0...1, using: &random) * configuration.jitter)
     }
 

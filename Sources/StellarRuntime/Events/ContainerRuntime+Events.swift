@@ -1,3 +1,4 @@
+import StellarSystem
 import FoundationEssentials
 import Logging
 import StellarRPC
@@ -13,7 +14,7 @@ extension ContainerRuntime {
 
     /// The reconnect backoff. It is short, because connecting is cheap and a containerd restart should be noticed
     /// quickly.
-    private static let eventBackoff = (first: Duration.milliseconds(100), last: Duration.seconds(2))
+    private static let eventBackoff = Backoff(from: .milliseconds(100), to: .seconds(2))
     /// How long to wait for our own marker event before publishing another.
     private static let markerPause = Duration.milliseconds(100)
 
@@ -30,7 +31,7 @@ extension ContainerRuntime {
                 logger.debug("events interrupted", metadata: ["error": "\(error)", "again in": "\(pause)"])
             }
             try? await ContinuousClock().sleep(for: pause)
-            pause = min(pause * 2, Self.eventBackoff.last)
+            pause = Self.eventBackoff.delay(after: pause)
         }
         mailbox.close()
     }

@@ -1,3 +1,4 @@
+import StellarSystem
 import FoundationEssentials
 import Logging
 import StellarCore
@@ -119,9 +120,9 @@ struct ContentStore: Sendable {
         return true
     }
 
-    /// The number of abort attempts and the initial backoff, which doubles each time for about seven seconds in total.
+    /// The number of abort attempts and their delays, which take about seven seconds in total.
     private static let abortTries = 10
-    private static let abortPause = Duration.milliseconds(15)
+    private static let abortBackoff = Backoff(from: .milliseconds(15), to: .seconds(4))
 
     /// Aborts an unfinished write whose stream has ended, and removes its data.
     ///
@@ -130,7 +131,6 @@ struct ContentStore: Sendable {
     func abort(_ reference: String) async {
         var request = ContainerdContentAbortRequest()
         request.ref = reference
-        var pause = Self.abortPause
         for attempt in 1...Self.abortTries {
             do {
                 _ = try await call(
@@ -152,8 +152,7 @@ struct ContentStore: Sendable {
                     return
                 }
             }
-            try? await Task.sleep(for: pause)
-            pause *= 2
+            try? await Task.sleep(for: Self.abortBackoff.delay(failures: attempt))
         }
     }
 

@@ -29,8 +29,7 @@ struct Ingest: Sendable {
     /// messages of at most 256 KiB.
     private static let unconfirmed = 2
     /// How often another client's write of the same object is polled: soon at first, then twice a second.
-    private static let firstPoll = Duration.milliseconds(20)
-    private static let lastPoll = Duration.milliseconds(500)
+    private static let polling = Backoff(from: .milliseconds(20), to: .milliseconds(500))
     /// After this many polls without growth the other client may have abandoned its write: try to take it over.
     private static let idlePolls = 4
     /// Another client's write without growth for this long is stuck.
@@ -197,11 +196,11 @@ struct Ingest: Sendable {
     /// It only reads the status: an attempt to open a write that another client holds locks containerd's database, and
     /// with it all other writes, for half a second.
     private func wait(in line: inout Line) async throws {
-        var pause = Self.firstPoll
+        var pause = Self.polling.first
         var polls = 0
         repeat {
             try await Task.sleep(for: pause)
-            pause = min(pause * 2, Self.lastPoll)
+            pause = Self.polling.delay(after: pause)
             guard let offset = try await store.status(reference)?.offset else { return }
             if offset != line.offset { (line.offset, line.since, polls) = (offset, .now, 0) }
             guard ContinuousClock.now - line.since < Self.stuckAfter else {

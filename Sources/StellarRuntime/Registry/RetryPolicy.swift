@@ -1,3 +1,4 @@
+import StellarSystem
 /// The retry limits and backoff for transient failures.
 package struct RetryPolicy: Sendable, Hashable {
     /// The maximum number of consecutive attempts without progress, including the first.
@@ -19,7 +20,7 @@ package struct RetryPolicy: Sendable, Hashable {
         using generator: inout some RandomNumberGenerator
     ) -> Duration {
         if let retryAfter { return min(max(retryAfter, .zero), cap) }
-        let full = min(base * (1 << min(attempt - 1, 16)), cap)
+        let full = Backoff(from: base, to: cap).delay(failures: attempt)
         return full - full / 2 * Double.random(in: 0..<1, using: &generator)
     }
 

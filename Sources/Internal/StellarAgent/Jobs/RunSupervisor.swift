@@ -11,7 +11,7 @@ import StellarSystem
 struct RunSupervisor {
     /// How often to look at the container, in case its exit event was missed.
     private static let period = Duration.seconds(5)
-    private static let maximumRetryDelay = Duration.seconds(60)
+    private static let backoff = Backoff(from: .seconds(1), to: .seconds(60))
 
     var run: JobRun
     let agent: Reconciler
@@ -115,7 +115,7 @@ struct RunSupervisor {
 
     private mutating func waitToRetry() async throws {
         try await removeContainer()
-        try await agent.clock.sleep(for: min(.seconds(1 << min(max(run.attempt, 1) - 1, 6)), Self.maximumRetryDelay))
+        try await agent.clock.sleep(for: Self.backoff.delay(failures: run.attempt))
         if run.attempt > spec?.job?.retries ?? 0 {
             finish(.failed)
         } else {
@@ -147,7 +147,7 @@ struct RunSupervisor {
 
     /// Repeats `body` until it succeeds, for example while containerd is down or the disk is full. Throws only if cancelled.
     private func retrying<Result>(_ body: () async throws -> Result) async throws -> Result {
-        var delay = SlotMachine.firstRetry
+        var delay = SlotMachine.backoff.first
         while true {
             try Task.checkCancellation()
             do {
@@ -159,7 +159,7 @@ struct RunSupervisor {
                     metadata: ["container": "\(run.container)", "reason": "\(StellarError(of: error).message)"]
                 )
                 try await agent.clock.sleep(for: delay)
-                delay = min(delay * 2, Reconciler.period)
+                delay = SlotMachine.backoff.delay(after: delay)
             }
         }
     }

@@ -1,3 +1,4 @@
+import StellarSystem
 import StellarCore
 import StellarState
 
@@ -138,7 +139,7 @@ extension SlotMachine {
         guard let (timer, tracker) = checks?.restart else { return [] }
         guard case .idle(let rest) = state else {
             // The state machine is busy with another operation, which may stop the process anyway. Retry the restart shortly.
-            return [.startTimer(timer, at: now.instant + Self.firstRetry)]
+            return [.startTimer(timer, at: now.instant + Self.backoff.first)]
         }
         self.tracker = tracker
         (status.restarts, status.restartsInARow) = (tracker.restarts, tracker.restartsInARow)

@@ -1,3 +1,4 @@
+import StellarSystem
 import StellarCore
 import StellarInvariants
 package import StellarState
@@ -325,8 +326,8 @@ extension SlotMachine {
         return desired == nil && isIdle ? effects + [.forget] : effects
     }
 
-    /// The first retry delay after a failed removal. It doubles up to the resync period.
-    static let firstRetry = Duration.milliseconds(500)
+    /// The retry delays after a failed removal, up to the resync period.
+    static let backoff = Backoff(from: .milliseconds(500), to: Reconciler.period)
 
     private mutating func notRemoved(
         _ failure: SlotFailure,
@@ -338,7 +339,7 @@ extension SlotMachine {
             state = .idle(.failed)
             return resolve(activity.tokens, nil) + begin(activity.next, .failed)
         }
-        let longer = min(max(delay * 2, Self.firstRetry), Reconciler.period)
+        let longer = Self.backoff.delay(after: delay)
         let timer = newTimer()
         state = .idle(.removalFailed(timer: timer, delay: longer))
         return [.log(.notRemoved(failure))] + report(activity.tokens, .deleting, failure.reason)

@@ -1,6 +1,7 @@
+import StellarSystem
 /// Schedules attempts at a changing set of goals, a few at a time, with exponential backoff for each.
 struct RetrySchedule<Goal: Hashable & Sendable> {
-    private static var maximumDelay: Duration { .seconds(120) }
+    private static var backoff: Backoff { Backoff(from: .seconds(1), to: .seconds(120), factor: 1.5) }
     private static var maximumRunning: Int { 8 }
 
     private var running: Set<Goal> = []
@@ -18,7 +19,7 @@ struct RetrySchedule<Goal: Hashable & Sendable> {
 
     mutating func finish(_ goal: Goal, at now: Duration) {
         running.remove(goal)
-        let delay = retries[goal].map { min($0.delay * 1.5, Self.maximumDelay) } ?? .seconds(1)
+        let delay = Self.backoff.delay(after: retries[goal]?.delay)
         retries[goal] = (now + delay, delay)
     }
 }

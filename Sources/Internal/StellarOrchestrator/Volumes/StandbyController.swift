@@ -114,7 +114,7 @@ actor StandbyController {
             let reason = StellarError(of: error)
             var delay = min(interval, Self.retryDelay)
             if reason.code == .resourceExhausted {
-                delay = max(interval, min(backoffs[copy].map { $0.delay * 2 } ?? interval, Self.maximumBackoff))
+                delay = Backoff(from: interval, to: max(interval, Self.maximumBackoff)).delay(after: backoffs[copy]?.delay)
                 backoffs[copy] = (delay, maxFreeze)
             }
             due[copy] = context.clock.now + delay

@@ -1,6 +1,7 @@
+import StellarSystem
 /// Decides when to start Caddy again after it exited or failed to start.
 struct CaddyBackoff: Sendable {
-    private static let longestDelay = Duration.seconds(30)
+    private static let backoff = Backoff(from: .seconds(1), to: .seconds(30))
     /// After running for this long, Caddy is no longer considered to be in a crash loop.
     static let stableTime = Duration.seconds(30)
 
@@ -11,7 +12,7 @@ struct CaddyBackoff: Sendable {
     /// Whether the delay has passed. It is zero after the first failure, and then doubles from one second.
     func allowsStart(now: ContinuousClock.Instant) -> Bool {
         guard let lastFailure, failures > 1 else { return true }
-        return lastFailure.duration(to: now) >= min(.seconds(1 << min(failures - 2, 5)), Self.longestDelay)
+        return lastFailure.duration(to: now) >= Self.backoff.delay(failures: failures - 1)
     }
 
     /// The last error, if Caddy exited repeatedly after starting and has not been stable since.

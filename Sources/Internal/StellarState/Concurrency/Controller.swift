@@ -11,10 +11,8 @@ import Synchronization
 /// Runs never overlap, and changes that arrive during a run cause exactly one more. The reconcile function must therefore read
 /// the current state instead of relying on individual events.
 package final class Controller: Sendable {
-    /// The delay before retrying a failed run. It doubles with each failure, up to ``maximumBackoff``. A change on a feed
-    /// still triggers a run immediately.
-    static let initialBackoff = Duration.seconds(1)
-    static let maximumBackoff = Duration.seconds(15)
+    /// The delays before retrying a failed run. A change on a feed still triggers a run immediately.
+    private static let backoff = Backoff(from: .seconds(1), to: .seconds(15))
 
     private struct State {
         var runs = 0
@@ -65,17 +63,17 @@ package final class Controller: Sendable {
         await withDiscardingTaskGroup { group in
             for feed in feeds { group.addTask { try? await self.follow(feed) } }
             if waitsFirst { await wait() }
-            var backoff = Self.initialBackoff
+            var backoff = Self.backoff.first
             while !Task.isCancelled, !state.withLock({ $0.isStopped }) {
                 state.withLock { state in
                     state.nextRun = nil
                     alarm.set(nil)
                 }
                 if await attempt(reconcile) {
-                    backoff = Self.initialBackoff
+                    backoff = Self.backoff.first
                 } else {
                     wake(after: backoff)
-                    backoff = min(backoff * 2, Self.maximumBackoff)
+                    backoff = Self.backoff.delay(after: backoff)
                 }
                 await wait()
             }

@@ -108,8 +108,8 @@ extension StoreMachine {
             counters.failedExchanges += 1
             guard exchange.isCaller else { return }
             // Retry with any node, since another one may be reachable.
-            let wait = configuration.exchangeInterval * (1 << min(plan.failures, 10))
-            plan.want(nil, at: now.monotonic + min(wait, configuration.longestRetry), isFull: exchange.wantedFull)
+            let wait = Backoff(from: configuration.exchangeInterval, to: configuration.longestRetry).delay(failures: plan.failures + 1)
+            plan.want(nil, at: now.monotonic + wait, isFull: exchange.wantedFull)
             return
         }
         // If a node lost its disk and has written since, its stamps do not reveal the missing earlier writes. The
@@ -123,9 +123,10 @@ extension StoreMachine {
             if outcome.isFull { plan.fruitless = 0 }
         } else {
             counters.differences += 1
-            let wait = outcome.isFull ? configuration.fullInterval * (1 << min(plan.fruitless, 10)) : .zero
+            let backoff = Backoff(from: configuration.fullInterval, to: configuration.longestFullInterval)
+            let wait = outcome.isFull ? backoff.delay(failures: plan.fruitless + 1) : .zero
             if outcome.isFull { plan.fruitless += 1 }
-            let at = now.monotonic + min(wait, configuration.longestFullInterval)
+            let at = now.monotonic + wait
             if exchange.isCaller { plan.want(outcome.peer, at: at, isFull: true) }
         }
         plan.gaps = isBehind ? plan.gaps + 1 : 0
