@@ -136,7 +136,10 @@ let publicLibraries = [
     ),
     library(
         "StellarRuntime",
-        ["CStellarSeccomp", "CStellarLinux", "StellarCore", "StellarPlatform", "StellarRPC", "StellarRPCProtobuf", "StellarSystem", "StellarTransfer", logging, nioCore, nioPosix, protobuf, swiftSystem]
+        [
+            "CStellarSeccomp", "CStellarLinux", "StellarCore", "StellarPlatform", "StellarRPC", "StellarRPCProtobuf",
+            "StellarSystem", "StellarTransfer", logging, nioCore, nioPosix, protobuf, swiftSystem,
+        ]
     ),
     library(
         "StellarNet",
@@ -212,7 +215,11 @@ let internalLibraries = [
     library(
         "StellarProxy",
         in: internals,
-        ["StellarAPI", "StellarCore", "StellarGossip", "StellarNet", "StellarOrchestrator", "StellarPeers", "StellarPlatform", "StellarRPC", "StellarState", "StellarStore", "StellarSystem", logging, nioCore, nioPosix, protobuf]
+        [
+            "StellarAPI", "StellarCore", "StellarGossip", "StellarNet", "StellarOrchestrator", "StellarPeers",
+            "StellarPlatform", "StellarRPC", "StellarState", "StellarStore", "StellarSystem", logging, nioCore,
+            nioPosix, protobuf,
+        ]
     ),
     library(
         "StellarHost",
@@ -226,7 +233,11 @@ let internalLibraries = [
     library(
         "StellarPeers",
         in: internals,
-        ["StellarAPI", "StellarAgent", "StellarCore", "StellarGossip", "StellarNet", "StellarOrchestrator", "StellarPlatform", "StellarRPC", "StellarRPCProtobuf", "StellarState", "StellarStore", "StellarSystem", logging, nioCore, nioPosix, protobuf, swiftSystem]
+        [
+            "StellarAPI", "StellarAgent", "StellarCore", "StellarGossip", "StellarNet", "StellarOrchestrator",
+            "StellarPlatform", "StellarRPC", "StellarRPCProtobuf", "StellarState", "StellarStore", "StellarSystem",
+            logging, nioCore, nioPosix, protobuf, swiftSystem,
+        ]
     ),
     library(
         "StellarOrchestrator",
@@ -402,7 +413,10 @@ let testTargets = [
     tests("StellarLogsTests", ["StellarLogs", "StellarTestKit"]),
     tests(
         "StellarMonitoringTests",
-        ["DaemonFakes", "StellarAPI", "StellarCore", "StellarDaemon", "StellarMonitoring", "StellarProxy", "StellarRuntime", "StellarState", "StellarStore", "StellarSystem", "StellarTestKit", protobuf]
+        [
+            "DaemonFakes", "StellarAPI", "StellarCore", "StellarDaemon", "StellarMonitoring", "StellarProxy",
+            "StellarRuntime", "StellarState", "StellarStore", "StellarSystem", "StellarTestKit", protobuf,
+        ]
     ),
     tests(
         "StellarNetTests",
@@ -429,7 +443,11 @@ let testTargets = [
     ),
     tests(
         "StellarPeersTests",
-        ["DaemonFakes", "SeededRandom", "StellarAPI", "StellarCore", "StellarDaemon", "StellarGossip", "StellarPeers", "StellarPlatform", "StellarRPC", "StellarRPCProtobuf", "StellarState", "StellarStore", "StellarSystem", "StellarTestKit", "StoreFakes", logging, nioCore, protobuf]
+        [
+            "DaemonFakes", "SeededRandom", "StellarAPI", "StellarCore", "StellarDaemon", "StellarGossip",
+            "StellarPeers", "StellarPlatform", "StellarRPC", "StellarRPCProtobuf", "StellarState", "StellarStore",
+            "StellarSystem", "StellarTestKit", "StoreFakes", logging, nioCore, protobuf,
+        ]
     ),
     tests(
         "StellarProxyTests",

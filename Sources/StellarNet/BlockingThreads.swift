@@ -1,5 +1,5 @@
-import StellarSystem
 import NIOPosix
+import StellarSystem
 
 /// Threads for calls that block in the kernel: namespaces, mounts, netlink, small files under `/proc` and `/run`.
 ///

@@ -1,5 +1,5 @@
-import StellarSystem
 import StellarCore
+import StellarSystem
 
 /// The routes and firewall rules inside a container's network namespace.
 extension ContainerNetwork {
@@ -27,7 +27,8 @@ extension ContainerNetwork {
             """
         let program = try await BlockingThreads.run { try ProgramSearch.require("iptables") + "-restore" }
         let arguments = ["--net=\(namespacePath(id))", program, "--wait=5"]
-        _ = try await ProgramRun.output(of: "/usr/bin/nsenter", arguments, input: rules, command: "\(program) for \(id)")
+        let command = "\(program) for \(id)"
+        _ = try await ProgramRun.output(of: "/usr/bin/nsenter", arguments, input: rules, command: command)
     }
 
     /// Sends a container's packets for its own subnet through the gateway instead of directly over the bridge.

@@ -147,7 +147,7 @@ import Testing
 
             await host.recover()
             try await eventually("the staging area is empty") {
-                try VolumeFolders.names(in: host.folders.staging).isEmpty
+                try Disk.names(in: host.folders.staging).isEmpty
             }
             try await expectEqual(host.trashed(), [item(1, status())])
             try await expectEqual(shell(in: host.folders.directory, "cat .trash/*/data/file"), "first\n")
@@ -209,7 +209,7 @@ import Testing
             let failure = VolumeTransfer.failure(of: "\(id)", to: "n2", try #require(refusal))
             #expect(VolumeTransfer.isLackOfRoom(failure, on: "n2") && failure.message.contains("it needs"))
             #expect(!VolumeTransfer.isLackOfRoom(StellarError(failure.code, failure.message), on: "n2"))
-            try expectEmpty(VolumeFolders.names(in: target.folders.stage(id, token: token(1))))
+            try expectEmpty(Disk.names(in: target.folders.stage(id, token: token(1))))
 
             // An archive of unknown size, whose sender stalls.
             try await shell(in: source.folders.data(id), "tar -cf '\(folder)/tar' file")

@@ -1,9 +1,9 @@
-import StellarSystem
 import FoundationEssentials
 import StellarAPI
 import StellarCore
 import StellarRuntime
 import StellarStore
+import StellarSystem
 import StellarTestKit
 import Synchronization
 import Testing

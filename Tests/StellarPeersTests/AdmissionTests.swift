@@ -1,8 +1,8 @@
-import StellarPlatform
 import FoundationEssentials
 import SeededRandom
 import StellarAPI
 import StellarCore
+import StellarPlatform
 import StellarRPC
 import StellarTestKit
 import SwiftProtobuf

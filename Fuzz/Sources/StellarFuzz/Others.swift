@@ -1,5 +1,5 @@
-import StellarSystem
 import FoundationEssentials
+import StellarSystem
 
 @testable import StellarCore
 @testable import StellarDaemon

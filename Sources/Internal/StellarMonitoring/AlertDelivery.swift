@@ -1,9 +1,9 @@
-import StellarSystem
 import FoundationEssentials
 import StellarAPI
 import StellarCore
 import StellarProxy
 import StellarState
+package import StellarSystem
 
 /// Sends notifications to receivers over HTTP.
 package protocol AlertTransport: Sendable {

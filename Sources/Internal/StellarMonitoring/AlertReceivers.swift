@@ -1,8 +1,8 @@
-import StellarSystem
 package import StellarAPI
 import StellarCore
 package import StellarState
 import StellarStore
+import StellarSystem
 import SwiftProtobuf
 
 /// Adds, lists, tests and deletes the receivers of alerts.

@@ -3,7 +3,10 @@ import NIOPosix
 /// Runs a call that blocks, such as file I/O, outside the cooperative thread pool. A call that has started always finishes.
 ///
 /// - Parameter evenIfCancelled: If false, cancellation throws `CancellationError` while the call waits for a thread.
-package func blocking<R: Sendable>(evenIfCancelled: Bool = false, _ body: @escaping @Sendable () throws -> R) async throws -> R {
+package func blocking<R: Sendable>(
+    evenIfCancelled: Bool = false,
+    _ body: @escaping @Sendable () throws -> R
+) async throws -> R {
     guard evenIfCancelled else { return try await NIOThreadPool.singleton.runIfActive(body) }
     return try await shielded { try await NIOThreadPool.singleton.runIfActive(body) }
 }

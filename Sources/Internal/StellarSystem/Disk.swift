@@ -59,19 +59,22 @@ package enum Disk {
     }
 
     /// Returns the sorted entries of a directory, or an empty array if the directory does not exist.
-    package static func names(in path: String) throws -> [String] {
+    package static func names(in path: String) throws(StellarError) -> [String] {
         guard let directory = opendir(path) else {
             if errno == ENOENT { return [] }
             throw failure("read directory", path)
         }
         defer { closedir(directory) }
         var names: [String] = []
-        while let entry = readdir(directory) {
+        while true {
+            errno = 0
+            guard let entry = readdir(directory) else { break }
             let name = withUnsafeBytes(of: entry.pointee.d_name) { bytes in
                 String(decoding: bytes.prefix { $0 != 0 }, as: UTF8.self)
             }
             if name != ".", name != ".." { names.append(name) }
         }
+        guard errno == 0 || errno == ENOENT else { throw failure("read directory", path) }
         return names.sorted()
     }
 

@@ -23,7 +23,7 @@ package enum FileReplacement {
     package static func replace(
         _ path: String,
         with bytes: [UInt8],
-        mode: UInt32,
+        mode: UInt32 = 0o600,
         isDurable: Bool = false
     ) throws(Failure) {
         let temporary = "\(path).new"

@@ -1,5 +1,5 @@
-import StellarCore
 import CStellarLinux
+import StellarCore
 import Subprocess
 import SystemPackage
 
@@ -20,8 +20,8 @@ package struct ProgramRun: Sendable, Hashable {
     package init(
         path: String,
         arguments: [String] = [],
-        environment: [String: String],
-        input: [UInt8],
+        environment: [String: String] = ["PATH": ProgramSearch.system],
+        input: [UInt8] = [],
         outputLimit: Int,
         timeLimit: Duration
     ) {
@@ -53,21 +53,25 @@ package struct ProgramRun: Sendable, Hashable {
     ///
     /// - Throws: CancellationError.
     package func outcome() async throws -> Outcome {
-        try await race { try await spawn() } against: {
-                try await Task.sleep(for: timeLimit)
-                return .timedOut
-            }
+        try await race(spawn) {
+            try await Task.sleep(for: timeLimit)
+            return .timedOut
+        }
     }
 
     /// Runs a system tool, and returns its output. The limits are enough for iptables with ten thousand services.
     ///
     /// - Parameter command: The name to use in errors.
     /// - Throws: `StellarError` with the process's error output, or `CancellationError`.
-    package static func output(of path: String, _ arguments: [String], input: String = "", command: String) async throws -> String {
+    package static func output(
+        of path: String,
+        _ arguments: [String],
+        input: String = "",
+        command: String
+    ) async throws -> String {
         let run = ProgramRun(
             path: path,
             arguments: arguments,
-            environment: ["PATH": ProgramSearch.system],
             input: Array(input.utf8),
             outputLimit: 16 << 20,
             timeLimit: .seconds(20)

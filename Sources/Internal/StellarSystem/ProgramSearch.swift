@@ -17,7 +17,11 @@ package enum ProgramSearch {
 
     /// Returns the path of an executable, or throws `failedPrecondition` with the Debian package to install.
     @discardableResult
-    package static func require(_ program: String, from package: String? = nil, in folders: String = system) throws(StellarError) -> String {
+    package static func require(
+        _ program: String,
+        from package: String? = nil,
+        in folders: String = system
+    ) throws(StellarError) -> String {
         if let path = path(of: program, in: folders) { return path }
         let problem = "\(program) not found in \(folders.split(separator: ":").joined(separator: ", "))"
         throw StellarError(.failedPrecondition, "\(problem); install the Debian package \(package ?? program)")

@@ -34,10 +34,6 @@ package func isBinary(file descriptor: CInt) -> Bool {
     return read(descriptor, &start, 8192) > 0 && start.contains(0)
 }
 
-extension [UInt8] {
-    package var hexadecimal: String { map { ($0 < 16 ? "0" : "") + String($0, radix: 16) }.joined() }
-}
-
 extension stat {
     /// The modification time and the change time, in nanoseconds since 1970; 0 for earlier times.
     package var times: (modified: UInt64, changed: UInt64) {

@@ -1,4 +1,5 @@
 import StellarPlatform
+
 /// Lists the files of a seed: one version of a project's directory or file, which a deploy merges into a volume.
 ///
 /// The encoding is a sequence of entries in ascending byte order of their paths. Each has the fields of ``Entry`` in order,

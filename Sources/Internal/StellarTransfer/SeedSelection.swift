@@ -1,5 +1,5 @@
-import StellarPlatform
 package import StellarCore
+import StellarPlatform
 
 /// A volume, as a deploy finds it.
 package struct SeedBase: Sendable {

@@ -1,5 +1,5 @@
-import StellarSystem
 import StellarInvariants
+import StellarSystem
 
 /// A state machine that schedules reconnection attempts to configured peers and former members.
 ///
@@ -189,7 +189,7 @@ package struct Rejoin: Sendable {
 
     /// The delay before the next attempt: `first × factor ^ (failures - 1)`, up to the longest, less the jitter.
     private func delay(_ failures: Int, using random: inout some RandomNumberGenerator) -> Duration {
-        Backoff(from: configuration.firstDelay, to: configuration.longestDelay, factor: configuration.factor)
+        Backoff(from: configuration.firstDelay, to: configuration.longestDelay, factor: Double(configuration.factor))
             .delay(failures: failures)
             * (1 - Double.random(in: 0...1, using: &random) * configuration.jitter)
     }

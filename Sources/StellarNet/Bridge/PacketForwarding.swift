@@ -1,5 +1,5 @@
-import StellarSystem
 import StellarCore
+import StellarSystem
 
 /// Forwarding of packets between the host's interfaces (sysctl `net.ipv4.ip_forward`, ip-sysctl.rst).
 enum PacketForwarding {
@@ -14,7 +14,7 @@ enum PacketForwarding {
         // List the interfaces first: one that appears after another program enables forwarding must not be included.
         let names = try interfaces(in: &session)
         if try FileSystem.read(path) != "1\n" {
-            try FileReplacement.replace(record, with: Array(names.sorted().joined(separator: "\n").utf8), mode: 0o600)
+            try FileReplacement.replace(record, with: Array(names.sorted().joined(separator: "\n").utf8))
             try FileSystem.write("1\n", to: path)
         }
         return recordedInterfaces(in: record)

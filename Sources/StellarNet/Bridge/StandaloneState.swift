@@ -40,7 +40,7 @@ struct StandaloneState: Sendable {
             throw StellarError(.alreadyExists, "\(directory) is not empty; choose another state directory")
         }
         try Disk.makeDirectory(directory, mode: 0o711)
-        try FileReplacement.replace(file, with: Array(identity.utf8), mode: 0o600)
+        try FileReplacement.replace(file, with: Array(identity.utf8))
     }
 
     /// Removes the leases of `host-local`, the record, and the directory if nothing else is in it.

@@ -1,4 +1,5 @@
 import StellarSystem
+
 /// The two networks of each container, loopback and bridge, with their plugins.
 struct CNINetworks: Sendable {
     var loopback: CNINetwork

@@ -1,5 +1,5 @@
-import StellarSystem
 import StellarCore
+import StellarSystem
 
 /// Locates CNI plugin binaries.
 package enum CNIPluginPaths {

@@ -1,4 +1,5 @@
 import StellarSystem
+
 /// Preloads kernel modules that are otherwise loaded on first use.
 package enum HostModules {
     /// Loads the iptables modules. Does nothing if iptables is not installed.

@@ -17,7 +17,8 @@ struct IPv6Forwarding {
         let links = try session.links().filter { $0.master == nil && $0.name != "lo" }
         let isOff = try FileSystem.read(Self.path) == "0\n"
         if isOff || !isRecorded {
-            try FileReplacement.replace(record, with: isOff ? Array(links.map(\.name).joined(separator: "\n").utf8) : [], mode: 0o600)
+            let names = isOff ? links.map(\.name).joined(separator: "\n") : ""
+            try FileReplacement.replace(record, with: Array(names.utf8))
         }
         let bridges = links.filter { $0.kind == "bridge" }.map(\.name)
         return PacketForwarding.recordedInterfaces(in: record).map { ($0, bridges.contains($0)) }

@@ -1,7 +1,7 @@
-import StellarSystem
 import FoundationEssentials
 import Glibc
 package import StellarCore
+import StellarSystem
 import Synchronization
 
 /// A change to a ``LiveZone``. Each replaces the previous change with the same key.
@@ -88,7 +88,7 @@ struct ZoneLogWriter: ~Copyable {
     private mutating func rewrite(_ path: String) throws {
         if let old = file.take() { close(old.descriptor) }
         let bytes = try latest.values.flatMap { try $0.line() }
-        try FileReplacement.replace(path, with: bytes, mode: 0o600)
+        try FileReplacement.replace(path, with: bytes)
         let descriptor = Glibc.open(path, O_WRONLY | O_APPEND | O_CLOEXEC)
         guard descriptor >= 0 else { throw SystemCallError(errno, "open \(path)") }
         file = (path, descriptor)

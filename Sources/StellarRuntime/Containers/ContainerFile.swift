@@ -1,6 +1,6 @@
-import StellarSystem
 import Glibc
 package import StellarCore
+import StellarSystem
 
 /// A container's private copy of a file or directory, which is written on the node and bind-mounted.
 package struct ContainerFile: Sendable, Hashable {

@@ -1,6 +1,6 @@
-import StellarSystem
 import Glibc
 import StellarCore
+import StellarSystem
 
 extension ContainerRuntime {
     /// Marks a container that has more snapshots than that of its root file system.

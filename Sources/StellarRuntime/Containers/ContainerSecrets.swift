@@ -116,16 +116,25 @@ package struct ContainerSecrets: Sendable {
             // Check the size first: an entry can repeat a large secret thousands of times.
             size += Secret.references(in: entry).reduce(entry.utf8.count) { $0 + (values[$1]?.count ?? 0) }
             guard size < maximumEnvironmentSize else {
-                throw StellarError(.failedPrecondition, "variable \(variable): the secrets in the environment exceed 1 MiB")
+                throw StellarError(
+                    .failedPrecondition,
+                    "variable \(variable): the secrets in the environment exceed 1 MiB"
+                )
             }
             let bytes = Secret.expand(entry) { Secret.withoutLineEnding(values[$0] ?? []) }
             guard !bytes.contains(0), let text = String(validating: bytes, as: UTF8.self) else {
-                throw StellarError(.failedPrecondition, "variable \(variable): the secret is not text; mount it as a file")
+                throw StellarError(
+                    .failedPrecondition,
+                    "variable \(variable): the secret is not text; mount it as a file"
+                )
             }
             entries.append(text)
         }
         guard entries.isEmpty || service.runtime.contains("runc") || service.runtime == RuntimeName.linux else {
-            throw StellarError(.failedPrecondition, "secret:// does not work with runtime \(service.runtime); use secret files")
+            throw StellarError(
+                .failedPrecondition,
+                "secret:// does not work with runtime \(service.runtime); use secret files"
+            )
         }
         return entries
     }
@@ -150,11 +159,7 @@ package struct ContainerSecrets: Sendable {
     }
 
     private static func write(_ bytes: [UInt8], to path: String, mode: UInt32 = 0o600) throws(StellarError) {
-        do {
-            try FileReplacement.replace(path, with: bytes, mode: 0o600)
-        } catch {
-            throw Disk.failure("write", path, error.code)
-        }
+        do { try FileReplacement.replace(path, with: bytes) } catch { throw Disk.failure("write", path, error.code) }
         guard chmod(path, mode) == 0 else { throw Disk.failure("chmod", path) }
     }
 }

@@ -1,8 +1,8 @@
-import StellarSystem
 import FoundationEssentials
 import Logging
 import StellarRPC
 import StellarRPCProtobuf
+import StellarSystem
 import SwiftProtobuf
 import Synchronization
 

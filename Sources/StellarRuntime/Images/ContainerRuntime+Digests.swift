@@ -1,8 +1,8 @@
-import StellarSystem
 import FoundationEssentials
 import StellarCore
 import StellarRPC
 import StellarRPCProtobuf
+import StellarSystem
 import SwiftProtobuf
 
 /// Resolves image tags to digests.

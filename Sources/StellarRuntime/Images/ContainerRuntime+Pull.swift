@@ -1,8 +1,8 @@
-import StellarSystem
 import FoundationEssentials
 import StellarCore
 import StellarRPC
 import StellarRPCProtobuf
+package import StellarSystem
 import SwiftProtobuf
 
 extension ContainerRuntime {

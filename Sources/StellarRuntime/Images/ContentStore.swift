@@ -1,9 +1,9 @@
-import StellarSystem
 import FoundationEssentials
 import Logging
 import StellarCore
 import StellarRPC
 import StellarRPCProtobuf
+import StellarSystem
 import SwiftProtobuf
 
 /// A client for containerd's content store. An optional lease protects the content it uses from garbage collection.

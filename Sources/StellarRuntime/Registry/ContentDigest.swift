@@ -1,6 +1,5 @@
-import StellarPlatform
 package import FoundationEssentials
-import StellarRPC
+import StellarPlatform
 
 /// A digest of content: `sha256:` and 64 lower-case hexadecimal digits (OCI image specification, "Descriptors,
 /// digests"; `sha384` and `sha512` are accepted too).

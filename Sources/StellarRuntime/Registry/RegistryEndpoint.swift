@@ -1,5 +1,5 @@
-import StellarSystem
 package import FoundationEssentials
+import StellarSystem
 
 /// One server with the images of a registry: the registry itself or a mirror.
 package struct RegistryEndpoint: Sendable, Hashable {

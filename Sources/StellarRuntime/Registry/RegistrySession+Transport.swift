@@ -1,7 +1,7 @@
-import StellarSystem
 import FoundationEssentials
 import Logging
 import StellarCore
+import StellarSystem
 
 /// Requests to the registry's servers: mirrors, retries, redirects and credentials.
 extension RegistrySession {

@@ -1,7 +1,7 @@
-import StellarSystem
 package import FoundationEssentials
 package import Logging
 package import StellarCore
+package import StellarSystem
 
 /// Reads one repository of a registry (OCI distribution specification, "Pull"), through its mirrors if it has any.
 package struct RegistrySession: Sendable {

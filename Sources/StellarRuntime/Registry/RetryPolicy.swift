@@ -1,4 +1,5 @@
 import StellarSystem
+
 /// The retry limits and backoff for transient failures.
 package struct RetryPolicy: Sendable, Hashable {
     /// The maximum number of consecutive attempts without progress, including the first.

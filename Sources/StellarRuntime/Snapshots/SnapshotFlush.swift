@@ -1,7 +1,7 @@
-import StellarSystem
 import CStellarLinux
 import Glibc
 import StellarCore
+import StellarSystem
 import SystemPackage
 
 /// Writes a snapshot's files to disk.

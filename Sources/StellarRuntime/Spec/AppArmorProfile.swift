@@ -45,6 +45,6 @@ package enum AppArmorProfile {
         }
         let arguments = [parser, "--replace", "--skip-cache"]
         let end = try await HostProgram.run("apparmor_parser", command: arguments, input: Array(text.utf8))
-        guard end.status == 0 else { throw StellarError(.failedPrecondition, end.reason) }
+        guard end.status == 0 else { throw end.failure }
     }
 }

@@ -23,7 +23,10 @@ package enum BindSources {
                     isFile
                     ? "the destination is a file; create the source file on the node"
                     : "create or mount it on the node, for example with mkdir -p"
-                throw StellarError(.failedPrecondition, "mount \(mount.destination): this node has no \(mount.source); \(fix)")
+                throw StellarError(
+                    .failedPrecondition,
+                    "mount \(mount.destination): this node has no \(mount.source); \(fix)"
+                )
             }
             try makeFolders(of: mount, owner)
         }

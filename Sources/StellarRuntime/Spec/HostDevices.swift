@@ -1,5 +1,6 @@
 import Glibc
 import StellarCore
+import StellarSystem
 
 extension OCISpecification.Device {
     /// Lists the node's devices for a privileged container, except terminals and the devices that runc creates.
@@ -12,13 +13,7 @@ extension OCISpecification.Device {
         var devices: [OCISpecification.Device] = []
         var folders = [root]
         while let folder = folders.popLast() {
-            guard let handle = opendir(folder) else { continue }
-            defer { closedir(handle) }
-            while let entry = readdir(handle) {
-                let name = withUnsafeBytes(of: &entry.pointee.d_name) { bytes in
-                    String(decoding: bytes.prefix { $0 != 0 }, as: UTF8.self)
-                }
-                guard name != ".", name != "..", !skipped.contains(name) else { continue }
+            for name in (try? Disk.names(in: folder)) ?? [] where !skipped.contains(name) {
                 let path = folder + "/" + name
                 var status = stat()
                 guard lstat(path, &status) == 0 else { continue }

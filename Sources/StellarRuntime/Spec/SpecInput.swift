@@ -1,5 +1,4 @@
 package import StellarCore
-import StellarSystem
 
 /// The complete input for building an OCI spec. Equal inputs always produce equal specs.
 package struct SpecInput: Sendable {

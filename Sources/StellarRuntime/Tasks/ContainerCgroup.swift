@@ -1,6 +1,6 @@
-import StellarCore
 import FoundationEssentials
 import Glibc
+import StellarCore
 import StellarSystem
 
 /// The control group of a container's task, read from the kernel.

@@ -1,8 +1,8 @@
-import StellarSystem
 import FoundationEssentials
 public import NIOCore
 import StellarCore
 import StellarRPC
+import StellarSystem
 import SwiftProtobuf
 
 /// A command to execute in a running container.

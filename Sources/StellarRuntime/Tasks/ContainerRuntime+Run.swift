@@ -1,6 +1,6 @@
-import StellarSystem
 public import NIOCore
 import StellarCore
+import StellarSystem
 
 /// A chunk of a process's output. It can end in the middle of a line or a character.
 public struct ContainerOutput: Sendable, Hashable {

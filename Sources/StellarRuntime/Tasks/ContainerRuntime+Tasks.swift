@@ -1,8 +1,8 @@
-import StellarSystem
 import FoundationEssentials
 import Glibc
 import StellarCore
 import StellarRPC
+import StellarSystem
 import SwiftProtobuf
 import SystemPackage
 

@@ -1,5 +1,5 @@
-import StellarCore
 import Glibc
+import StellarCore
 import StellarSystem
 
 /// A process that thaws a container at a deadline, or as soon as the daemon dies. It also works while the daemon hangs.
@@ -87,7 +87,8 @@ extension FreezeWatchdog {
     /// - Returns: The function that thaws them, or nil if the namespace has no cgroup.
     package static func freezeAll(in namespace: String, for limit: Duration) async -> (@Sendable () async -> Void)? {
         let parent = ContainerCgroup(namespace: namespace, id: "")
-        guard parent.hasFreezer, let watchdog = try? await blocking(evenIfCancelled: true, { try Self(for: parent) }) else {
+        guard parent.hasFreezer, let watchdog = try? await blocking(evenIfCancelled: true, { try Self(for: parent) })
+        else {
             return nil
         }
         // The caller's work may succeed without the freeze.

@@ -1,7 +1,7 @@
-import StellarSystem
 import CStellarLinux
 import Glibc
 import StellarCore
+import StellarSystem
 import SystemPackage
 
 /// Changes file owners into a ``UserMapping``'s ID range, or back to host IDs. Blocking and idempotent.

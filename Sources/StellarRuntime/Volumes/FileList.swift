@@ -1,6 +1,6 @@
-import StellarCore
 import Glibc
 import NIOCore
+import StellarCore
 
 /// The files of a volume.
 ///
@@ -47,7 +47,7 @@ struct FileList {
             hasOutput = true
             for record in try splitter.records(in: bytes) { try add(record) }
         }
-        guard end.status == 0 || isChanging && hasOutput else { throw StellarError(.failedPrecondition, end.reason) }
+        guard end.status == 0 || isChanging && hasOutput else { throw end.failure }
     }
 
     /// The path in the volume. It starts with `./`, so that rsync does not take a name such as `#a` for a comment.
@@ -136,7 +136,10 @@ struct RecordSplitter {
         var records = (unfinished + Array(buffer: bytes)).split(separator: 0, omittingEmptySubsequences: false)
         unfinished = Array(records.removeLast())
         guard unfinished.count <= Self.maximumLength else {
-            throw StellarError(.failedPrecondition, "the volume has a path that is longer than \(Self.maximumLength) bytes")
+            throw StellarError(
+                .failedPrecondition,
+                "the volume has a path that is longer than \(Self.maximumLength) bytes"
+            )
         }
         return records
     }

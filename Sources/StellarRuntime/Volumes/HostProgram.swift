@@ -1,5 +1,5 @@
-import StellarCore
 import NIOCore
+import StellarCore
 import StellarSystem
 
 /// Runs the host's programs. Use ``Sandbox`` for any that reads what a container or a client wrote.
@@ -9,6 +9,8 @@ enum HostProgram {
         var output: String
         /// The first lines of its standard error.
         var reason: String
+
+        var failure: StellarError { StellarError(.failedPrecondition, reason) }
     }
 
     /// The pipes to and from a process, which opens them by their paths.
@@ -53,7 +55,10 @@ enum HostProgram {
 
     static func path(of name: String) throws -> String {
         guard let path = ProgramSearch.path(of: name, in: folders) else {
-            throw StellarError(.failedPrecondition, "\(name) is not installed in \(folders); install it (see: stellar doctor)")
+            throw StellarError(
+                .failedPrecondition,
+                "\(name) is not installed in \(folders); install it (see: stellar doctor)"
+            )
         }
         return path
     }
@@ -84,7 +89,8 @@ enum HostProgram {
                 output: String(decoding: output, as: UTF8.self),
                 reason: "\(name): " + (lines.isEmpty ? "exited with status \(status)" : lines.joined(separator: "; "))
             )
-        case .ended(.signalled(let signal), _, _): throw StellarError(.failedPrecondition, "\(name) got signal \(signal)")
+        case .ended(.signalled(let signal), _, _):
+            throw StellarError(.failedPrecondition, "\(name) got signal \(signal)")
         case .failed(let reason): throw StellarError(.failedPrecondition, "\(name) \(reason)")
         case .timedOut: throw StellarError(.failedPrecondition, "\(name) timed out")
         }

@@ -1,7 +1,7 @@
-import StellarSystem
-import StellarCore
 import CStellarLinux
 import Glibc
+import StellarCore
+import StellarSystem
 
 extension LayeredRoot {
     /// Copies a directory tree, preserving owners, modes, times, extended attributes and symlinks. Skips devices and
@@ -19,7 +19,7 @@ extension LayeredRoot {
     private func copy(_ folders: [String], to target: String) throws(StellarError) {
         var copied: Set<String> = []
         var names: [String] = []
-        for folder in folders { names += try VolumeFolders.names(in: folder) }
+        for folder in folders { names += try Disk.names(in: folder) }
         for name in names where copied.insert(name).inserted {
             let new = "\(target)/\(name)"
             switch entry(name, in: folders) {

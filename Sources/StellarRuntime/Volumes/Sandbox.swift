@@ -1,7 +1,7 @@
-import StellarCore
 import CStellarLinux
 import Glibc
 import NIOCore
+import StellarCore
 
 /// Runs a program that walks a volume, such as rsync or tar, under bubblewrap (bwrap(1)).
 ///

@@ -1,9 +1,9 @@
-import StellarSystem
 import CStellarLinux
 package import FoundationEssentials
 import Glibc
 package import StellarCore
 import StellarPlatform
+import StellarSystem
 package import StellarTransfer
 import Synchronization
 import SystemPackage
@@ -62,7 +62,11 @@ package struct SeedStore: Sendable {
         return base
     }
 
-    package func plan(_ new: SeedManifest, overwrites: Bool, untracked: UntrackedFiles?) throws(StellarError) -> SeedPlan {
+    package func plan(
+        _ new: SeedManifest,
+        overwrites: Bool,
+        untracked: UntrackedFiles?
+    ) throws(StellarError) -> SeedPlan {
         let (tree, old) = (try tree(), manifest(applied))
         let isUnchanged = old.map(tree.equals) ?? false
         let changes = SeedChange.all(from: old, to: new).filter { !$0.keepsContent }
@@ -112,7 +116,7 @@ package struct SeedStore: Sendable {
     /// Deletes the old seeds that no revision needs, and their files.
     package func prune(keeping digests: Set<String>) throws(StellarError) {
         let store = try tree().store
-        let names = try VolumeFolders.names(in: directory)
+        let names = try Disk.names(in: directory)
         var unused = Set(names).subtracting(["applied", "protected", "replaced", "untracked"])
         unused.subtract(paths("protected").map { String(decoding: SeedTree.key(displacedAt: $0), as: UTF8.self) })
         for name in names where name.hasSuffix(".manifest") {
@@ -130,7 +134,7 @@ package struct SeedStore: Sendable {
     /// The directories in ``VolumeFolders/replaced(_:)`` that have been kept for long enough.
     package func expiredReplacements() throws(StellarError) -> [String] {
         let oldest = Self.replacementName(at: time(nil) - Self.replacedLifetime)
-        return try VolumeFolders.names(in: folders.replaced(id)).filter { $0 < oldest }.map {
+        return try Disk.names(in: folders.replaced(id)).filter { $0 < oldest }.map {
             "\(folders.replaced(id))/\($0)"
         }
     }
@@ -144,7 +148,7 @@ package struct SeedStore: Sendable {
     package func link(toStaging token: String) throws(StellarError) {
         guard applied != nil else { return }
         try folders.create(".staging", token, "\(id)", "seeds")
-        for name in try VolumeFolders.names(in: directory) {
+        for name in try Disk.names(in: directory) {
             guard Glibc.link("\(directory)/\(name)", "\(folders.staged(id, token: token))/seeds/\(name)") == 0 else {
                 throw Disk.failure("copy", "\(directory)/\(name)")
             }
@@ -171,7 +175,10 @@ package struct SeedStore: Sendable {
         for entry in new.entries where entry.kind == .link {
             let parts = "\(folders.data(id))/\(entry.displayPath)".pathParts
             guard mounted.contains(where: { $0.pathParts.starts(with: parts) }) else { continue }
-            throw StellarError(.failedPrecondition, "\(entry.displayPath) cannot become a link, because a container mounts it")
+            throw StellarError(
+                .failedPrecondition,
+                "\(entry.displayPath) cannot become a link, because a container mounts it"
+            )
         }
         let (tree, protected) = (try tree(), paths("protected"))
         let forced = paths("\(digest).forced").union(policy == .undo ? paths("replaced") : [])

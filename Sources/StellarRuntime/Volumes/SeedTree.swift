@@ -1,7 +1,7 @@
-import StellarCore
-import StellarSystem
 import Glibc
+import StellarCore
 import StellarPlatform
+import StellarSystem
 import StellarTransfer
 
 /// Reads and changes the paths of a seed in a volume's data, which containers may be changing at the same time.
@@ -172,8 +172,10 @@ struct SeedTree {
     }
 
     /// Opens a directory, and creates it again if a container has deleted it.
-    private func createDirectories(_ path: SeedManifest.Path, in top: OpenDirectory) throws(StellarError) -> OpenDirectory
-    {
+    private func createDirectories(
+        _ path: SeedManifest.Path,
+        in top: OpenDirectory
+    ) throws(StellarError) -> OpenDirectory {
         var parent = top
         for name in path.split(separator: UInt8(ascii: "/")).map(Array.init) {
             let isNew = mkdirat(parent.descriptor, name.cString, 0o755) == 0

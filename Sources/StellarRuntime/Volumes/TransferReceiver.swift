@@ -1,7 +1,7 @@
-import StellarSystem
 import Glibc
 package import NIOCore
 package import StellarCore
+import StellarSystem
 package import StellarTransfer
 import Synchronization
 
@@ -47,7 +47,9 @@ extension VolumeFolders {
         output: @escaping ByteSink
     ) async throws {
         let copy = data(id)
-        let (target, hasCopy) = try await blocking(evenIfCancelled: true) { (try stage(id, token: token), Self.isDirectory(copy)) }
+        let (target, hasCopy) = try await blocking(evenIfCancelled: true) {
+            (try stage(id, token: token), Self.isDirectory(copy))
+        }
         func rsync(into target: String, _ options: [String] = [], in sandbox: Sandbox) async throws {
             let arguments = TransferStep.receiverOptions + step.options + options + [".", "\(target)/"]
             let pipes = try await HostProgram.Pipes()
@@ -57,12 +59,14 @@ extension VolumeFolders {
             async let _ = try? pipes.feed(input)
             while let bytes = try await pipes.output.next() { try await output(bytes) }
             let result = try await end
-            guard step.accepts(status: result.status) else { throw StellarError(.failedPrecondition, result.reason) }
+            guard step.accepts(status: result.status) else { throw result.failure }
         }
         switch step {
         case .checkRoom:
             var message = try await input()
-            guard let size = message?.readInteger(as: UInt64.self) else { throw StellarError(.failedPrecondition, "invalid size") }
+            guard let size = message?.readInteger(as: UInt64.self) else {
+                throw StellarError(.failedPrecondition, "invalid size")
+            }
             try await checkRoom(for: size, describedAs: "volume \(id)")
         case .listLinked: return try await list(in: copy, ["-links", "+1"], output)
         case .flush:
@@ -94,8 +98,8 @@ extension VolumeFolders {
     ///
     /// - Parameter token: nil for all transfers.
     package func abandonedTransfers(token: String?) throws -> [String] {
-        try Self.names(in: directory).compactMap { VolumeID($0) }.map(home).flatMap { home in
-            ((try? Self.names(in: home)) ?? []).filter { $0.hasPrefix(Self.incomingPrefix + (token ?? "")) }
+        try Disk.names(in: directory).compactMap { VolumeID($0) }.map(home).flatMap { home in
+            ((try? Disk.names(in: home)) ?? []).filter { $0.hasPrefix(Self.incomingPrefix + (token ?? "")) }
                 .map { "\(home)/\($0)" }
         }
     }
@@ -121,6 +125,6 @@ extension VolumeFolders {
             [folder, "-type", "f"] + tests + ["-printf", "%P\\0"],
             output
         )
-        guard end.status == 0 else { throw StellarError(.failedPrecondition, end.reason) }
+        guard end.status == 0 else { throw end.failure }
     }
 }

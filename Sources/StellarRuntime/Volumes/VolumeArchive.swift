@@ -1,6 +1,7 @@
-import StellarSystem
 import Glibc
 package import NIOCore
+import StellarCore
+import StellarSystem
 
 /// Packs and unpacks volumes with the host's `tar`, preserving owners, modes, sparse files and extended attributes.
 package enum VolumeArchive {
@@ -12,14 +13,9 @@ package enum VolumeArchive {
         ([0x1F, 0x8B], "gzip"), ([0x28, 0xB5, 0x2F, 0xFD], "zstd"), ([0x50, 0x2A, 0x4D, 0x18], "zstd"),
     ]
 
-    /// An archive could not be read or written completely.
-    package struct Failure: Error, Hashable, CustomStringConvertible {
-        package var description: String
-    }
-
     /// Packs the contents of a directory, no faster than `body` takes the bytes.
     ///
-    /// - Throws: ``Failure``, also if the directory was removed or replaced meanwhile, which tar does not notice.
+    /// - Throws: `StellarError`, also if the directory was removed or replaced meanwhile, which tar does not notice.
     package static func pack(_ folder: String, _ body: (ByteBuffer) async throws -> Void) async throws {
         // While the directory is open, its inode number cannot be reused.
         let descriptor = open(folder, O_RDONLY | O_DIRECTORY | O_CLOEXEC)
@@ -31,11 +27,11 @@ package enum VolumeArchive {
             body
         )
         // Status 1 means that a file changed while it was read.
-        guard result.status <= 1 else { throw Failure(description: result.reason) }
+        guard result.status <= 1 else { throw result.failure }
         var before = stat()
         var after = stat()
         guard fstat(descriptor, &before) == 0, stat(folder, &after) == 0, before.st_ino == after.st_ino else {
-            throw Failure(description: "the volume was removed or replaced while it was being read")
+            throw StellarError(.failedPrecondition, "the volume was removed or replaced while it was being read")
         }
     }
 
@@ -68,7 +64,7 @@ package enum VolumeArchive {
         try await pipes.feed(bytes)
         let hasEndMarker = try await isComplete
         let result = try await end
-        guard result.status == 0 else { throw Failure(description: result.reason) }
+        guard result.status == 0 else { throw result.failure }
         return hasEndMarker
     }
 
@@ -93,7 +89,7 @@ package enum VolumeArchive {
         }
         try await pipes.feed(bytes)
         let result = try await end
-        guard result.status == 0 else { throw Failure(description: result.reason) }
+        guard result.status == 0 else { throw result.failure }
         // tar exits at the end marker and ignores the padding after it, but the caller's checksum includes the padding.
         while !hasEnded { _ = try await bytes() }
         return try await report.hasSuffix("** Block of NULs **\n") && !result.reason.contains("lone zero block")

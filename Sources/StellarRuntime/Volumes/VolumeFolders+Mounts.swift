@@ -1,7 +1,7 @@
-import StellarSystem
 import FoundationEssentials
 import Glibc
 package import StellarCore
+import StellarSystem
 
 /// Mounting volumes in containers.
 ///
@@ -37,7 +37,10 @@ extension VolumeFolders {
         for volume in service.volumes {
             let id = volume.id(for: replica)
             guard Self.isDirectory(data(id)) else {
-                throw StellarError(.failedPrecondition, "the data of volume \(id) is missing: \(data(id)) is not a directory")
+                throw StellarError(
+                    .failedPrecondition,
+                    "the data of volume \(id) is missing: \(data(id)) is not a directory"
+                )
             }
             guard try isBlank(id) else { continue }
             let usesImage = volume.subpath.isEmpty && volume.source.isEmpty && volume.copiesImage
@@ -118,7 +121,9 @@ extension VolumeFolders {
         for part in subpath.pathParts {
             let isNew = mkdirat(folder, part, 0o755) == 0
             let next = openat(folder, part, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC)
-            guard next >= 0 else { throw StellarError(.failedPrecondition, "volume \(id): \(subpath) is not a directory") }
+            guard next >= 0 else {
+                throw StellarError(.failedPrecondition, "volume \(id): \(subpath) is not a directory")
+            }
             close(Swift.exchange(&folder, with: next))
             if isNew, fchown(folder, owner.uid, owner.gid) != 0 {
                 throw Disk.failure("set the owner of", "\(data(id))/\(subpath)")

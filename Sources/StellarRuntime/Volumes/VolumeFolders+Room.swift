@@ -30,25 +30,25 @@ extension VolumeFolders {
     ) async throws -> Result {
         try await checkRoom(for: bytes, describedAs: name)
         let result: Result = try await race {
-                do {
-                    return try await body()
-                } catch let error as StellarError where error.errorNumber != nil && error.code == .resourceExhausted {
-                    throw Self.noRoom(for: name, because: error.description)
-                } catch {
-                    // Programs such as tar and rsync report no error number, and may have deleted their partial file.
-                    let full = "no space left on device"
-                    if (error as? StellarError)?.errorNumber == nil, "\(error)".lowercased().contains(full) {
-                        throw Self.noRoom(for: name, because: full)
-                    }
-                    try await checkRoom(for: 0, describedAs: name)
-                    throw error
+            do {
+                return try await body()
+            } catch let error as StellarError where error.errorNumber != nil && error.code == .resourceExhausted {
+                throw Self.noRoom(for: name, because: error.description)
+            } catch {
+                // Programs such as tar and rsync report no error number, and may have deleted their partial file.
+                let full = "no space left on device"
+                if (error as? StellarError)?.errorNumber == nil, "\(error)".lowercased().contains(full) {
+                    throw Self.noRoom(for: name, because: full)
                 }
-            } against: {
-                while true {
-                    try await Task.sleep(for: Self.roomInterval)
-                    try await checkRoom(for: 0, describedAs: name)
-                }
+                try await checkRoom(for: 0, describedAs: name)
+                throw error
             }
+        } against: {
+            while true {
+                try await Task.sleep(for: Self.roomInterval)
+                try await checkRoom(for: 0, describedAs: name)
+            }
+        }
         try await checkRoom(for: 0, describedAs: name)
         return result
     }

@@ -1,8 +1,8 @@
-import StellarSystem
 import CStellarLinux
 import FoundationEssentials
 import Glibc
 package import StellarCore
+import StellarSystem
 
 /// The directory with a node's volumes.
 ///
@@ -73,16 +73,6 @@ package struct VolumeFolders: Sendable {
         return !(0..<3).allSatisfy { _ in readdir(stream) != nil }
     }
 
-    /// The names in a directory; empty if it does not exist.
-    package static func names(in folder: String) throws(StellarError) -> [String] {
-        guard access(folder, F_OK) == 0 || errno != ENOENT else { return [] }
-        do {
-            return try FileManager.default.contentsOfDirectory(atPath: folder)
-        } catch {
-            throw StellarError(.failedPrecondition, "cannot read \(folder): \(error)")
-        }
-    }
-
     /// Whether a path is a directory, and not a link to one.
     package static func isDirectory(_ path: String) -> Bool {
         var status = stat()
@@ -113,7 +103,9 @@ package struct VolumeFolders: Sendable {
                 // In the sandbox the directory is a mount point, so only its contents can be deleted there.
                 let arguments = [path, "-xdev", "-ignore_readdir_race", "-mindepth", "1", "-delete"]
                 let end = try await shielded { try await Sandbox(writable: [path]).run("find", arguments) }
-                guard end.status == 0 else { throw StellarError(.failedPrecondition, "cannot delete \(name): \(end.reason)") }
+                guard end.status == 0 else {
+                    throw StellarError(.failedPrecondition, "cannot delete \(name): \(end.reason)")
+                }
                 guard isRemoved(path) else { throw Disk.failure("delete", path) }
             } catch {
                 // Another task may have deleted it meanwhile.

@@ -1,8 +1,8 @@
-import StellarSystem
 import CStellarLinux
 import Glibc
 import NIOCore
 package import StellarCore
+import StellarSystem
 import StellarTransfer
 import Synchronization
 
@@ -244,7 +244,7 @@ package final class VolumeUploader: Sendable {
             if let remoteError, step.accepts(status: result.status) || [10, 12, 13].contains(result.status) {
                 throw remoteError
             }
-            guard step.accepts(status: result.status) else { throw StellarError(.failedPrecondition, result.reason) }
+            guard step.accepts(status: result.status) else { throw result.failure }
             return result.status != 23
         }
     }

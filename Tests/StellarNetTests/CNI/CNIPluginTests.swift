@@ -1,6 +1,6 @@
-import StellarSystem
 import Glibc
 import StellarCore
+import StellarSystem
 import StellarTestKit
 import Testing
 

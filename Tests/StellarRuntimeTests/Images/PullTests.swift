@@ -1,8 +1,8 @@
-import StellarSystem
 import FoundationEssentials
 import Glibc
 import Logging
 import StellarCore
+import StellarSystem
 import StellarTestKit
 import Testing
 

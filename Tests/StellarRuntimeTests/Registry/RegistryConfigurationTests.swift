@@ -1,6 +1,7 @@
 import FoundationEssentials
 import SeededRandom
 import StellarRuntime
+import StellarSystem
 import StellarTestKit
 import Testing
 

@@ -1,8 +1,8 @@
-import StellarSystem
 import FoundationEssentials
 import Logging
 import StellarCore
 import StellarRuntime
+import StellarSystem
 import StellarTestKit
 import Synchronization
 import Testing

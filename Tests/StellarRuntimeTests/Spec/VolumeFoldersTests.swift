@@ -2,6 +2,7 @@ import FoundationEssentials
 import Glibc
 import NIOCore
 import StellarCore
+import StellarSystem
 import StellarTestKit
 import Testing
 
@@ -136,7 +137,7 @@ struct VolumeFoldersTests {
             #expect(throws: StellarError.self) { try mounts(folders, root, [volume]) }
             // The image's link must not get the node's directory copied into a volume.
             let filled = try mounts(folders, root, [Volume(name: "y", destination: "/\(link)/\(target)")])[0]
-            try expectEmpty(VolumeFolders.names(in: filled.source))
+            try expectEmpty(Disk.names(in: filled.source))
             // For the kernel, a name ends with a NUL.
             #expect(root.folders("/..\0") == nil)
         }
@@ -146,12 +147,12 @@ struct VolumeFoldersTests {
         try await with { root, folders, _ in
             let volumes = [Volume(name: "x", destination: "/data")]
             #expect(throws: StellarError.self) { try mounts(folders, root, volumes, creating: false) }
-            try expectEmpty(VolumeFolders.names(in: folders.directory))
+            try expectEmpty(Disk.names(in: folders.directory))
             // A volume that its replica has emptied is not filled again.
             let source = try mounts(folders, root, volumes)[0].source
-            try await VolumeFolders.remove(try VolumeFolders.names(in: source).map { "\(source)/\($0)" })
+            try await VolumeFolders.remove(try Disk.names(in: source).map { "\(source)/\($0)" })
             _ = try mounts(folders, root, volumes)
-            try expectEmpty(VolumeFolders.names(in: source))
+            try expectEmpty(Disk.names(in: source))
             try expectEqual(status(folders.directory).st_mode & 0o777, 0o700)
         }
     }
@@ -176,7 +177,7 @@ struct VolumeFoldersTests {
             // A truncated or invalid archive makes tar fail instead of hanging.
             for broken in [Array(parts.dropLast(parts.count / 2)), [ByteBuffer(repeating: 7, count: 5_000_000)]] {
                 var rest = broken[...]
-                await #expect(throws: VolumeArchive.Failure.self) {
+                await #expect(throws: StellarError.self) {
                     try await VolumeArchive.unpack(into: new) { rest.popFirst() }
                 }
             }
@@ -211,7 +212,7 @@ struct VolumeFoldersTests {
                 )
             }
             try await VolumeArchive.pack(mount.source) { _ in }
-            await #expect(throws: VolumeArchive.Failure.self) {
+            await #expect(throws: StellarError.self) {
                 try await VolumeArchive.pack(mount.source) { _ in
                     try await VolumeFolders.remove([folders.home(id)])
                     _ = try mounts(folders, root, [Volume(name: "x", destination: "/x")])

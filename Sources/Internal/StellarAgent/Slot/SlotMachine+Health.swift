@@ -1,6 +1,6 @@
-import StellarSystem
 import StellarCore
 import StellarState
+import StellarSystem
 
 /// Health checking. ``HealthTracker`` decides when a replica counts as healthy or unhealthy.
 extension SlotMachine {

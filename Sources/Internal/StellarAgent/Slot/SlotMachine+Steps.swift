@@ -1,7 +1,7 @@
-import StellarSystem
 import StellarCore
 import StellarInvariants
 package import StellarState
+import StellarSystem
 
 /// The transitions between the steps of an activity.
 extension SlotMachine {

@@ -81,7 +81,6 @@ struct ResticRunner: Sendable {
             path: try program(),
             arguments: ["restore", "--help"],
             environment: [:],
-            input: [],
             outputLimit: 1 << 20,
             timeLimit: ResticMonitor.openingLimit
         )

@@ -77,7 +77,7 @@ struct RestoreData: BackupTask {
     private func download(in session: BackupSession) async throws {
         let disk = session.context.volumes
         let folders = disk.folders
-        for name in try await blocking(evenIfCancelled: true, { try VolumeFolders.names(in: folders.staging) })
+        for name in try await blocking(evenIfCancelled: true, { try Disk.names(in: folders.staging) })
         where name.hasPrefix(tokenPrefix) {
             await disk.discardStaging(token: name)
         }

@@ -1,4 +1,3 @@
-import StellarSystem
 import FoundationEssentials
 import StellarAPI
 import StellarAgent
@@ -9,6 +8,7 @@ import StellarPeers
 import StellarRPC
 import StellarState
 import StellarStore
+import StellarSystem
 import SwiftProtobuf
 import Synchronization
 
@@ -160,11 +160,13 @@ struct RemoteNode: AppNode {
         )
         do {
             try await race {
-                    try await call(client.peerApps) { event in
-                        events.receive(event)
-                        if event.hasProgress, let line = SlotProgress(event.progress) { progress(line) }
-                    }
-                } against: { try await events.waitForSilence("no response from \(view.address)") }
+                try await call(client.peerApps) { event in
+                    events.receive(event)
+                    if event.hasProgress, let line = SlotProgress(event.progress) { progress(line) }
+                }
+            } against: {
+                try await events.waitForSilence("no response from \(view.address)")
+            }
         } catch let error as RPCError where error.code == .deadlineExceeded {
             // The host may be gone. Drop the connection so that the next call reconnects.
             await clients.drop(view)

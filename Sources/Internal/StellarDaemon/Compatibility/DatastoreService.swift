@@ -1,8 +1,8 @@
-import StellarPlatform
 import FoundationEssentials
 import StellarAPI
 import StellarHost
 import StellarNet
+import StellarPlatform
 import StellarRPC
 import StellarRPCProtobuf
 import StellarState

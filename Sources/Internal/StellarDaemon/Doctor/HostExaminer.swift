@@ -12,7 +12,6 @@ import StellarSystem
 /// Collects facts about the host, and tests the kernel features that the daemon needs. The tests run in temporary
 /// namespaces, so they leave nothing behind.
 struct HostExaminer: Sendable {
-    private static let programFolders = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
     private static let proxy = "caddy (for the proxy)"
     private static let rsync = "rsync (to copy and move volumes)"
     private static let restic = "restic (for backups)"
@@ -119,10 +118,8 @@ struct HostExaminer: Sendable {
 
     private func outcome(_ program: String, _ arguments: [String]) async -> ProgramRun.Outcome {
         let run = ProgramRun(
-            path: ProgramSearch.path(of: program, in: Self.programFolders) ?? "/usr/bin/\(program)",
+            path: ProgramSearch.path(of: program) ?? "/usr/bin/\(program)",
             arguments: arguments,
-            environment: ["PATH": Self.programFolders],
-            input: [],
             outputLimit: 64 << 10,
             timeLimit: Self.attemptLimit
         )
@@ -132,7 +129,7 @@ struct HostExaminer: Sendable {
     // MARK: Programs
 
     private func programs() -> [Examination.Program] {
-        let host = Self.programFolders
+        let host = ProgramSearch.system
         let plugins = (configuration.cniBinPaths.isEmpty ? CNIPluginPaths.standard : configuration.cniBinPaths)
             .joined(separator: ":")
         let debian = "apt-get install containernetworking-plugins"
@@ -194,7 +191,7 @@ struct HostExaminer: Sendable {
     /// Whether legacy tables were ever used (`ip_tables_names`) although `iptables` uses the nftables backend.
     private func hasLegacyRules() -> Bool {
         guard let tables = ProcFile.read("/proc/net/ip_tables_names"), !tables.isEmpty else { return false }
-        let program = ProgramSearch.path(of: "iptables", in: Self.programFolders) ?? ""
+        let program = ProgramSearch.path(of: "iptables") ?? ""
         guard let path = realpath(program, nil) else { return false }
         defer { free(path) }
         return String(cString: path).hasSuffix("nft-multi")

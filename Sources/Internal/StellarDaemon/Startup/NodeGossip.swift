@@ -80,7 +80,7 @@ final class NodeGossip: GossipBackend {
 
     /// Participates in gossip until the task is cancelled, the daemon stops, or an operator asks the node to leave.
     func run() async throws {
-        try await race { try await self.node.run() } against: { for await _ in self.leaving {} }
+        try await race(node.run) { for await _ in self.leaving {} }
     }
 
     func leave() async {

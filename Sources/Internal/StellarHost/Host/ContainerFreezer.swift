@@ -74,12 +74,12 @@ package final class ContainerFreezer: Sendable {
             start = clock.now
             // A timeout waits for the closure, so a freeze cannot take effect after the thaw.
             try await clock.withTimeout(limit) { [clock, start] in
-                    for watchdog in watchdogs.values { try await watchdog.freeze(for: start + limit - clock.now) }
-                    try await body()
-                    guard watchdogs.values.allSatisfy(\.isFrozen) else {
-                        throw StellarError(.aborted, "a container was stopped or resumed during its freeze; try again")
-                    }
+                for watchdog in watchdogs.values { try await watchdog.freeze(for: start + limit - clock.now) }
+                try await body()
+                guard watchdogs.values.allSatisfy(\.isFrozen) else {
+                    throw StellarError(.aborted, "a container was stopped or resumed during its freeze; try again")
                 }
+            }
         } catch {
             failure = error
         }
@@ -92,7 +92,7 @@ package final class ContainerFreezer: Sendable {
 
     /// Thaws the containers that an earlier daemon left frozen.
     package func recover() throws {
-        for id in try VolumeFolders.names(in: directory).compactMap({ ContainerID($0) }) {
+        for id in try Disk.names(in: directory).compactMap({ ContainerID($0) }) {
             thawedAt.withLock { $0[id] = .some(nil) }
             thawInBackground(id)
         }

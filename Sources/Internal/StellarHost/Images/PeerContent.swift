@@ -332,11 +332,11 @@ extension RPCResponses where Element: Sendable {
     /// - Throws: deadlineExceeded if none arrives in time.
     func next(before deadline: ContinuousClock.Instant, on clock: HostClock) async throws -> Element? {
         try await race {
-                var iterator = makeAsyncIterator()
-                return try await iterator.next()
-            } against: {
-                try await clock.sleep(until: deadline)
-                throw StellarError(.deadlineExceeded, "the transfer is too slow")
-            }
+            var iterator = makeAsyncIterator()
+            return try await iterator.next()
+        } against: {
+            try await clock.sleep(until: deadline)
+            throw StellarError(.deadlineExceeded, "the transfer is too slow")
+        }
     }
 }

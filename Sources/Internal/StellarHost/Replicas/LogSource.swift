@@ -1,8 +1,8 @@
-import StellarSystem
 import StellarAPI
 import StellarCore
 import StellarLogs
 import StellarState
+import StellarSystem
 import SwiftProtobuf
 import Synchronization
 

@@ -1,4 +1,5 @@
 import StellarSystem
+
 /// Schedules attempts at a changing set of goals, a few at a time, with exponential backoff for each.
 struct RetrySchedule<Goal: Hashable & Sendable> {
     private static var backoff: Backoff { Backoff(from: .seconds(1), to: .seconds(120), factor: 1.5) }

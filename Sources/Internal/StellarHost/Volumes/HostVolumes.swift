@@ -90,7 +90,9 @@ package struct HostVolumes: VolumeBackend {
                 try await containers.delete(container.id)
             }
         }
-        if case .staged = source { try await blocking(evenIfCancelled: true) { try VolumeFolders.flush(folders.directory) } }
+        if case .staged = source {
+            try await blocking(evenIfCancelled: true) { try VolumeFolders.flush(folders.directory) }
+        }
         removeInBackground(try await onDisk { try $0.install(source, as: status, displaced: displaced) })
         uploader.forget(status.volume)
         if case .volume(let old) = source { uploader.forget(old) }
@@ -106,7 +108,9 @@ package struct HostVolumes: VolumeBackend {
 
     package func apply(seed: String, to volume: VolumeID, _ policy: SeedMergePolicy) async throws -> [String] {
         let seeds = SeedStore(of: volume, in: folders)
-        let (applied, expired) = try await blocking(evenIfCancelled: true) { (seeds.applied, try? seeds.expiredReplacements()) }
+        let (applied, expired) = try await blocking(evenIfCancelled: true) {
+            (seeds.applied, try? seeds.expiredReplacements())
+        }
         // The node calls this periodically for each seeded volume.
         removeInBackground(expired ?? [])
         guard applied != seed else { return [] }

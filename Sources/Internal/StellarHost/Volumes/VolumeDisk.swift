@@ -39,7 +39,7 @@ struct VolumeDisk: Sendable {
     func hasEverHad(_ claim: String) -> Bool { access(marker(of: claim), F_OK) == 0 }
 
     func volumes(of app: String?) throws -> [VolumeStatus] {
-        try VolumeFolders.names(in: directory).compactMap { VolumeID($0) }.filter { app == nil || $0.app == app }
+        try Disk.names(in: directory).compactMap { VolumeID($0) }.filter { app == nil || $0.app == app }
             .sorted().compactMap { id in
                 guard let status = status(in: folders.home(id)) else { return nil }
                 if status.volume != id {
@@ -60,7 +60,7 @@ struct VolumeDisk: Sendable {
 
     func trashed() throws -> [TrashedVolume] {
         try rescueDisplaced()
-        return try VolumeFolders.names(in: trash).sorted().compactMap { name in
+        return try Disk.names(in: trash).compactMap { name in
             let path = "\(trash)/\(name)"
             guard let item: TrashedVolume = read("\(path)/trash.json"), VolumeFolders.isDirectory("\(path)/data")
             else { return nil }
@@ -76,8 +76,8 @@ struct VolumeDisk: Sendable {
     }
 
     private var hasStagedData: Bool {
-        ((try? VolumeFolders.names(in: folders.staging)) ?? []).contains {
-            (try? VolumeFolders.names(in: "\(folders.staging)/\($0)"))?.isEmpty == false
+        ((try? Disk.names(in: folders.staging)) ?? []).contains {
+            (try? Disk.names(in: "\(folders.staging)/\($0)"))?.isEmpty == false
         }
     }
 
@@ -158,7 +158,7 @@ struct VolumeDisk: Sendable {
     /// Returns the staging directory with this token, or all of them, for the caller to delete.
     func abandonStaging(token: String?) throws -> [String] {
         try rescueDisplaced()
-        return try VolumeFolders.names(in: folders.staging).filter { token == nil || $0 == token }
+        return try Disk.names(in: folders.staging).filter { token == nil || $0 == token }
             .map { "\(folders.staging)/\($0)" } + folders.abandonedTransfers(token: token)
     }
 
@@ -168,8 +168,8 @@ struct VolumeDisk: Sendable {
 
     /// Moves data to the trash that a crash left in the staging area, just after it was displaced.
     private func rescueDisplaced() throws {
-        for token in try VolumeFolders.names(in: folders.staging) where !token.hasPrefix(Self.garbagePrefix) {
-            for name in (try? VolumeFolders.names(in: "\(folders.staging)/\(token)")) ?? [] {
+        for token in try Disk.names(in: folders.staging) where !token.hasPrefix(Self.garbagePrefix) {
+            for name in (try? Disk.names(in: "\(folders.staging)/\(token)")) ?? [] {
                 let path = "\(folders.staging)/\(token)/\(name)"
                 guard access("\(path)/trash.json", F_OK) == 0 else { continue }
                 guard let item: TrashedVolume = read("\(path)/trash.json") else {
@@ -190,7 +190,7 @@ struct VolumeDisk: Sendable {
 
     /// Abandons the incoming copies of a volume whose data went to the trash, because they share files with that data.
     private func setAsideTransfers(of id: VolumeID) -> [String] {
-        guard (try? rescueDisplaced()) != nil, let tokens = try? VolumeFolders.names(in: folders.staging) else {
+        guard (try? rescueDisplaced()) != nil, let tokens = try? Disk.names(in: folders.staging) else {
             return []
         }
         return tokens.filter(VolumeTransfer.isToken).compactMap { try? setAside(folders.staged(id, token: $0)) }
@@ -208,7 +208,7 @@ struct VolumeDisk: Sendable {
         let home = folders.home(id)
         guard access(home, F_OK) == 0 else { return }
         // A status without data is worthless.
-        let names = try VolumeFolders.names(in: home)
+        let names = try Disk.names(in: home)
         if Set(names).isSubset(of: ["volume.json", "volume.json.new", "trash.json"]) {
             for name in names { unlink("\(home)/\(name)") }
             if rmdir(home) == 0 { return }

@@ -41,7 +41,8 @@ extension VolumeOperations {
         }
         let seeds = SeedStore(of: id, in: host.folders)
         guard start.action != .describe else {
-            return try await describe(blocking(evenIfCancelled: true) { try seeds.base(deployed: start.digest) }, to: responses)
+            let base = try await blocking(evenIfCancelled: true) { try seeds.base(deployed: start.digest) }
+            return try await describe(base, to: responses)
         }
         guard start.action != .compare else {
             _ = try await receiveFiles(

@@ -153,12 +153,12 @@ final class PendingCommands: Sendable {
     ) async throws -> Result {
         let changes = context.cache.changes()
         return try await pulls.run(name, isEndedAs: "app \(name) was deleted during this command") {
-            try await race { try await body() } against: {
-                    for await names in changes where names.contains(name) {
-                        try self.checkNotSuperseded(name, since: start)
-                    }
-                    throw CancellationError()
+            try await race(body) {
+                for await names in changes where names.contains(name) {
+                    try self.checkNotSuperseded(name, since: start)
                 }
+                throw CancellationError()
+            }
         }
     }
 

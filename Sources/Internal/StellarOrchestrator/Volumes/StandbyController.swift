@@ -114,7 +114,9 @@ actor StandbyController {
             let reason = StellarError(of: error)
             var delay = min(interval, Self.retryDelay)
             if reason.code == .resourceExhausted {
-                delay = Backoff(from: interval, to: max(interval, Self.maximumBackoff)).delay(after: backoffs[copy]?.delay)
+                delay = Backoff(from: interval, to: max(interval, Self.maximumBackoff)).delay(
+                    after: backoffs[copy]?.delay
+                )
                 backoffs[copy] = (delay, maxFreeze)
             }
             due[copy] = context.clock.now + delay

@@ -1,5 +1,5 @@
-import StellarPlatform
 import StellarAPI
+import StellarPlatform
 import StellarRPC
 import StellarSystem
 

@@ -1,9 +1,9 @@
-import StellarPlatform
 import FoundationEssentials
 package import Logging
 package import StellarAPI
 package import StellarCore
 package import StellarGossip
+import StellarPlatform
 package import StellarRPC
 package import StellarRPCProtobuf
 package import StellarState
@@ -175,24 +175,24 @@ package final class Admissions: Sendable {
     ) async throws -> (hello: AccessJoinRequest.Hello, nonces: (host: [UInt8], node: [UInt8])) {
         let late = StellarError(.deadlineExceeded, "timed out waiting for the joining node to identify itself")
         return try await clock.withTimeout(Self.greetingLimit, throwing: late) {
-                var messages = requests.makeAsyncIterator()
-                guard case .hello(let hello)? = try await messages.next()?.step else {
-                    throw StellarError(.invalidArgument, "invalid join request: the first message must be a hello")
-                }
-                try Self.validate(hello)
-                let own = AdmissionCode.nonce()
-                try await responses.send(.with { $0.nonce = Data(own) })
-                guard case .nonce(let nonce)? = try await messages.next()?.step,
-                    nonce.count == AdmissionCode.nonceBytes,
-                    AdmissionCode.commitment(to: Array(nonce)) == Array(hello.commitment)
-                else {
-                    throw StellarError(
-                        .invalidArgument,
-                        "invalid join request: the nonce does not match its commitment"
-                    )
-                }
-                return (hello, (Array(nonce), own))
+            var messages = requests.makeAsyncIterator()
+            guard case .hello(let hello)? = try await messages.next()?.step else {
+                throw StellarError(.invalidArgument, "invalid join request: the first message must be a hello")
             }
+            try Self.validate(hello)
+            let own = AdmissionCode.nonce()
+            try await responses.send(.with { $0.nonce = Data(own) })
+            guard case .nonce(let nonce)? = try await messages.next()?.step,
+                nonce.count == AdmissionCode.nonceBytes,
+                AdmissionCode.commitment(to: Array(nonce)) == Array(hello.commitment)
+            else {
+                throw StellarError(
+                    .invalidArgument,
+                    "invalid join request: the nonce does not match its commitment"
+                )
+            }
+            return (hello, (Array(nonce), own))
+        }
     }
 
     /// Validates the request early, so that a host that could never get a certificate does not wait for approval.

@@ -1,6 +1,6 @@
-import StellarPlatform
 package import StellarAPI
 import StellarCore
+import StellarPlatform
 package import StellarRPC
 package import StellarState
 import StellarStore

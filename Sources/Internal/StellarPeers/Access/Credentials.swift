@@ -1,7 +1,7 @@
-import StellarPlatform
 import FoundationEssentials
 package import StellarAPI
 import StellarCore
+import StellarPlatform
 package import StellarRPC
 import StellarState
 import StellarSystem

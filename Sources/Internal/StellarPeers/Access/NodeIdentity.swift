@@ -1,8 +1,8 @@
-import StellarPlatform
 import Glibc
 package import Logging
 package import StellarAPI
 package import StellarGossip
+import StellarPlatform
 package import StellarRPC
 package import StellarSystem
 import Synchronization

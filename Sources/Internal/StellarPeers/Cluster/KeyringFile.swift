@@ -1,8 +1,8 @@
-import StellarPlatform
 import Glibc
 import StellarAPI
 import StellarCore
 package import StellarGossip
+import StellarPlatform
 import StellarRPC
 import StellarSystem
 import SystemPackage

@@ -67,35 +67,30 @@ package struct PeerWatcher: Sendable {
 
     /// Keeps a call open until it breaks or the node no longer needs watching.
     private func watch(_ name: String, at address: String, while isWanted: @escaping @Sendable () -> Bool) async {
-        let isBroken = await withTaskGroup(of: Bool.self) { group in
-            group.addTask {
-                // The first response arrives immediately. If it never does, a firewall may block the API, which says
-                // nothing about the node's health.
-                var isOpen = false
-                do {
-                    let client = try await clients.client(address, of: name, limit: nil)
-                    // Every API has this service (grpc/health/v1/health.proto). An empty request watches the whole
-                    // server.
-                    try await client.rpc.withCall(RPCMethod("grpc.health.v1.Health", "Watch")) { call in
-                        try await call.send(ByteBuffer())
-                        call.finishSending()
-                        for try await _ in call.responses { isOpen = true }
-                    }
-                    return false
-                } catch {
-                    return isOpen && !Task.isCancelled
-                }
-            }
-            group.addTask {
-                // Keep the pool from closing the connection as idle.
-                while isWanted(), (try? await clock.sleep(for: Self.period)) != nil {
-                    _ = try? await clients.client(address, of: name, limit: nil)
+        let isBroken = try? await race {
+            // The first response arrives immediately. If it never does, a firewall may block the API, which says
+            // nothing about the node's health.
+            var isOpen = false
+            do {
+                let client = try await clients.client(address, of: name, limit: nil)
+                // Every API has this service (grpc/health/v1/health.proto). An empty request watches the whole
+                // server.
+                try await client.rpc.withCall(RPCMethod("grpc.health.v1.Health", "Watch")) { call in
+                    try await call.send(ByteBuffer())
+                    call.finishSending()
+                    for try await _ in call.responses { isOpen = true }
                 }
                 return false
+            } catch {
+                return isOpen && !Task.isCancelled
             }
-            defer { group.cancelAll() }
-            return await group.next() ?? false
+        } against: {
+            // Keep the pool from closing the connection as idle.
+            while isWanted(), (try? await clock.sleep(for: Self.period)) != nil {
+                _ = try? await clients.client(address, of: name, limit: nil)
+            }
+            return false
         }
-        if isBroken { await gossip.doubt(name) }
+        if isBroken == true { await gossip.doubt(name) }
     }
 }

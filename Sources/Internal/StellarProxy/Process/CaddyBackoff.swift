@@ -1,4 +1,5 @@
 import StellarSystem
+
 /// Decides when to start Caddy again after it exited or failed to start.
 struct CaddyBackoff: Sendable {
     private static let backoff = Backoff(from: .seconds(1), to: .seconds(30))

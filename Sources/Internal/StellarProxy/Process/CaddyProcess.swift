@@ -17,7 +17,7 @@ package struct CaddyProcess: Sendable {
         self.dataDirectory = dataDirectory
     }
 
-    static let searchPath = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
+    static let searchPath = ProgramSearch.system
 
     package var user: CaddyUser { CaddyUser(dataDirectory: dataDirectory, stateDirectory: stateDirectory) }
 

@@ -1,7 +1,6 @@
-import StellarPlatform
 import StellarCore
 package import StellarNet
-import StellarRPC
+import StellarPlatform
 package import StellarState
 
 extension ProxyRoutes {

@@ -1,5 +1,5 @@
-import StellarPlatform
 internal import CStellarOpenSSL
+import StellarPlatform
 
 /// An X.509 certificate, either parsed or under construction.
 package final class Certificate {

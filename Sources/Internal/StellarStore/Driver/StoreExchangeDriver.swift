@@ -176,11 +176,11 @@ extension ReplicatedStore {
         let stamp = ownStamp
         guard stamp > .zero, !seen().values.contains(where: { $0 >= stamp }) else { return }
         try? await clock.withTimeout(Self.handOverLimit) {
-                let alive = await peers.others().filter { $0.state == .alive }
-                for peer in self.shuffled(alive).prefix(Self.handOverTries) {
-                    if (try? await self.exchange(with: peer.name, isFull: false, peers: peers)) != nil { return }
-                }
+            let alive = await peers.others().filter { $0.state == .alive }
+            for peer in self.shuffled(alive).prefix(Self.handOverTries) {
+                if (try? await self.exchange(with: peer.name, isFull: false, peers: peers)) != nil { return }
             }
+        }
     }
 
     private func shuffled(_ peers: [StorePeer]) -> [StorePeer] {

@@ -108,7 +108,9 @@ extension StoreMachine {
             counters.failedExchanges += 1
             guard exchange.isCaller else { return }
             // Retry with any node, since another one may be reachable.
-            let wait = Backoff(from: configuration.exchangeInterval, to: configuration.longestRetry).delay(failures: plan.failures + 1)
+            let wait = Backoff(from: configuration.exchangeInterval, to: configuration.longestRetry).delay(
+                failures: plan.failures + 1
+            )
             plan.want(nil, at: now.monotonic + wait, isFull: exchange.wantedFull)
             return
         }

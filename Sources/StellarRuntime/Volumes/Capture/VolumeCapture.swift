@@ -1,8 +1,8 @@
-import StellarSystem
 import CStellarLinux
 import Dispatch
 import Glibc
 package import StellarCore
+import StellarSystem
 import SystemPackage
 
 /// Captures a group of volumes as they were at one instant, for a standby copy or a backup.
@@ -125,15 +125,20 @@ package actor VolumeCapture {
         try await VolumeFolders.remove(["\(directory)/\(volume)/inodes"])
         let watcher = CStellar_read_watcher()
         guard watcher >= 0 else {
-            throw StellarError(.failedPrecondition, "capturing volume \(volume) needs fanotify(7): \(Errno(rawValue: -watcher))")
+            throw StellarError(
+                .failedPrecondition,
+                "capturing volume \(volume) needs fanotify(7): \(Errno(rawValue: -watcher))"
+            )
         }
         defer { close(watcher) }
         let tree = try await withMirror(of: volume) {
             Tree(directory: $0.tree, changed: try $0.watchPlaceholders(with: watcher), size: $0.size)
         }
-        let result = try await race { try await body(tree) } against: {
-                while true { try await self.checkRoomLater(for: volume) }
-            }
+        let result = try await race {
+            try await body(tree)
+        } against: {
+            while true { try await self.checkRoomLater(for: volume) }
+        }
         var events = pollfd(fd: watcher, events: Int16(POLLIN), revents: 0)
         guard poll(&events, 1, 0) == 0 else {
             throw StellarError(
@@ -162,7 +167,9 @@ package actor VolumeCapture {
         of volume: VolumeID,
         _ body: (VolumeMirror) throws -> Result
     ) async throws -> Result {
-        guard let mirror = mirrors[volume] else { throw StellarError(.failedPrecondition, "volume \(volume) was not captured") }
+        guard let mirror = mirrors[volume] else {
+            throw StellarError(.failedPrecondition, "volume \(volume) was not captured")
+        }
         do {
             return try await withTaskCancellationHandler {
                 try body(mirror)

@@ -1,6 +1,6 @@
-import StellarCore
 import CStellarLinux
 import Glibc
+import StellarCore
 import SystemPackage
 
 /// Builds the tree of one volume for a ``VolumeCapture``. All methods block.
@@ -131,7 +131,10 @@ final class VolumeMirror {
             )
         }
         guard max(baseline.count, entries.count + inodes.count) <= Self.maximumFiles else {
-            throw StellarError(.failedPrecondition, "this node has too little memory for more than \(Self.maximumFiles) files")
+            throw StellarError(
+                .failedPrecondition,
+                "this node has too little memory for more than \(Self.maximumFiles) files"
+            )
         }
     }
 
@@ -171,7 +174,9 @@ final class VolumeMirror {
                 return
             }
             guard let file = try source.entry(name, listedAs: status) else {
-                if isFrozen { throw StellarError(.failedPrecondition, "a process outside its containers is changing it") }
+                if isFrozen {
+                    throw StellarError(.failedPrecondition, "a process outside its containers is changing it")
+                }
                 hasChanged = true
                 isStale = true
                 isExact = false

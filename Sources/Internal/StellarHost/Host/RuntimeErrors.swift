@@ -1,7 +1,0 @@
-package import StellarCore
-import StellarRuntime
-import StellarState
-
-extension VolumeArchive.Failure: StellarErrorConvertible {
-    package var stellarError: StellarError { StellarError(.failedPrecondition, description) }
-}
