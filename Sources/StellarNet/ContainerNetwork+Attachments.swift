@@ -282,6 +282,7 @@ extension ContainerNetwork {
 
     /// Runs CNI's DEL. Returns the plugin's failure.
     private func undo(_ id: String) async throws -> StellarError? {
+        try await unpublish(id)
         let path = namespacePath(id)
         let resultPath = resultPath(id)
         let (namespace, previous) = try await BlockingThreads.run {
@@ -304,7 +305,7 @@ extension ContainerNetwork {
     /// Stores the result of ADD, which completes the attachment.
     private func keep(_ result: [UInt8], of id: String) async throws {
         let path = resultPath(id)
-        try await BlockingThreads.run { try FileReplacement.replace(path, with: result, mode: 0o600) }
+        try await BlockingThreads.run { try FileReplacement.replace(path, with: result) }
     }
 
     private func attachment(_ id: String, _ address: CNIResult.Address) -> NetworkAttachment {

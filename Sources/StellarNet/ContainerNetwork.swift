@@ -1,6 +1,6 @@
 import Glibc
 public import Logging
-package import StellarCore
+public import StellarCore
 import StellarSystem
 import Synchronization
 
@@ -37,6 +37,8 @@ public final class ContainerNetwork: Sendable {
         var guards = NodeGuards()
         /// nil before ``ContainerNetwork/publish(_:)``, so that the previous daemon's rules stay.
         var forwards: [PortForward]?
+        /// The addresses of the containers that were passed to ``ContainerNetwork/setPublishedPorts(_:)``.
+        var publishers: [String: IPv4Address] = [:]
         /// nil before ``ContainerNetwork/forward(_:)``, so that the previous daemon's rules stay.
         var services: [ServiceForward]?
         var closedInterfaces: [String] = []
@@ -219,6 +221,44 @@ public final class ContainerNetwork: Sendable {
         }
     }
 
+    /// Forwards ports of the host to attached containers, and stops forwarding all other ports of this network.
+    ///
+    /// Detaching a container removes the ports that this object published for it. Ports that an earlier process published stay
+    /// until this call or ``teardown()``. A published port takes the traffic of any program that listens on it on the host.
+    ///
+    /// - Parameter ports: The ports of each container, by its ID. Their `mode` is ignored.
+    /// - Throws: The errors of ``prepare()``, or `StellarError`: `notFound` if a container has no address; `invalidArgument` if a
+    ///   port is invalid or overlaps another.
+    public func setPublishedPorts(_ ports: [String: [PublishedPort]]) async throws {
+        try await changing {
+            var forwards: [PortForward] = []
+            for (id, list) in ports.sorted(by: { $0.key < $1.key }) {
+                guard let address = try await attachment(id)?.address else {
+                    throw StellarError(.notFound, "\(id) has no address; attach it first")
+                }
+                place.withLock { $0.publishers[id] = address }
+                for port in list {
+                    do { _ = try PublishedPort.parse("\(port)") } catch {
+                        throw StellarError(.invalidArgument, "\(error)")
+                    }
+                    if let other = forwards.first(where: { $0.port.overlaps(port) }) {
+                        throw StellarError(.invalidArgument, "the ports \(other.port) and \(port) overlap")
+                    }
+                    forwards.append(PortForward(port, to: [address]))
+                }
+            }
+            try await prepareHost()
+            try await publish(forwards)
+        }
+    }
+
+    /// Removes the ports from ``setPublishedPorts(_:)`` of a container, before another container can get its address.
+    func unpublish(_ id: String) async throws {
+        guard let address = place.withLock({ $0.publishers[id] }) else { return }
+        try await publish(place.withLock { $0.forwards ?? [] }.filter { $0.targets != [address] })
+        place.withLock { $0.publishers[id] = nil }
+    }
+
     /// Replaces the set of ports published on the host.
     ///
     /// - Throws: `StellarError`. The next call or repair tries again.
@@ -227,7 +267,8 @@ public final class ContainerNetwork: Sendable {
             defer { place.forwards = forwards }
             return place.forwards
         }
-        guard before != forwards, let subnet, isPrepared else { return }
+        // Nothing repairs a standalone network, so a repeated call must try again.
+        guard before != forwards || standalone != nil, let subnet, isPrepared else { return }
         _ = try await turn.withLock { try await self.ensureFirewall(subnet) }
         guard let flows = StaleFlows(from: before ?? [], to: forwards) else { return }
         try await BlockingThreads.run { try flows.end() }
@@ -286,7 +327,7 @@ public final class ContainerNetwork: Sendable {
             // Touch only those links: other software may have enabled `route_localnet` on its own.
             let links = Set((isOn ? try LoopbackRouting.links(to: remote) : []) + known).sorted()
             if isOn, links != known {
-                try FileReplacement.replace(file, with: Array(links.joined(separator: "\n").utf8), mode: 0o600)
+                try FileReplacement.replace(file, with: Array(links.joined(separator: "\n").utf8))
             }
             try LoopbackRouting.set(isOn, on: devices + links)
             if !isOn { unlink(file) }

@@ -223,6 +223,25 @@ struct ContainerNetworkTests {
         }
     }
 
+    @Test func standaloneNetworkPublishesPortsUntilDetach() async throws {
+        let subnet = try IPv4Subnet.parse("10.213.11.0/30")
+        try await ContainerNetwork.withNetwork(.init(bridge: "stltest3", subnet: subnet)) { network in
+            func isPublished() async throws -> Bool {
+                try await ProgramRun.output(of: ProgramSearch.require("iptables-save"), [], command: "iptables-save")
+                    .contains("--dport 18213 -j DNAT --to-destination 10.213.11.2:80")
+            }
+            let port = PublishedPort(18213...18213, to: 80)
+            _ = try await network.attach("web")
+            for invalid in [["other": [port]], ["web": [port, port]], ["web": [PublishedPort(1...2, to: .max)]]] {
+                await #expect(throws: StellarError.self) { try await network.setPublishedPorts(invalid) }
+            }
+            try await network.setPublishedPorts(["web": [port]])
+            try await expectEqual(isPublished(), true)
+            try await network.detach("web")
+            try await expectEqual(isPublished(), false)
+        }
+    }
+
     @Test func manyContainersAttachAtOnce() async throws {
         try await withNetwork { fixture in
             let network = fixture.network

@@ -44,6 +44,21 @@ struct RuntimePublicAPITests {
         #expect(error?.code == code, "\(error?.message ?? "")", sourceLocation: sourceLocation)
     }
 
+    @Test func loadsAnImageFromADirectory() async throws {
+        try await TemporaryDirectory.with { directory in
+            try await TestContainerd.with { containerd in
+                let runtime = ContainerRuntime(address: containerd.address, namespace: containerd.namespace)
+                await expect(.invalidArgument) { try await runtime.loadImage(from: directory, as: "box") }
+                let built = try await ImageBuilder.busybox().build(in: directory)
+                let image = try await runtime.loadImage(from: built.layout.directory, as: "box")
+                let job = ContainerSpecification(id: "loaded", image: image.name, command: ["sh", "-c", "exit 3"])
+                let status = try await runtime.run(job) { _ in }
+                #expect(status.code == 3)
+                await runtime.close()
+            }
+        }
+    }
+
     @Test(arguments: [false, true]) func localhostIsDefinedWithoutAHostsFile(readOnly: Bool) async throws {
         try await Workshop.with { shop in
             var specification = container("grep -qx '127.0.0.1 localhost' /etc/hosts && test -s /etc/passwd")
