@@ -7,6 +7,13 @@ import SystemPackage
 
 /// Starts programs on the client's machine, which need not be Linux.
 package enum LocalProgram {
+    /// - Parameter name: A path, or a name to look up in `PATH`.
+    package static func isInstalled(_ name: String) -> Bool {
+        let directories = (environmentVariable("PATH") ?? "").split(separator: ":")
+        let paths: [String] = name.hasSlash ? [name] : directories.map { "\($0)/\(name)" }
+        return paths.contains { (path: String) in access(path, X_OK) == 0 }
+    }
+
     /// Runs a program whose input and output are connected to the socket that `body` gets, and returns its exit status.
     ///
     /// - Parameter file: Becomes the program's descriptor 7.

@@ -1,5 +1,6 @@
 import StellarAPI
 import StellarCore
+import StellarRPC
 import SwiftProtobuf
 
 /// An image that has been pushed to the cluster.
@@ -88,9 +89,15 @@ extension ClusterClient {
         }
     }
 
-    /// What a push can leave out. Errors are left to the push, because a node of version 0.4.0 refuses this call.
-    package func versions(of name: String, for app: String?) async -> PushedVersions {
+    /// What a push can leave out; nil if the node refuses the call, as version 0.4.0 does.
+    package func versions(of name: String, for app: String?) async throws -> PushedVersions? {
         let start = ImagesPushStart.with { ($0.name, $0.app) = (name, app ?? "") }
-        return PushedVersions((try? await query { try await $0.images.versions(start).versions }) ?? [])
+        return try await query { api in
+            do {
+                return PushedVersions(try await api.images.versions(start).versions)
+            } catch let error as RPCError where [.unimplemented, .permissionDenied].contains(error.code) {
+                return nil
+            }
+        }
     }
 }

@@ -17,7 +17,7 @@ public struct ImageArchive: Sendable {
     /// The descriptor of the image's manifest or index.
     var target = ImagesDescriptor()
     /// Whether blobs were left out because the cluster has them.
-    var isPartial = false
+    package var isPartial = false
     private var blobs: [String: Data] = [:]
 
     init() {}

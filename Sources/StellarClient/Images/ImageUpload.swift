@@ -38,6 +38,8 @@ struct ImageUpload {
     private let archive: ImageArchive
     private let progress: ClusterClient.PushProgress
     private var compression = CompressionLevel()
+    /// rsync runs once for a blob, because a hostile node would need many runs to exploit a bug such as CVE-2024-12085.
+    private var rsyncedBlobs: Set<String> = []
     /// The bytes on the wire so far.
     private(set) var sentBytes: UInt64 = 0
     /// Whether the daemon has asked for a blob that the archive does not have.
@@ -54,7 +56,7 @@ struct ImageUpload {
         start.mediaType = archive.target.mediaType
         start.digest = archive.target.digest
         start.size = archive.target.size
-        start.supportsRsync = true
+        start.supportsRsync = LocalProgram.isInstalled("rsync")
         return try await api.images.push { call in
             // If a send fails, the call has ended, and its responses have the reason.
             try? await call.send(.with { $0.start = start })
@@ -93,7 +95,7 @@ struct ImageUpload {
         }
     }
 
-    /// Relays between a local rsync and the daemon's. If rsync is missing or fails, the daemon asks for the whole blob.
+    /// Relays between a local rsync and the daemon's. If rsync fails, the daemon asks for the whole blob.
     ///
     /// - Returns: The response that ended the exchange, if any.
     private mutating func rsync(
@@ -102,7 +104,9 @@ struct ImageUpload {
         _ call: Call
     ) async throws -> ImagesPushResponse? {
         let end = ImagesPushRequest.with { $0.id = request.id }
-        guard let file = try? TemporaryFile(), (try? blob.withUnsafeBytes { try file.append($0) }) != nil else {
+        guard rsyncedBlobs.insert(request.digest).inserted, let file = try? TemporaryFile(),
+            (try? blob.withUnsafeBytes { try file.append($0) }) != nil
+        else {
             try? await call.send(end)
             return nil
         }

@@ -9,7 +9,7 @@ package struct PushedVersions: Sendable {
     package struct Outdated: Error {}
 
     /// Makes a push export and offer everything.
-    package static let none = Self([])
+    package static let empty = Self([])
 
     private let versions: [ImagesVersion]
 
@@ -42,7 +42,9 @@ package struct PushedVersions: Sendable {
             }
             var layer = try await readLayer(index)
             // rsync finds what is unchanged only in the uncompressed form.
-            if versions.contains(where: \.sameName), layer.starts(with: ImageArchive.gzipMagic) {
+            if versions.contains(where: \.sameName), layer.starts(with: ImageArchive.gzipMagic),
+                LocalProgram.isInstalled("rsync")
+            {
                 let file = try TemporaryFile()
                 try file.append(gzip: layer)
                 layer = try file.mapped()

@@ -4,6 +4,7 @@ package import NIOCore
 import StellarCore
 import StellarSystem
 import StellarTransfer
+import Synchronization
 
 /// Transfers a layer as its differences from an older one, with rsync.
 ///
@@ -13,11 +14,13 @@ package final class LayerDeltas: Sendable {
     private static let chunkSize = 1 << 20
     /// About how much a compressed layer grows when it is decompressed.
     private static let compressionRatio = 3.0
+    /// Limits memory and disk use. One app may take half, and so may sending. Further layers are transferred whole.
+    private static let maximumTransfers = 6
 
     private let runtime: ContainerRuntime
     private let directory: String
-    /// Each app receives one layer at a time, which limits its use of memory and disk.
-    private let receiving = KeyedLock<String>()
+    /// The domain of each layer that is being received, and nil for each that is being sent.
+    private let transfers = Mutex<[String?]>([])
 
     /// - Parameter directory: For temporary copies of layers. Anything that a crash has left there is deleted.
     package init(runtime: ContainerRuntime, directory: String) {
@@ -55,24 +58,22 @@ package final class LayerDeltas: Sendable {
     ) async throws -> Bool {
         var isReceived = false
         do {
-            try await receiving.withLock(domain) {
-                // The old layer, the new one, and containerd's copy, which is usually on the same disk.
-                try await withFile(ofAtMost: 2 * layer.size, room: 4 * layer.size) { path, sandbox in
-                    // rsync uses the intact parts of a damaged or truncated base. zstd also reads gzip and plain files.
-                    if let base { try? await copy(base.digest, through: "zstd -dcf", to: path, in: sandbox) }
-                    var sandbox = sandbox
-                    sandbox.maximumFileSize = layer.size
-                    try await source.rsync(layer) {
-                        try await receive(
-                            LayerRsync.receiving(path, size: layer.size),
-                            in: sandbox,
-                            input: $0,
-                            output: $1
-                        )
-                    }
-                    isReceived = true
-                    try await read(path, size: layer.size, in: sandbox, sink)
+            // The old layer, the new one, and containerd's copy, which is usually on the same disk.
+            try await withFile(for: domain, ofAtMost: 2 * layer.size, room: 4 * layer.size) { path, sandbox in
+                // rsync uses the intact parts of a damaged or truncated base. zstd also reads gzip and plain files.
+                if let base { try? await copy(base.digest, through: "zstd -dcf", to: path, in: sandbox) }
+                var sandbox = sandbox
+                sandbox.maximumFileSize = layer.size
+                try await source.rsync(layer) {
+                    try await receive(
+                        LayerRsync.receiving(path, size: layer.size),
+                        in: sandbox,
+                        input: $0,
+                        output: $1
+                    )
                 }
+                isReceived = true
+                try await read(path, size: layer.size, in: sandbox, sink)
             }
         } catch  where !isReceived && !isInterruption(error) {
             runtime.logger.info(
@@ -90,7 +91,7 @@ package final class LayerDeltas: Sendable {
         output: (ByteBuffer) async throws -> Void
     ) async throws {
         let size = try await ContentStore(runtime: runtime).info(digest)?.size ?? 0
-        try await withFile(ofAtMost: size, room: size) { path, sandbox in
+        try await withFile(for: nil, ofAtMost: size, room: size) { path, sandbox in
             try await copy(digest, through: "cat", to: path, in: sandbox)
             let pipes = try await HostProgram.Pipes()
             defer { pipes.close() }
@@ -122,10 +123,24 @@ package final class LayerDeltas: Sendable {
 
     /// Runs `body` with an empty temporary file, and a sandbox that contains only that file's directory.
     private func withFile(
+        for domain: String?,
         ofAtMost size: Int64,
         room: Int64,
         _ body: (String, Sandbox) async throws -> Void
     ) async throws {
+        try transfers.withLock { transfers in
+            guard transfers.count < Self.maximumTransfers,
+                transfers.count(where: { $0 == domain }) < Self.maximumTransfers / 2
+            else {
+                throw StellarError(.resourceExhausted, "too many layers are being transferred")
+            }
+            transfers.append(domain)
+        }
+        defer {
+            transfers.withLock { transfers in
+                if let index = transfers.firstIndex(of: domain) { transfers.remove(at: index) }
+            }
+        }
         let home = "\(directory)/\(UUID().uuidString)"
         try Disk.makeDirectory(home, mode: 0o700)
         defer { try? FileManager.default.removeItem(atPath: home) }

@@ -1,6 +1,7 @@
 import FoundationEssentials
 import StellarCore
 import StellarRPC
+import StellarSystem
 import SwiftProtobuf
 
 /// Performs one pull under a containerd lease, from the resolved name to the unpacked image.
@@ -15,6 +16,8 @@ struct Puller: Sendable {
     var isTrusted = false
     /// See ``Ingest/isResumable``.
     var isResumable = false
+    /// Lets the pull run one rsync at a time.
+    let deltaTurn = KeyedLock<Bool>()
 
     private var name: String { reference.description }
     private var unpacker: Unpacker { Unpacker(store: store, snapshotter: options.snapshotter, name: name) }
@@ -118,6 +121,7 @@ struct Puller: Sendable {
             let outcome = try await ingest(descriptor, kind).write(
                 from: { offset, sink in
                     guard let source else { throw ImageError.notOnAnyNode(reference) }
+                    order.rest(number)
                     if kind == .layer, offset == 0, try await readDelta(number, of: layers, from: source, sink) {
                         return
                     }
@@ -187,12 +191,16 @@ struct Puller: Sendable {
     ) async throws -> Bool {
         let layer = layers[number]
         guard let deltas = options.deltas, reference.isPushed, LayerDeltas.applies(to: layer) else { return false }
-        let base = LayerDeltas.base(for: number, of: layers, among: (try? await previousLayers()) ?? [])
+        var base = LayerDeltas.base(for: number, of: layers, among: (try? await previousLayers()) ?? [])
+        // The source gets the base's checksums. A push verifies one platform of an index, so another could name any layer.
+        if let digest = base?.digest, try await !store.runtime.hasBlob(digest, for: reference.domain) { base = nil }
         guard source.prefersRsync(hasBase: base != nil) else { return false }
-        return try await deltas.read(layer, over: base, from: source, for: reference.domain, sink)
+        return try await deltaTurn.withLock(true) {
+            try await deltas.read(layer, over: base, from: source, for: reference.domain, sink)
+        }
     }
 
-    /// The layers of the newest image with this name. The name includes the app, so no other app's layer becomes a base.
+    /// The layers of the newest image with this name.
     private func previousLayers() async throws -> [Descriptor] {
         func rank(_ image: ContainerdImagesImage) -> (Int, Int64, Int32) {
             (ImageReference(image.name)?.tag == reference.tag ? 1 : 0, image.updatedAt.seconds, image.updatedAt.nanos)

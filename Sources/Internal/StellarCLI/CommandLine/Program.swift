@@ -16,11 +16,7 @@ struct Program {
 
     init(_ name: String) { self.name = name }
 
-    var isInstalled: Bool {
-        let directories = (environmentVariable("PATH") ?? "").split(separator: ":")
-        let paths: [String] = name.hasSlash ? [name] : directories.map { "\($0)/\(name)" }
-        return paths.contains { (path: String) in access(path, X_OK) == 0 }
-    }
+    var isInstalled: Bool { LocalProgram.isInstalled(name) }
 
     /// Runs the program without input, and waits for it. Its output goes to stderr, because stdout is for results.
     ///

@@ -48,9 +48,9 @@ struct ImagePusher: Sendable {
     ) async throws -> PushResult {
         do {
             if let exported { return try await push(exported, as: name) }
-            return try await push(tool.export(image, over: client.versions(of: name, for: app)), as: name)
+            return try await push(tool.export(image, over: client.versions(of: name, for: app) ?? .empty), as: name)
         } catch is PushedVersions.Outdated {
-            return try await push(tool.export(image, over: .none), as: name)
+            return try await push(tool.export(image, over: .empty), as: name)
         }
     }
 
@@ -70,12 +70,17 @@ struct ImagePusher: Sendable {
         defer { tool.untag(tags) }
         var archives: [ImageArchive] = []
         var uploaded: [String: UInt64] = [:]
-        for (index, group) in groups.enumerated() {
-            let previous = archives.last.map { (archive: $0, name: groups[index - 1][0].image) }
+        var pending: (archive: ImageArchive, name: String)?
+        for (group, tag) in zip(groups, tags) {
+            let previous = pending
             async let sent = upload(previous)
-            try await build(group, among: builds, with: tool, tag: tags[index], platform: platform)
+            try await build(group, among: builds, with: tool, tag: tag, platform: platform)
             if let previous { uploaded[previous.name] = await sent }
-            archives.append(try await tool.export(tags[index], over: client.versions(of: group[0].image, for: app)))
+            let versions = try await client.versions(of: group[0].image, for: app)
+            let archive = try await tool.export(tag, over: versions ?? .empty)
+            archives.append(archive)
+            // A node of version 0.4.0 cannot take an upload without changing the name.
+            pending = versions == nil ? nil : (archive, group[0].image)
         }
         var results: [PushResult] = []
         for (index, group) in groups.enumerated() {

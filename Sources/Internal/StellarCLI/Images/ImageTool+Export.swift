@@ -64,7 +64,9 @@ extension ImageTool {
             let type = try ImageArchive.document(index)["manifests"]?.arrayElements?.first?["mediaType"]?.scalar,
             !type.contains(".manifest.v")
         {
-            return try ImageArchive(files: files)
+            var archive = try ImageArchive(files: files)
+            archive.isPartial = !known.isEmpty
+            return archive
         }
         let entry = try ImageArchive.document(file("manifest.json")).arrayElements?.first
         return try await versions.image(configuration: file(entry?["Config"]?.scalar)) {

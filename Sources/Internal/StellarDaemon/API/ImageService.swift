@@ -35,8 +35,8 @@ struct ImageService: Sendable {
                     let push = ImagePush(keeper: keeper, requests: requests, responses: responses)
                     try await permissions.acting(for: call) { try await push.run(start) }
                 },
-                .unary(Methods.versions) { (start: ImagesPushStart, call) -> ImagesVersionsResponse in
-                    try await permissions.acting(for: call) { try await exchange.versions(for: start) }
+                .unary(Methods.versions, checkedBy: permissions) { (start: ImagesPushStart, _) in
+                    try await exchange.versions(for: start)
                 },
                 .unary(Methods.platforms) { (_: Google_Protobuf_Empty, _) in
                     ImagesPlatformsResponse.with { $0.platforms = exchange.platforms.map(\.description) }

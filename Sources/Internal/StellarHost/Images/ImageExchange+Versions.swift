@@ -51,7 +51,9 @@ extension ImageExchange {
         let peers = PeerContent(exchange: self, image: tag, domain: tag.domain)
         var response = ImagesVersionsResponse()
         for image in images(like: tag).prefix(Self.maximumVersions) {
-            guard var version = try? await version(image, peers: peers) else { continue }
+            guard var version = try? await version(image, peers: peers, isPatient: image.unpinned == tag) else {
+                continue
+            }
             version.sameName = image.repository == tag.repository
             response.versions.append(version)
         }
@@ -59,10 +61,12 @@ extension ImageExchange {
     }
 
     /// nil if no node has the image.
-    private func version(_ image: ImageReference, peers: PeerContent) async throws -> ImagesVersion? {
+    ///
+    /// - Parameter isPatient: Whether to wait for slow nodes. Without its current version, an unchanged image may get a new digest.
+    private func version(_ image: ImageReference, peers: PeerContent, isPatient: Bool) async throws -> ImagesVersion? {
         func read(_ digest: ContentDigest) async throws -> Data? {
             if let bytes = try await runtime.document(digest, for: image.domain) { return bytes }
-            return await peers.document(digest)
+            return await isPatient ? peers.manifest(digest) : peers.document(digest)
         }
         guard let digest = image.digest.flatMap({ ContentDigest($0) }), let bytes = try await read(digest),
             let mediaType = ManifestDocument.mediaType(of: bytes),

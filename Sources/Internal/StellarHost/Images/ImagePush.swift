@@ -83,7 +83,7 @@ package final class ImagePush: ContentSource {
             (try? await exchange.runtime.hasBlob(digest, for: tag.domain)) == false,
             (try? await exchange.runtime.imageDisk())?.isUnderPressure == false
         else { return }
-        try? await keeper.keep(previous)
+        try? await cluster.clock.withTimeout(Self.stallLimit) { [keeper] in try await keeper.keep(previous) }
     }
 
     /// - Returns: the node with the second copy; nil if the cluster has only this node.

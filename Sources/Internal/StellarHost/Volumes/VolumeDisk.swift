@@ -260,7 +260,7 @@ struct VolumeDisk: Sendable {
         do {
             try FileReplacement.replace(path, with: bytes, mode: 0o600, isDurable: true)
         } catch {
-            throw StellarError(.failedPrecondition, "cannot \(error.operation) \(error.path): \(error.reason)")
+            throw Disk.failure(error.operation, error.path, error.code)
         }
     }
 
