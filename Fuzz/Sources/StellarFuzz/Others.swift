@@ -1,9 +1,9 @@
 import FoundationEssentials
-import StellarSystem
 
 @testable import StellarCore
 @testable import StellarDaemon
 @testable import StellarRuntime
+@testable import StellarSystem
 
 @Sendable func fuzzAppFile(_ input: [UInt8]) {
     guard let app = try? AppFile.parse(input) else { return }
