@@ -23,6 +23,7 @@ their tests, or fails with STELLAR_REQUIRE_NEWEST=1.
 import fcntl
 import functools
 import hashlib
+import itertools
 import json
 import os
 import re
@@ -35,6 +36,10 @@ from test_runner import EVENTS, Job, Runner
 
 INTEGRATION = "IntegrationTests"
 SIMULATIONS = "SimulationTests"
+# Starting the test binary takes longer than most unit suites, so several share a process. The suites of these targets are
+# slow, or change their namespaces.
+BATCH_SIZE = 8
+UNBATCHED = {INTEGRATION, SIMULATIONS, "GossipPeerTests", "StellarHostTests", "StellarNetTests", "StellarRuntimeTests"}
 SLOW_TAGS = {"full", "soak", "soakInParts", "needsAxe", "needsWordPress"}
 # CI stops a run after 90 minutes, so end it in time to report.
 FULL_MINUTES = 88
@@ -123,7 +128,7 @@ class Build:
         return Job(name, command, environment={"NO_COLOR": "1", **environment}, tags=tags)
 
     def suites(self, is_wanted, label="", **environment):
-        """One job for each suite, with those of its tests for which `is_wanted(name, tags)` is true."""
+        """One job for each suite or batch of suites, with those of its tests for which `is_wanted(name, tags)` is true."""
         suites = {}
         # The longest kinds start first, so that short suites fill the end of the run.
         def order(name):
@@ -132,7 +137,12 @@ class Build:
         for name in sorted(self.tags, key=order):
             if is_wanted(name, self.tags[name]):
                 suites.setdefault(name.split("/")[0], []).append(name)
-        return [self.job(suite + label, tests, **environment) for suite, tests in suites.items()]
+        jobs = []
+        for target, group in itertools.groupby(suites, key=lambda suite: suite.split(".")[0]):
+            while batch := list(itertools.islice(group, 1 if target in UNBATCHED else BATCH_SIZE)):
+                name = batch[0] + (f" and {len(batch) - 1} more" if batch[1:] else "") + label
+                jobs.append(self.job(name, [test for suite in batch for test in suites[suite]], **environment))
+        return jobs
 
     def checks(self):
         binaries = [f"{self.products}/{name}" for name in ("stellar", "sctl", "stellar-log")]
@@ -220,8 +230,8 @@ def full(runner):
     runner.stage_with_reruns("tests", jobs + build.checks())
     cited = set(re.findall(r"`(\w+Tests)\b", Path("Docs/Concepts/Guarantees.md").read_text("utf-8")))
     for job in jobs:
-        if job.name.split()[0].split(".")[-1] in cited:
-            job.failed += [f"{test} was skipped, but Guarantees.md cites its suite" for test in job.skipped]
+        skipped = [test for test in job.skipped if test.split("/")[0].split(".")[-1] in cited]
+        job.failed += [f"{test} was skipped, but Guarantees.md cites its suite" for test in skipped]
 
 
 def only(runner, pattern):
