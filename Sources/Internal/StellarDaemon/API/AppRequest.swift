@@ -1,4 +1,5 @@
 import StellarAPI
+import StellarCore
 import StellarPeers
 import StellarRPC
 import SwiftProtobuf
@@ -41,6 +42,10 @@ extension SecretsSetRequest: AppRequest { var names: [String] { [String(name.pre
 extension ProxyLogsRequest: AppRequest { var names: [String] { app.isEmpty ? [] : [app] } }
 extension MonitorHistoryRequest: AppRequest { var names: [String] { [app] } }
 extension MonitorMetricsRequest: AppRequest { var names: [String] { [] } }
+
+extension ImagesPushStart: AppRequest {
+    var names: [String] { [app.isEmpty ? ImageReference(name)?.owner : app].compactMap(\.self) }
+}
 
 extension ApplicationPlanRequest: AppRequest {
     var names: [String] { [hasCreate ? create.name : hasScale ? scale.name : delete.name] }
