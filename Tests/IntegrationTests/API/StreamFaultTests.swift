@@ -4,6 +4,30 @@ import Testing
 /// Checks that endless streams stop when the user interrupts them.
 @Suite(.tags(.full), .requires(.root, .netns, .containerd, .cni, .registry, .busybox), .timeLimit(.minutes(10)))
 struct StreamFaultTests {
+    @Test func followedLogHasNoGapAfterNodeReturns() async throws {
+        try await StellarCluster.with(2, containerd: .shared) { cluster in
+            try await cluster.form()
+            let (reader, writer) = (cluster.nodes[0], cluster.nodes[1])
+            let image = try await cluster.push("busybox", .busybox())
+            let place = #", "placement_preference": {"node_ids": ["\#(writer.name)"]}"#
+            let app = shellApp("talk", image, "echo early; exec sleep 1000", place)
+            try await reader.sctl("apps", "create", "-f", reader.file("talk.json", app))
+            writer.kill()
+            let log = "\(reader.directory)/followed"
+            let command = try BackgroundProcess(
+                "sh",
+                ["-c", "exec \(reader.client) logs -f --since 1h talk"],
+                log: log
+            )
+            defer { command.kill() }
+            try await eventually("the node is missed") {
+                try await ChildProcess.check("cat", [log]).contains(writer.name)
+            }
+            try await writer.start()
+            try await eventually("its line arrives") { try await ChildProcess.check("cat", [log]).contains("early") }
+        }
+    }
+
     @Test func streamsCloseWhenReaderExits() async throws {
         try await TestHost.with { host in
             let image = try await host.push("busybox", .busybox())

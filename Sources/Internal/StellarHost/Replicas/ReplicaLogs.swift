@@ -67,6 +67,7 @@ package struct ReplicaLogs: Sendable {
             try await LogMerge(sources: own).run { records in try await send(.with { $0.records = records }) }
             if request.follow {
                 try await send(.with { $0.live = true })
+                async let _ = try? followOthers([:], request, send)
                 try await follow(own, selections, request, send)
             }
             return
@@ -204,7 +205,9 @@ package struct ReplicaLogs: Sendable {
     ) async throws {
         let followed = NodeNames(Set(logs.keys))
         // Detecting a lost connection takes time, so resume from the last record that each node sent.
-        let ends = Mutex<[String: Google_Protobuf_Timestamp]>([:])
+        let now = WallClock.nanoseconds()
+        let start = Google_Protobuf_Timestamp(seconds: now / 1_000_000_000, nanos: Int32(now % 1_000_000_000))
+        let ends = Mutex(logs.filter { $0.value.failure == nil }.mapValues { _ in start })
         let follow = { @Sendable (node: String, log: RemoteLog) async throws in
             try await log.follow { response in
                 try await send(response)
@@ -212,6 +215,8 @@ package struct ReplicaLogs: Sendable {
             }
         }
         var request = request
+        // A node that is down now will have lines that its replicas wrote meanwhile.
+        if request.hasLast || !request.hasSince { request.since = start }
         request.clearLast()
         try await withThrowingTaskGroup(of: Void.self) { group in
             for (node, log) in logs {
@@ -220,14 +225,8 @@ package struct ReplicaLogs: Sendable {
                     followed.remove(node)
                 }
             }
-            var last = WallClock.nanoseconds()
             while request.node.isEmpty {
                 try await cluster.clock.sleep(for: Self.searchPeriod)
-                request.since = Google_Protobuf_Timestamp(
-                    seconds: last / 1_000_000_000,
-                    nanos: Int32(last % 1_000_000_000)
-                )
-                last = WallClock.nanoseconds()
                 for node in await cluster.nodes() where node.isReachable {
                     guard followed.insert(node.id) else { continue }
                     var request = request
