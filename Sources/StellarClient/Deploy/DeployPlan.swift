@@ -90,6 +90,8 @@ public struct DeployPlan: Sendable, Hashable, Codable {
     public var warnings: [String]
     /// The questions that would make the deploy fail. The plan leaves out the files that they are about.
     public var questions: [DeployQuestion]
+    /// The images that the deploy would build. Their services may change even if the plan ``isEmpty``.
+    public var builds: [String] = []
 
     package init(_ plan: ApplicationPlanResponse) {
         isEmpty = plan.unchanged

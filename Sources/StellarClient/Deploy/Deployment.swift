@@ -191,6 +191,7 @@ public struct Deployment: Sendable {
         var plan = DeployPlan(try await check())
         plan.risks += answers.risks
         plan.questions = questions
+        plan.builds = builds.map(\.image)
         return plan
     }
 

@@ -125,7 +125,8 @@ struct ImageDeltaTests {
                 #expect(Self.delta.contains(changed.transferred), "\(name)")
                 try await expectEqual(laptop.asUser("cat exports").output, canSkipLayers ? "" : "full\n")
                 let parts = try document(changed.digest).matches(of: /sha256:\w+/).map { String($0.output) }
-                #expect(try document(parts[0]).contains(#"["CMD-SHELL","probe"]"#), "\(name)")
+                let configuration = try document(parts[0])
+                #expect(configuration.contains(#"["CMD-SHELL","probe"]"#), "\(name)")
                 try await expectStatus(
                     laptop.asUser("tar -xOf \(node.path(ofBlob: parts[2])) data | cmp - site/data"),
                     0

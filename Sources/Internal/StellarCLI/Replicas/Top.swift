@@ -34,7 +34,9 @@ struct Top: AppVerb {
     var name: String?
 
     func run(with client: ClusterClient) async throws {
-        var before = try await client.usage(of: name).map(\.source.message)
+        var before = try await client.usage(of: name) { if globals.output == .json { console.warn($0) } }.map(
+            \.source.message
+        )
         if globals.output == .json { return console.print(before.jsonText) }
         var span = Self.firstSpan
         let isLive = isatty(STDOUT_FILENO) == 1 && console.terminalSize() != nil
