@@ -60,6 +60,11 @@ struct NetworkIsolationTests {
             try await cluster.form()
             try await cluster.haveRoutes()
             let shared = #"{"name": "blog_own", "external": true}"#
+            // A new node may install its tables only at the first change after it has claimed its subnet.
+            try await deploy("first", on: near, image: image, networks: #""own""#)
+            try await eventually("the tables are installed") {
+                try await far.inside("nft", "list table ip stellar-stellar0").status == 0
+            }
             let programs = try await firewallPrograms(on: far) {
                 try await deploy("blog", on: near, image: image, networks: #""own""#)
                 let replica = try await near.address(of: "blog.main.0")
