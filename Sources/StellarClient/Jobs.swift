@@ -27,7 +27,7 @@ public struct JobRunSummary: Sendable, Hashable, Codable {
     public var reason: String?
     /// The node that runs it.
     public var node = ""
-    /// What started it: `deploy`, `schedule`, `manual` or `pre_start`.
+    /// The run's trigger: `deploy`, `schedule`, `manual` or `pre_start`.
     public var trigger = ""
     /// The number of attempts so far.
     public var attempts = 1
@@ -66,7 +66,7 @@ public struct JobRunSummary: Sendable, Hashable, Codable {
 public struct JobSummary: Sendable, Hashable, Codable {
     /// The job, as `APP.SERVICE`.
     public var name: String
-    /// What starts it: `deploy`, `schedule`, `manual` or `pre_start`.
+    /// The job's trigger: `deploy`, `schedule`, `manual` or `pre_start`.
     public var trigger: String
     /// The schedule in cron syntax.
     public var schedule: String?

@@ -89,7 +89,7 @@ extension ClusterClient {
         }
     }
 
-    /// What a push can leave out; nil if the node refuses the call, as version 0.4.0 does.
+    /// Returns the app's pushed images, or nil if the node refuses the call. Nodes of version 0.4.0 always do.
     package func versions(of name: String, for app: String?) async throws -> PushedVersions? {
         let start = ImagesPushStart.with { ($0.name, $0.app) = (name, app ?? "") }
         return try await query { api in
