@@ -30,7 +30,7 @@ help:
 	@echo 'make test-vm     tests AppArmor, WireGuard, reboots and power cuts on two virtual machines (root)'
 	@echo 'make soak        runs or resumes the long fault and upgrade tests; JOBS=REGEX selects some (root)'
 	@echo 'make bench       runs the benchmarks (root)'
-	@echo 'make bench-quick compares the main ratios with the recorded ones, in five minutes (root)'
+	@echo 'make bench-quick compares the main ratios with the recorded ones, in ten minutes (root)'
 	@echo 'make sim         runs simulations with new seeds, or SEEDS=1-1000; NODES=100 sets the gossip and store cluster size'
 	@echo 'make sim-report  regenerates the plots in Docs/Internals'
 	@echo 'make format      formats the Swift sources'

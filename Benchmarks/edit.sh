@@ -106,8 +106,7 @@ deploy() {
     echo "$times $(ratio $(($(sent) - before)) 1000000)"
 }
 
-measure() {
-    local change=$1 ours theirs start cached
+edit() {
     [ "$change" = nothing ] || version=$((version + 1))
     if [ "$change" = package ]; then
         echo "${additions[0]}" >> requirements.txt
@@ -119,16 +118,27 @@ app = flask.Flask("site")
 app.get("/")(lambda: "$version")
 app.run("0.0.0.0", 8080)
 END
-    quietly "${on_laptop[@]}" sh -c "$build"
-    start=$(now_ms)
-    quietly "${on_laptop[@]}" sh -c "$build"
-    cached=$(($(now_ms) - start))
-    ours=$(deploy "in_host 0" "sctl deploy")
-    theirs=$(deploy inside "$build; $push $image; DOCKER_HOST=unix://$work/docker.sock docker-compose -f registry.yaml up -d --pull always")
-    # shellcheck disable=SC2086
-    printf '%-6s %-8s stellar %6s ms %7s MB   registry %6s ms %7s MB   ratio %s   (cached build: %s ms)\n' \
-        "$link" "$change" $ours $theirs "$(ratio "${ours% *}" "${theirs% *}")" "$cached"
-    record "edit-$link-$change" "$(ratio "${ours% *}" "${theirs% *}")"
+}
+
+# measure CHANGE ROUNDS
+measure() {
+    local change=$1 round start result ours=() theirs=() cached=() our_mb their_mb ratio
+    for ((round = 0; round < $2; round++)); do
+        edit
+        [ "$change" = nothing ] || quietly "${on_laptop[@]}" sh -c "$build"
+        sync
+        start=$(now_ms)
+        quietly "${on_laptop[@]}" sh -c "$build"
+        cached+=($(($(now_ms) - start)))
+        result=$(deploy "in_host 0" "sctl deploy")
+        ours+=("${result% *}") our_mb=${result#* }
+        result=$(deploy inside "$build; $push $image; DOCKER_HOST=unix://$work/docker.sock docker-compose -f registry.yaml up -d --pull always")
+        theirs+=("${result% *}") their_mb=${result#* }
+    done
+    ratio=$(paired "${ours[*]}" "${theirs[*]}")
+    printf '%-6s %-8s stellar %6s ms %7s MB   registry %6s ms %7s MB   ratio %s   (cached build: %s ms)\n' "$link" "$change" \
+        "$(median "${ours[@]}")" "$our_mb" "$(median "${theirs[@]}")" "$their_mb" "$ratio" "$(median "${cached[@]}")"
+    record "edit-$link-$change" "$ratio"
 }
 
 lab_setup 1
@@ -151,6 +161,8 @@ quietly "${on_laptop[@]}" sctl login "$work/login"
 version=0
 for link in "${links[@]}"; do
     ip -n "$laptop" route replace default via "${gateways[$link]}"
-    [ $version != 0 ] || measure first
-    for change in nothing line package; do measure $change; done
+    [ $version != 0 ] || measure first 1
+    measure nothing 3
+    measure line 3
+    measure package 1
 done

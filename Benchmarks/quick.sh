@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# quick.sh [--record]: measures the main ratios in about five minutes, and compares them with those in ratios.tsv
+# quick.sh [--record]: measures the main ratios in about ten minutes, and compares them with those in ratios.tsv
 # (`make bench-quick`). It fails if one is clearly worse. With --record, it replaces them and redraws the chart in Docs/Internals.
 set -euo pipefail
 source "$(dirname "$0")/lib.sh"
@@ -12,6 +12,7 @@ scripts/build/packages.sh build run bench
 BENCH_RATIOS=$(mktemp)
 export BENCH_RATIOS
 trap 'rm "$BENCH_RATIOS"' EXIT
+Benchmarks/edit.sh docker local
 Benchmarks/create.sh 15 0
 Benchmarks/pull.sh 5
 Benchmarks/proxy.sh 12 2

@@ -11,7 +11,7 @@ for builder in docker docker-classic podman buildah; do
     printf '\n== edit with %s\n' "$builder"
     Benchmarks/edit.sh $builder
 done
-for script in create compare cluster pull images rpc gossip overlay nat names proxy healing volumes idle backups stalls; do
+for script in node create compare cluster pull images rpc gossip overlay nat names proxy healing volumes idle backups stalls; do
     [ -x "Benchmarks/$script.sh" ] || continue
     printf '\n== %s\n' "$script"
     "Benchmarks/$script.sh"

@@ -111,6 +111,16 @@ public struct ClusterClient: Sendable {
         AppStatus(try await query { try await $0.application.get(app) })
     }
 
+    /// Returns nil if the app does not exist.
+    package func existingApp(_ name: String) async throws -> ApplicationApp? {
+        try await query { api in
+            do { return try await api.application.get(name) } catch let error as RPCError where error.code == .notFound
+            {
+                return nil
+            }
+        }
+    }
+
     /// Waits until an app is healthy. A replica without a check is watched for five more seconds, because it may keep crashing.
     ///
     /// - Returns: false if that has not happened within `timeout`.

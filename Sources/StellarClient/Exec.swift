@@ -72,6 +72,21 @@ public enum ExecEvent: Sendable {
     case errorOutput([UInt8])
 }
 
+/// The container could not start a command's executable.
+public struct ExecError: Error, Hashable, CustomStringConvertible {
+    /// The exit status that a shell would have: 127 if the executable was not found, and otherwise 126.
+    public let status: Int
+    /// The container runtime's message.
+    public let description: String
+
+    /// Returns nil for any other failure. runc reports the cause only as text.
+    fileprivate init?(_ error: RPCError) {
+        guard error.code == .notFound, error.message.hasPrefix("exec: ") else { return nil }
+        status = ["not found", "no such file"].contains { error.message.contains($0) } ? 127 : 126
+        description = error.message
+    }
+}
+
 /// A running command. Use it from another task than the one that receives its output, or both sides can block.
 public struct ExecProcess: Sendable {
     /// Keeps each message well below the API's size limit.
@@ -109,12 +124,17 @@ public struct ExecProcess: Sendable {
 extension ClusterClient {
     /// Runs a command, as `sctl exec` and `sctl run` do, and returns its exit status. Cancelling the task stops it.
     ///
-    /// - Throws: `StellarError` if the command cannot start or the connection is lost, or the error of `receive`.
+    /// - Throws: ``ExecError`` if the executable cannot start, `StellarError` for other failures, or the error of `receive`.
     public func exec(_ command: ExecCommand, receive: (ExecEvent) async throws -> Void) async throws -> Int {
         try await call { api in
             try await api.replicas.exec(command.message) { call in
                 var responses = call.responses.makeAsyncIterator()
-                while let response = try await responses.next() {
+                func next() async throws -> ReplicaExecResponse? {
+                    do { return try await responses.next() } catch let error as RPCError {
+                        throw ExecError(error) ?? error
+                    }
+                }
+                while let response = try await next() {
                     switch response.content {
                     case .notice(let text): try await receive(.notice(text))
                     case .replica(let name):

@@ -27,6 +27,7 @@ public final class ContainerNetwork: Sendable {
     /// Held during each change to a standalone network. The key is the bridge.
     private let changes = KeyedLock<String>()
     private let lastProblem = Mutex<String?>(nil)
+    private let subnetSignal = AsyncStream.makeStream(of: Void.self, bufferingPolicy: .bufferingNewest(1))
 
     /// The settings that change at runtime, such as the node's subnet and MTU.
     private struct Place {
@@ -136,6 +137,9 @@ public final class ContainerNetwork: Sendable {
     /// The node's subnet; nil while it has none.
     package var subnet: IPv4Subnet? { place.withLock { $0.subnet } }
 
+    /// Yields after ``use(_:)`` has set the subnet. It supports one reader.
+    package var subnetChanges: AsyncStream<Void> { subnetSignal.stream }
+
     func requireSubnet() throws -> IPv4Subnet {
         if let subnet { return subnet }
         let node = configuration.daemon?.nodeID ?? ""
@@ -148,6 +152,7 @@ public final class ContainerNetwork: Sendable {
         place.withLock { place in
             if place.subnet != subnet { (place.subnet, place.isPrepared) = (subnet, false) }
         }
+        defer { subnetSignal.continuation.yield() }
         try await noting {
             try await self.prepareHost()
             _ = try await self.foundNetworks()
@@ -309,13 +314,13 @@ public final class ContainerNetwork: Sendable {
         let epoch = try await firewall.epoch()
         let (previous, checkedEpoch) = place.withLock { ($0.installedRules, $0.checkedEpoch.take()) }
         let isCurrent = epoch != nil && epoch == checkedEpoch && previous == firewall.rules
-        let hasChanged = isCurrent ? false : try await firewall.ensure()
+        let outcome = isCurrent ? Firewall.Outcome() : try await firewall.ensure()
         place.withLock { place in
             place.installedRules = firewall.rules
-            place.checkedEpoch = epoch
+            place.checkedEpoch = outcome.isComplete ? epoch : nil
         }
         if hasForwards == true { try await routeLoopback(true, firewall) }
-        return hasChanged && previous == firewall.rules
+        return outcome.hasChanged && previous == firewall.rules
     }
 
     private func routeLoopback(_ isOn: Bool, _ firewall: Firewall) async throws {
@@ -420,7 +425,8 @@ public final class ContainerNetwork: Sendable {
 
     /// Restores the bridge, its address and the firewall rules if something removed them.
     ///
-    /// It starts processes to read the rules only if another program has changed the firewall, or with legacy iptables.
+    /// It starts processes to read the rules only if another program has changed the firewall, if a rule could not be
+    /// installed, or with legacy iptables.
     ///
     /// - Returns: Whether firewall rules were missing.
     @discardableResult

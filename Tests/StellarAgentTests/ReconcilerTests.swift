@@ -206,9 +206,25 @@ struct ReconcilerTests {
                 #expect(node.host.pid("demo.job.0") == first)
                 let status = await daemon.reconciler.statuses[try #require(ContainerID("demo.job.0"))]
                 #expect(status?.state == .restarting && status?.reason == "exited with status 3")
+                #expect(status?.exitStatus == 3)
                 // A requested start does not wait.
                 await expectNotNil(failure { try await daemon.apps.restarts.restart("demo.job") { _ in } })
                 #expect(node.host.pid("demo.job.0") != first)
+            }
+        }
+    }
+
+    @Test func containersAreListedAgainOnlyAfterAChange() async throws {
+        try await FakeNode.with { node in
+            try await node.run { daemon in
+                try await daemon.apps.create(app) { _ in }
+                try await eventually("a listing confirms the replicas") {
+                    await daemon.reconciler.reconcile(try await node.host.containers())
+                    return await daemon.reconciler.isListingCurrent
+                }
+                // No event reports this exit.
+                node.host.end("demo.db.0", 1)
+                await expectEqual(daemon.reconciler.isListingCurrent, false)
             }
         }
     }

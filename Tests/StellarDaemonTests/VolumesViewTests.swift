@@ -68,8 +68,8 @@ struct VolumesViewTests {
             nodes.takeDown("n2")
             let problem =
                 "volume demo.data is on n2, which is unreachable. Wait for n2. Or use the copy on n3 (5 minutes old): "
-                + "sctl volumes promote demo.data --node n3. If you have backups: sctl backups restore demo.data. "
-                + "Or start with an empty volume: sctl volumes reset demo.data"
+                + "sctl volumes promote demo.data --node n3. "
+                + "If the data is lost for good and you have backups: sctl backups restore demo.data"
             try await expectEqual(rows(nodes), ["demo.data n2 unreachable used", "demo.data n3 copy used"])
             try await expectEqual(view(nodes).health.problems, [problem])
             try await expectEqual(view(nodes).list(.with { $0.node = "n2" }).problems, [problem])
@@ -90,6 +90,7 @@ struct VolumesViewTests {
                 #expect(!why.contains { $0.contains("is rescheduled") || $0.contains("node remove --gone") }, "\(why)")
                 let status = try await nodes["n1"].view.application("demo").services[0].status
                 #expect(status.volumeProblems.count == 1)
+                #expect(status.reason.contains("sctl volumes reset demo.data") == isForgotten)
                 #expect(status.reason.contains("sctl volumes promote demo.data --node n3"))
             }
         }

@@ -116,6 +116,7 @@ struct AppsOnManyNodesTests {
                 let error = await #expect(throws: AppError.self) {
                     try await nodes["n1"].apps.scale(name, to: 2) { _ in }
                 }
+                #expect(error?.message.hasSuffix("one of: demo.web") == (name == "demo.nope"))
                 #expect(error?.code == code)
             }
             try await nodes["n3"].apps.scale("demo.web", to: 0) { _ in }

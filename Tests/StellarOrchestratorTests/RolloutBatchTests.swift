@@ -128,11 +128,14 @@ import Testing
         #expect(fits == (bytes == 1))
     }
 
-    @Test(arguments: [0, 1]) func aCrashGetsNoRestartAdvice(status: Int) throws {
+    @Test(arguments: [0, 1]) func aCrashGetsNoRestartAdvice(status: UInt32) throws {
         let state = try desired(app(1, "worker") { $0.restart = .always })
         let id = ContainerID(app: "shop", service: "web", replica: 0)
-        let replica = try #require(state.replicas(among: [id], areWatched: true).first)
-        #expect(replica.explain(exit: "exited with status \(status)").contains("set restart") == (status == 0))
+        var replica = try #require(state.replicas(among: [id], areWatched: true).first)
+        var slot = SlotStatus(state: .restarting)
+        slot.exitStatus = status
+        replica.status = ReplicaStatus(slot, endpoints: [])
+        #expect(replica.explain(exit: "exited").contains("set restart") == (status == 0))
     }
 
     @Test func serviceWithWritableBindMountStopsFirst() throws {

@@ -274,6 +274,8 @@ final class SimulatedHost: RuntimeBackend, NetworkBackend, FilesBackend, Process
 
     func waitForPendingWork() async throws { try await step(.waitForPendingWork) { _ in } }
 
+    func checkConnection() async throws { try await step(.containers) { _ in } }
+
     func containers() async throws -> [ObservedContainer] {
         try await step(.containers) { state in state.containers.keys.sorted().compactMap(state.observed) }
     }

@@ -72,8 +72,9 @@ struct Up: AsyncParsableCommand {
             node.flags = (node === cluster.nodes[0] ? [] : ["--peer", cluster.nodes[0].address]) + flags
             try node.launch()
             try remember(node)
+            // Nodes that join together claim the same subnet. On one machine, a hundred of them take minutes to sort that out.
+            try await node.responds()
         }
-        for node in cluster.nodes { try await node.responds() }
     }
 
     /// Writes the daemon's PID file and a script that restarts it.

@@ -11,9 +11,11 @@ package import StellarSystem
 /// executes. Deploys, exits, daemon crashes and reboots all take this path. Operations are journaled before they begin,
 /// so the next daemon can finish or undo them.
 package actor Reconciler {
-    /// The interval between resyncs. A resync compares all containers in containerd with the desired state, in case an event
-    /// was missed.
+    /// The interval between resyncs. A resync compares all containers with the desired state, in case an event was missed.
     package static let period = Duration.seconds(15)
+    /// The longest time between two listings of the containers. A listing wakes every shim, so resyncs skip it while /proc
+    /// shows that nothing has changed. This limit catches the rest, such as a reused process ID.
+    private static let listingPeriod = Duration.seconds(300)
     /// How long to wait after startup for the other nodes' records before removing containers of unknown apps. Syncing
     /// normally takes a second or two.
     package static let recordsLimit = Duration.seconds(10)
@@ -70,6 +72,8 @@ package actor Reconciler {
     package private(set) var problem: String?
     /// The number of consecutive resyncs that found this node unable to run containers.
     var failedResyncs = 0
+    /// The last listing of the containers, by id; nil if the next resync must list them again.
+    private var listing: (containers: [String: ObservedContainer], time: ContinuousClock.Instant)?
 
     package init(
         node: Node,
@@ -180,7 +184,19 @@ package actor Reconciler {
             ending.output = await runner.files.lastLines(id, count: Self.shownLines, since: clock.unixMilliseconds)
             send(id) { $0.exited(ending) }
         case .resynchronize:
+            listing = nil
             await resync()
+        }
+    }
+
+    /// Whether all replicas match the last listing, and their processes are still alive.
+    var isListingCurrent: Bool {
+        guard let listing, problem == nil, clock.now - listing.time < Self.listingPeriod else { return false }
+        return machines.allSatisfy { id, machine in
+            guard let container = listing.containers[id.description], machine.isSettled(with: container) else {
+                return false
+            }
+            return machine.isAtRest || container.task.map { runner.processes.isAlive($0.pid) } == true
         }
     }
 
@@ -190,7 +206,13 @@ package actor Reconciler {
         statusSignal.yield()
         await runner.files.removeOldLogs()
         do {
-            if isRecovered { reconcile(try await runner.runtime.containers()) } else { try await recover() }
+            if !isRecovered {
+                try await recover()
+            } else if isListingCurrent {
+                try await runner.runtime.checkConnection()
+            } else {
+                reconcile(try await runner.runtime.containers())
+            }
             problem = await [runner.files.shortage(), leases.problem()].compactMap(\.self).first
         } catch {
             // If the task was cancelled, the error comes from daemon shutdown. Do not report it as a problem with this node.
@@ -213,6 +235,7 @@ package actor Reconciler {
     /// Compares observed and desired state, and reconciles the slots that differ.
     package func reconcile(_ observed: [ObservedContainer]) {
         let containers = Dictionary(observed.map { ($0.id, $0) }, uniquingKeysWith: { first, _ in first })
+        listing = (containers, clock.now)
         // A resync can come between a new revision and the request that acts on it.
         let waiting = Dictionary(grouping: machines.keys, by: \.app).values.flatMap(replicasSharingDirectories)
         for id in machines.keys.sorted() where machines[id]?.waitsForOthers == 0 && !waiting.contains(id) {

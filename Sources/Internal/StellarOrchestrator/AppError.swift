@@ -31,7 +31,9 @@ extension AppError {
         self.outcome = outcome
     }
 
-    package static func notFound(_ name: String) -> AppError { AppError(.notFound, "application \(name) not found") }
+    package static func notFound(_ name: String) -> AppError {
+        AppError(.notFound, name.contains(".") ? "\(name) not found" : "application \(name) not found")
+    }
 
     /// The error for a command that was overridden by `write`, a newer command for the same app.
     ///

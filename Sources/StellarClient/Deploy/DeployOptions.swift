@@ -15,6 +15,7 @@ public struct DeployOptions: Sendable {
     /// Refuses the deploy with the code `aborted` unless the app is at this version. 0 means that it must not exist.
     ///
     /// Two deploys can both pass this check if they reach different nodes at the same moment, or during a network partition.
+    /// Scaling does not change the version, so a deploy that states a number of replicas still overrides it.
     public var expectedVersion: Int?
     /// With nil, a project that needs a build is refused.
     public var builds: Builds?

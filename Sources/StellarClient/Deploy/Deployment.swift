@@ -1,4 +1,4 @@
-package import StellarAPI
+import StellarAPI
 package import StellarCompose
 package import StellarCore
 import StellarPlatform
@@ -17,6 +17,8 @@ public struct Deployment: Sendable {
     private var pulls: [String] = []
     private var content = ProjectContent()
     private var seeds: VolumeSeeds?
+    /// Whether the cluster has checked the request during the preparation.
+    private var isChecked = false
     /// The volumes whose data comes from Docker, and whether it has arrived; nil for any other deploy.
     private var dockerImport: (volumes: Set<VolumeID>, isFinished: Bool)?
 
@@ -85,7 +87,7 @@ public struct Deployment: Sendable {
         let hasContent = project.map(ProjectContent.isNeeded) == true
         let isCompared =
             !options.isOriginalCreate || hasContent || !spec.app.seededVolumes.isEmpty || options.expectedVersion != nil
-        let current = isCompared ? try await client.query { [name] in try await $0.existingApp(name) } : nil
+        let current = isCompared ? try await client.existingApp(name) : nil
         let deployed = current?.definition.decodedSpec
         try checkVersion(of: current)
         if let deployed, !options.isOriginalCreate { try await confirmChanges(since: deployed) }
@@ -135,6 +137,7 @@ public struct Deployment: Sendable {
         // Only the node knows which host directories it allows, and which ports are its own.
         if !isOldNode, !gained.isEmpty || spec.app.services.flatMap(\.ports) != old.services.flatMap(\.ports) {
             gained = try await check().newPrivileges
+            isChecked = true
         }
         guard !gained.isEmpty else { return }
         try await answers.confirm(
@@ -233,8 +236,10 @@ public struct Deployment: Sendable {
         let report: VolumeSeeds.Progress = { await progress(.upload(source: $0, sentBytes: $1, totalBytes: $2)) }
         // A build can take minutes, so find missing secrets and other mistakes first.
         if case .using(let build) = options.builds, !builds.isEmpty {
-            _ = try await check()
-            let platform = try await client.query { try await $0.images.platforms().platforms.first } ?? ""
+            let client = client
+            async let platform = client.query { try await $0.images.platforms().platforms.first ?? "" }
+            // Somebody may have deployed while a question was open.
+            if !isChecked || options.expectedVersion != nil { _ = try await check() }
             let pushed = try await build(builds, platform)
             if let missing = builds.first(where: { build in !pushed.contains { $0.name == build.image } }) {
                 throw StellarError(
@@ -269,14 +274,5 @@ extension ComposeProject {
     package var recordedOptions: String {
         app.labels[DeployRisk.optionsLabel]
             ?? document.options.map { $0.contains(where: \.isWhitespace) ? $0.shellQuoted : $0 }.joined(separator: " ")
-    }
-}
-
-extension APIClient {
-    /// nil if the app does not exist.
-    package func existingApp(_ name: String) async throws -> ApplicationApp? {
-        do { return try await application.get(name) } catch let error as RPCError where error.code == .notFound {
-            return nil
-        }
     }
 }

@@ -14,6 +14,20 @@ struct ProjectContent: Sendable {
     /// Directories that running the project leaves in its source, and that no app needs.
     private static let caches: Set = ["__pycache__", ".pytest_cache", ".mypy_cache", ".ruff_cache"]
 
+    /// Reads a source once, however many services mount it in the same way.
+    private struct Scans {
+        let cacheDirectory: String?
+        var results: [String: [[String: SeedManifest.Kind]: LocalSeed]] = [:]
+
+        mutating func files(at path: String, isFile: Bool, mountPoints: [String: SeedManifest.Kind]) -> LocalSeed {
+            if let known = results[path]?[mountPoints] { return known }
+            let name = isFile ? Mount.contentName : nil
+            let files = LocalSeed(path: path, fileName: name, mountPoints: mountPoints, cacheDirectory: cacheDirectory)
+            results[path, default: [:]][mountPoints] = files
+            return files
+        }
+    }
+
     /// The files that must be pushed, by the provisional name of their image.
     private var pending: [ImageReference: (source: String, files: LocalSeed)] = [:]
 
@@ -63,8 +77,9 @@ struct ProjectContent: Sendable {
                 sources.insert(mount.volume.source)
             }
         }
+        var scans = Scans(cacheDirectory: cacheDirectory)
         let areas = try sources.sorted().flatMap {
-            try Self.ignoredAreas(in: $0, of: project, cacheDirectory: cacheDirectory)
+            try Self.ignoredAreas(in: $0, of: project, scans: &scans)
         }
         try await Self.checkCheckout(
             of: project,
@@ -79,12 +94,7 @@ struct ProjectContent: Sendable {
                 room -= area.utf8.count + 1
                 return room >= 0
             }.joined(separator: ":").nonEmpty
-        try await nameImages(
-            in: &project,
-            deployed: gainsPrivileges ? nil : deployed,
-            api,
-            cacheDirectory: cacheDirectory
-        )
+        try await nameImages(in: &project, deployed: gainsPrivileges ? nil : deployed, api, scans: &scans)
         for (source, files) in pending.values { try await prompts.confirmUpload(of: files.manifest.size, from: source) }
     }
 
@@ -109,7 +119,7 @@ struct ProjectContent: Sendable {
     private static func ignoredAreas(
         in source: String,
         of project: ComposeProject,
-        cacheDirectory: String?
+        scans: inout Scans
     ) throws -> [String] {
         let (path, isFile) = try project.localPath(of: source)
         guard !isFile,
@@ -123,7 +133,7 @@ struct ProjectContent: Sendable {
             return []
         }
         git.tracked.formUnion(git.unadded)
-        let files = LocalSeed(path: path, fileName: nil, mountPoints: [:], cacheDirectory: cacheDirectory)
+        let files = scans.files(at: path, isFile: false, mountPoints: [:])
         return UntrackedAreas(in: files.manifest, git: git).directories.map {
             source.appending(inner: String(decoding: $0, as: UTF8.self))
         }.filter { !$0.contains(":") && !caches.contains($0.pathParts.last ?? "") }.sorted()
@@ -161,7 +171,7 @@ struct ProjectContent: Sendable {
         in project: inout ComposeProject,
         deployed: App?,
         _ api: APIClient,
-        cacheDirectory: String?
+        scans: inout Scans
     ) async throws {
         // Another checkout has other modification times, so its image would replace the containers for nothing.
         var current = deployed?.services.flatMap(\.mounts).compactMap(\.contentImage) ?? []
@@ -173,12 +183,8 @@ struct ProjectContent: Sendable {
             for (index, mount) in service.mounts.enumerated() {
                 guard let source = mount.contentPath else { continue }
                 let (path, isFile) = try project.localPath(of: source)
-                let files = LocalSeed(
-                    path: path,
-                    fileName: isFile ? Mount.contentName : nil,
-                    mountPoints: project.mountPoints(of: service, below: mount.destination, in: path),
-                    cacheDirectory: cacheDirectory
-                )
+                let points = project.mountPoints(of: service, below: mount.destination, in: path)
+                let files = scans.files(at: path, isFile: isFile, mountPoints: points)
                 if let unreadable = files.unreadable.first {
                     let name = isFile ? source : source.appending(inner: String(decoding: unreadable, as: UTF8.self))
                     throw StellarError(.permissionDenied, "cannot read \(name); run sctl as a user who can")

@@ -82,7 +82,7 @@ extension ClusterClient {
                 nodes: result.image.nodes,
                 totalBytes: UInt64(clamping: result.image.size),
                 sentBytes: upload.sentBytes,
-                warning: result.warning.nonEmpty
+                warning: result.warning.nonEmpty ?? upload.warning
             )
         } catch  where upload.lacksBlob && archive.isPartial {
             throw PushedVersions.Outdated()

@@ -8,7 +8,7 @@ extension ImageArchive {
     /// Makes an image with one layer of a project's read-only files, for nodes of any architecture. Blocking.
     init(content files: LocalSeed) throws {
         self.init()
-        let layer = add(layer: try Self.layer(of: files), diffID: nil)
+        let layer = add(Layer(bytes: try Self.layer(of: files)), diffID: nil)
         let manifests = ["amd64", "arm64"].map { architecture in
             let platform = #""os":"linux","architecture":"\#(architecture)""#
             let settings = #"{\#(platform),"rootfs":{"type":"layers","diff_ids":["\#(layer.digest)"]}}"#

@@ -19,6 +19,16 @@ public struct ImageArchive: Sendable {
     /// Whether blobs were left out because the cluster has them.
     package var isPartial = false
     private var blobs: [String: Data] = [:]
+    /// The layers that were added, by the digest of their uncompressed form.
+    private(set) var layers: [String: Layer] = [:]
+
+    struct Layer {
+        var bytes: Data
+        /// The digest of the bytes, if it is known. The daemon verifies it.
+        var digest: String?
+        /// The file that the bytes map, if it is still open.
+        var file: TemporaryFile?
+    }
 
     init() {}
 
@@ -91,7 +101,7 @@ public struct ImageArchive: Sendable {
         let diffIDs = try Self.diffIDs(in: configuration)
         var layers: [ImagesDescriptor] = []
         for (index, path) in (image["Layers"]?.arrayElements ?? []).enumerated() {
-            layers.append(add(layer: try file(path), diffID: diffIDs.dropFirst(index).first))
+            layers.append(add(Layer(bytes: try file(path)), diffID: diffIDs.dropFirst(index).first))
         }
         target = addManifest(configuration: configuration, layers: layers)
         name = image["RepoTags"]?.arrayElements?.first?.scalar
@@ -103,9 +113,11 @@ public struct ImageArchive: Sendable {
     }
 
     /// - Parameter diffID: The digest of the uncompressed layer. It saves reading a layer that may not be sent.
-    mutating func add(layer: Data, diffID: String?) -> ImagesDescriptor {
-        let suffix = layer.starts(with: Self.gzipMagic) ? "+gzip" : layer.starts(with: Self.zstdMagic) ? "+zstd" : ""
-        return add(layer, as: "layer.v1.tar" + suffix, digest: suffix.isEmpty ? diffID : nil)
+    mutating func add(_ layer: Layer, diffID: String?) -> ImagesDescriptor {
+        if let diffID { layers[diffID] = layer }
+        let bytes = layer.bytes
+        let suffix = bytes.starts(with: Self.gzipMagic) ? "+gzip" : bytes.starts(with: Self.zstdMagic) ? "+zstd" : ""
+        return add(bytes, as: "layer.v1.tar" + suffix, digest: suffix.isEmpty ? diffID : layer.digest)
     }
 
     mutating func addManifest(configuration: Data, layers: [ImagesDescriptor]) -> ImagesDescriptor {

@@ -35,6 +35,10 @@ struct CompressionLevel {
 struct ImageUpload {
     private typealias Call = RPCTypedCall<ImagesPushRequest, ImagesPushResponse>
 
+    private static let rsyncWarning =
+        "a layer was uploaded whole, because rsync failed; check that this machine has rsync 3.2 or later, "
+        + "or see the node's log for the reason"
+
     private let archive: ImageArchive
     private let progress: ClusterClient.PushProgress
     private var compression = CompressionLevel()
@@ -44,6 +48,7 @@ struct ImageUpload {
     private(set) var sentBytes: UInt64 = 0
     /// Whether the daemon has asked for a blob that the archive does not have.
     private(set) var lacksBlob = false
+    private(set) var warning: String?
 
     init(of archive: ImageArchive, progress: @escaping ClusterClient.PushProgress) {
         self.archive = archive
@@ -70,6 +75,7 @@ struct ImageUpload {
                     if request.rsync {
                         pending = try await rsync(blob, for: request, call)
                     } else {
+                        if rsyncedBlobs.contains(request.digest) { warning = Self.rsyncWarning }
                         await send(blob, for: request, call)
                     }
                 }
@@ -95,6 +101,13 @@ struct ImageUpload {
         }
     }
 
+    private func file(with blob: Data, digest: String) throws -> TemporaryFile {
+        if let file = archive.layers[digest]?.file { return file }
+        let file = try TemporaryFile()
+        try blob.withUnsafeBytes { try file.append($0) }
+        return file
+    }
+
     /// Relays between a local rsync and the daemon's. If rsync fails, the daemon asks for the whole blob.
     ///
     /// - Returns: The response that ended the exchange, if any.
@@ -104,8 +117,7 @@ struct ImageUpload {
         _ call: Call
     ) async throws -> ImagesPushResponse? {
         let end = ImagesPushRequest.with { $0.id = request.id }
-        guard rsyncedBlobs.insert(request.digest).inserted, let file = try? TemporaryFile(),
-            (try? blob.withUnsafeBytes { try file.append($0) }) != nil
+        guard rsyncedBlobs.insert(request.digest).inserted, let file = try? file(with: blob, digest: request.digest)
         else {
             try? await call.send(end)
             return nil

@@ -1,6 +1,7 @@
 import StellarAPI
 import StellarCore
 package import StellarPlatform
+import StellarTransfer
 import SwiftProtobuf
 
 /// An app's images in the cluster, whose parts a new image can refer to instead of containing them.
@@ -12,11 +13,21 @@ package struct PushedVersions: Sendable {
     package static let empty = Self([])
 
     private let versions: [ImagesVersion]
+    private var exportedLayers: [String: ImageArchive.Layer] = [:]
 
     init(_ versions: [ImagesVersion]) { self.versions = versions }
 
-    /// Whether the cluster has a layer, given the digest of its uncompressed form.
-    package func hasLayer(_ diffID: String) -> Bool { versions.contains { $0.layers[diffID] != nil } }
+    /// Lets an export reuse the layers of earlier ones, which the cluster does not list yet.
+    package func adding(_ exports: [ImageArchive]) -> Self {
+        var result = self
+        for archive in exports { result.exportedLayers.merge(archive.layers) { $1 } }
+        return result
+    }
+
+    /// Whether an export can skip a layer, given the digest of its uncompressed form.
+    package func hasLayer(_ diffID: String) -> Bool {
+        exportedLayers[diffID] != nil || versions.contains { $0.layers[diffID] != nil }
+    }
 
     /// The cluster's image with this configuration digest, if any. It keeps its digest, so that no replica restarts.
     package func image(withConfiguration digest: String) -> ImageArchive? {
@@ -29,8 +40,11 @@ package struct PushedVersions: Sendable {
 
     /// Assembles an image from its configuration, the cluster's layers, and the missing ones.
     ///
-    /// - Parameter readLayer: Returns the layer at an index, with any compression.
-    package func image(configuration: Data, readLayer: (Int) async throws -> Data) async throws -> ImageArchive {
+    /// - Parameter readLayer: Returns the layer at an index, with any compression, and its digest if that is known.
+    package func image(
+        configuration: Data,
+        readLayer: (Int) async throws -> (Data, digest: String?)
+    ) async throws -> ImageArchive {
         if let same = image(withConfiguration: ImageArchive.digest(of: configuration)) { return same }
         var archive = ImageArchive()
         var layers: [ImagesDescriptor] = []
@@ -38,20 +52,26 @@ package struct PushedVersions: Sendable {
             if let known = versions.compactMap({ $0.layers[diffID] }).first {
                 layers.append(known)
                 archive.isPartial = true
-                continue
+            } else if let layer = exportedLayers[diffID] {
+                layers.append(archive.add(layer, diffID: diffID))
+            } else {
+                let (bytes, digest) = try await readLayer(index)
+                layers.append(archive.add(try uploadable(bytes, digest: digest), diffID: diffID))
             }
-            var layer = try await readLayer(index)
-            // rsync finds what is unchanged only in the uncompressed form.
-            if versions.contains(where: \.sameName), layer.starts(with: ImageArchive.gzipMagic),
-                LocalProgram.isInstalled("rsync")
-            {
-                let file = try TemporaryFile()
-                try file.append(gzip: layer)
-                layer = try file.mapped()
-            }
-            layers.append(archive.add(layer: layer, diffID: diffID))
         }
         archive.target = archive.addManifest(configuration: configuration, layers: layers)
         return archive
+    }
+
+    /// Decompresses a layer that may have an older version, because rsync finds what is unchanged only in that form.
+    private func uploadable(_ bytes: Data, digest: String?) throws -> ImageArchive.Layer {
+        guard versions.contains(where: \.sameName), bytes.starts(with: ImageArchive.gzipMagic),
+            LocalProgram.isInstalled("rsync")
+        else { return ImageArchive.Layer(bytes: bytes, digest: digest) }
+        let file = try TemporaryFile()
+        try file.append(gzip: bytes)
+        let plain = try file.mapped()
+        // An image can have over a hundred layers, and macOS allows 256 open files.
+        return ImageArchive.Layer(bytes: plain, file: plain.count >= LayerRsync.minimumSize ? file : nil)
     }
 }

@@ -113,6 +113,9 @@ extension ContainerID {
     /// The replica numbers reserved for job runs. They are higher than those used by replicas and by `sctl run`.
     private static let runNumbers = 1_000_000..<10_000_000
 
+    /// The number of the run that this container belongs to; nil for any other container.
+    package var runNumber: Int? { Self.runNumbers.contains(replica) ? replica - Self.runNumbers.lowerBound : nil }
+
     /// The id of the container for run `number` of this replica's service.
     package func run(_ number: Int) -> ContainerID {
         ContainerID(

@@ -11,6 +11,12 @@ struct Firewall: Sendable {
     /// The restore fails without effect if another process changed the tables after they were read, so it is retried.
     private static let attempts = 3
 
+    struct Outcome: Sendable {
+        var hasChanged = false
+        /// False if an optional change failed.
+        var isComplete = true
+    }
+
     var rules: NodeFirewall
     var watch: FirewallWatch
     /// Whether to use `ip6tables`, which is in the same directory.
@@ -21,9 +27,8 @@ struct Firewall: Sendable {
         try await usesNFTables() ? await watch.epoch() : nil
     }
 
-    /// Adds any missing rules and returns whether it changed anything.
-    @discardableResult
-    func ensure() async throws -> Bool {
+    /// Adds any missing rules.
+    func ensure() async throws -> Outcome {
         try await apply { rules.changes(from: $0) }
     }
 
@@ -34,21 +39,21 @@ struct Firewall: Sendable {
     }
 
     @discardableResult
-    func apply(_ plan: (FirewallTables) -> [NodeFirewall.Change]) async throws -> Bool {
+    func apply(_ plan: (FirewallTables) -> [NodeFirewall.Change]) async throws -> Outcome {
         var attempt = 1
         while true {
             let changes = plan(FirewallTables(try await run("-save", [], input: "")))
             do {
-                var hasChanged = attempt > 1
+                var outcome = Outcome(hasChanged: attempt > 1)
                 for change in changes {
                     do {
                         try await restore(change.text)
-                        hasChanged = true
+                        outcome.hasChanged = true
                     } catch is StellarError where change.isOptional {
-                        continue
+                        outcome.isComplete = false
                     }
                 }
-                return hasChanged
+                return outcome
             } catch let error as StellarError where attempt < Self.attempts && error.code == .internalError {
                 attempt += 1
             }

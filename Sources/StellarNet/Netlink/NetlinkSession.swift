@@ -80,6 +80,23 @@ struct NetlinkSession {
         _ = try send(request, flags: NLM_F_ACK, operation)
     }
 
+    /// Sends one or more requests as an nftables transaction, and waits for the result.
+    ///
+    /// They share a sequence number and only the last is acknowledged, so the first response is an error if anything failed.
+    mutating func execute(nftablesBatch requests: [NetlinkMessageBuilder], _ operation: String) throws {
+        sequence &+= 1
+        // NFNL_MSG_BATCH_BEGIN and NFNL_MSG_BATCH_END, whose struct nfgenmsg names NFNL_SUBSYS_NFTABLES.
+        var batch = [NetlinkMessageBuilder(type: 16), NetlinkMessageBuilder(type: 17)]
+        for index in batch.indices { batch[index].append(UInt32(10).bigEndian) }
+        batch.insert(contentsOf: requests, at: 1)
+        var bytes: [UInt8] = []
+        for (index, message) in batch.enumerated() {
+            bytes += message.finished(sequence: sequence, extraFlags: index == requests.count ? NLM_F_ACK : 0)
+        }
+        try socket.send(bytes)
+        _ = try response(operation)
+    }
+
     /// Sends a request for one object.
     mutating func get(_ request: NetlinkMessageBuilder, _ operation: String) throws -> NetlinkMessage {
         guard let message = try send(request, flags: NLM_F_ACK, operation).messages.first else {
@@ -108,6 +125,10 @@ struct NetlinkSession {
     ) throws -> (messages: [NetlinkMessage], interrupted: Bool) {
         sequence &+= 1
         try socket.send(request.finished(sequence: sequence, extraFlags: flags))
+        return try response(operation)
+    }
+
+    private func response(_ operation: String) throws -> (messages: [NetlinkMessage], interrupted: Bool) {
         var messages: [NetlinkMessage] = []
         var interrupted = false
         for _ in 0..<Self.maximumDatagrams {

@@ -1,7 +1,7 @@
 import Logging
 import StellarSystem
 
-/// Installs a ``NetworkPolicy`` with nft(8). Each update is one transaction, and contains only what has changed.
+/// Installs a ``NetworkPolicy`` in nftables. Each update is one transaction, and contains only what has changed.
 actor PolicyFirewall {
     nonisolated let watch = FirewallWatch()
     private let bridge: String
@@ -71,15 +71,23 @@ actor PolicyFirewall {
         var policy = policy
         policy.ipv6Guards = ipv6Guards
         let tables = policy.tables(bridge: bridge)
-        let update = installed.take().map { zip(tables, $0).flatMap { $0.commands(from: $1) } }
         // An update fails if another program has changed the tables.
-        let isUpdated = if let update { (try? await commit(update)) != nil } else { false }
+        let isUpdated =
+            if let old = installed.take() { (try? await update(from: old, to: tables)) != nil } else { false }
         if !isUpdated {
             checkedEpoch = await watch.epoch()
             try await commit(tables.flatMap { $0.commands(from: nil) })
             await limitConnections()
         }
         installed = tables
+    }
+
+    private func update(from old: [NFTable], to tables: [NFTable]) async throws {
+        if let changes = AddressSetChange.changes(from: old, to: tables), !changes.isEmpty {
+            try await watch.commit(transactions: 1) { try await AddressSetChange.commit(changes) }
+        } else {
+            try await commit(zip(tables, old).flatMap { $0.commands(from: $1) })
+        }
     }
 
     /// This is a separate transaction, so that a kernel without `nft_connlimit` still gets the policy.

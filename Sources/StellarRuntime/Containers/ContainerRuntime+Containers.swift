@@ -22,6 +22,21 @@ extension ContainerRuntime {
         return try await list.containers.map { ContainerInfo($0, task: processes[$0.id]) }.sorted { $0.id < $1.id }
     }
 
+    /// Returns the image of each container. Unlike ``containers(filters:)``, it does not make containerd call every shim.
+    package func containerImages() async throws -> [String] {
+        let list: ContainerdContainersListContainersResponse = try await call(
+            ContainersMethod.list,
+            ContainerdContainersListContainersRequest(),
+            naming: "containers"
+        )
+        return list.containers.map(\.image)
+    }
+
+    /// Throws unless containerd responds and can look up a container in its database.
+    package func checkConnection() async throws {
+        _ = try await ifPresent { try await self.record("stellar-connection-check") }
+    }
+
     /// Returns a container with its task, or nil if it does not exist.
     public func container(_ id: String) async throws -> ContainerInfo? {
         async let process = taskProcess(id)

@@ -93,12 +93,9 @@ package final class LayerDeltas: Sendable {
         let size = try await ContentStore(runtime: runtime).info(digest)?.size ?? 0
         try await withFile(for: nil, ofAtMost: size, room: size) { path, sandbox in
             try await copy(digest, through: "cat", to: path, in: sandbox)
-            let pipes = try await HostProgram.Pipes()
-            defer { pipes.close() }
-            async let end = sandbox.run("rsync", LayerRsync.sending(path), channel: pipes)
-            async let _ = try? pipes.feed(input)
-            while let bytes = try await pipes.output.next() { try await output(bytes) }
-            try Self.check(try await end)
+            try Self.check(
+                await sandbox.relay("rsync", LayerRsync.sending(path), usesChannel: true, input: input, output: output)
+            )
         }
     }
 
@@ -143,12 +140,16 @@ package final class LayerDeltas: Sendable {
         }
         let home = "\(directory)/\(UUID().uuidString)"
         try Disk.makeDirectory(home, mode: 0o700)
-        defer { try? FileManager.default.removeItem(atPath: home) }
-        if let shortage = DiskRoom(at: home)?.shortage(for: UInt64(clamping: room)) {
-            throw StellarError(.resourceExhausted, "no room for a copy of the layer: \(shortage)")
-        }
-        try Disk.replace("\(home)/layer", with: "")
-        try await body("\(home)/layer", Sandbox(writable: [home], hasCapabilities: false, maximumFileSize: size))
+        var failure: (any Error)?
+        do {
+            if let shortage = DiskRoom(at: home)?.shortage(for: UInt64(clamping: room)) {
+                throw StellarError(.resourceExhausted, "no room for a copy of the layer: \(shortage)")
+            }
+            try Disk.replace("\(home)/layer", with: "")
+            try await body("\(home)/layer", Sandbox(writable: [home], hasCapabilities: false, maximumFileSize: size))
+        } catch { failure = error }
+        try? await blocking(evenIfCancelled: true) { try FileManager.default.removeItem(atPath: home) }
+        if let failure { throw failure }
     }
 
     private func copy(_ blob: ContentDigest, through filter: String, to path: String, in sandbox: Sandbox) async throws

@@ -1,4 +1,5 @@
 import FoundationEssentials
+import Logging
 import StellarCore
 import StellarRPC
 import StellarSystem
@@ -14,8 +15,8 @@ struct Puller: Sendable {
     var report: @Sendable (PullProgress) -> Void = { _ in }
     /// Whether the image may reuse the blobs of any app's images.
     var isTrusted = false
-    /// See ``Ingest/isResumable``.
-    var isResumable = false
+    /// Whether the origin is a client. It sends one blob at a time, and may come back to resume.
+    var isPush = false
     /// Lets the pull run one rsync at a time.
     let deltaTurn = KeyedLock<Bool>()
 
@@ -117,12 +118,16 @@ struct Puller: Sendable {
         in order: LayerOrder = LayerOrder()
     ) async throws {
         defer { order.rest(number) }
-        func attempt(_ source: (any ContentSource)?) async throws {
-            let outcome = try await ingest(descriptor, kind).write(
+        var hasReadDelta = false
+        func write(from source: (any ContentSource)?) async throws -> Ingest.Outcome {
+            try await ingest(descriptor, kind).write(
                 from: { offset, sink in
                     guard let source else { throw ImageError.notOnAnyNode(reference) }
                     order.rest(number)
-                    if kind == .layer, offset == 0, try await readDelta(number, of: layers, from: source, sink) {
+                    if kind == .layer, offset == 0, !hasReadDelta,
+                        try await readDelta(number, of: layers, from: source, sink)
+                    {
+                        hasReadDelta = true
                         return
                     }
                     try await source.read(descriptor, from: offset, idle: { order.rest(number) }) { bytes in
@@ -133,6 +138,20 @@ struct Puller: Sendable {
                 waiting: { note(kind, descriptor, .waiting) },
                 progress: { if kind == .layer { note(kind, descriptor, .downloading, $0) } }
             )
+        }
+        func attempt(_ source: (any ContentSource)?) async throws {
+            hasReadDelta = false
+            let outcome: Ingest.Outcome
+            do {
+                outcome = try await write(from: source)
+            } catch  where hasReadDelta && !isInterruption(error) {
+                // containerd has rejected what rsync produced.
+                store.runtime.logger.info(
+                    "a delta gave a corrupt layer; fetching all of it",
+                    metadata: ["layer": "\(descriptor.digest)"]
+                )
+                outcome = try await write(from: source)
+            }
             if outcome == .existed {
                 if try await !isAvailable(descriptor) { try await verify(descriptor, at: source) }
                 try await take(descriptor, kind)
@@ -165,7 +184,7 @@ struct Puller: Sendable {
             reference: "\(prefix)-\(descriptor.digest)",
             labels: [ContentLabels.source(of: reference.domain): reference.path],
             name: "\(kind.rawValue) \(descriptor.digest) of image \(name)",
-            isResumable: isResumable
+            isResumable: isPush
         )
     }
 
@@ -229,7 +248,8 @@ struct Puller: Sendable {
         // An unknown snapshotter fails here, before any layer is downloaded.
         if let top = chain.last { _ = try await unpacker.has(top) }
         try await makeRoom(for: layers)
-        var schedule = PullSchedule(layers: layers.count)
+        // If a client sent the lowest layer last, nothing could be unpacked during the upload.
+        var schedule = PullSchedule(layers: layers.count, parallel: isPush ? 1 : PullSchedule.parallelDownloads)
         let order = LayerOrder()
         for layer in layers { note(.layer, layer, .waiting) }
         try await withThrowingTaskGroup(of: PullSchedule.Event.self) { group in

@@ -47,6 +47,7 @@ enum HostProgram {
     }
 
     private static let folders = "/usr/bin:/bin"
+    private static let packages = ["bwrap": "bubblewrap", "ssh": "openssh-client", "xz": "xz-utils"]
     /// Much longer than any volume takes.
     private static let timeLimit = Duration.seconds(7 * 86_400)
     /// Enough for a line about each file that cannot be read.
@@ -54,13 +55,7 @@ enum HostProgram {
     private static let maximumReasons = 3
 
     static func path(of name: String) throws -> String {
-        guard let path = ProgramSearch.path(of: name, in: folders) else {
-            throw StellarError(
-                .failedPrecondition,
-                "\(name) is not installed in \(folders); install it (see: stellar doctor)"
-            )
-        }
-        return path
+        try ProgramSearch.require(name, from: packages[name], in: folders)
     }
 
     /// Runs `command`, which starts with an absolute path. `name` is for error messages.

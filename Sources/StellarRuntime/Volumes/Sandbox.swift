@@ -83,6 +83,24 @@ struct Sandbox {
         return try await end
     }
 
+    /// Runs a program that talks to another machine. If `input` fails, the program sees its end and reports the error.
+    ///
+    /// - Parameter usesChannel: Whether it talks through its descriptors 5 and 6, instead of its standard streams.
+    func relay(
+        _ name: String,
+        _ arguments: [String],
+        usesChannel: Bool = false,
+        input: @escaping ByteSource,
+        output: (ByteBuffer) async throws -> Void
+    ) async throws -> HostProgram.End {
+        let pipes = try await HostProgram.Pipes()
+        defer { pipes.close() }
+        async let end = run(name, arguments, pipes: usesChannel ? nil : pipes, channel: usesChannel ? pipes : nil)
+        async let _ = try? pipes.feed(input)
+        while let bytes = try await pipes.output.next() { try await output(bytes) }
+        return try await end
+    }
+
     private var options: [String] {
         var options = ["--unshare-pid", "--unshare-ipc", "--unshare-uts", "--cap-drop", "ALL"]
         if getuid() == 0, hasCapabilities { options += Self.capabilities.flatMap { ["--cap-add", "CAP_\($0)"] } }

@@ -52,13 +52,7 @@ extension VolumeFolders {
         }
         func rsync(into target: String, _ options: [String] = [], in sandbox: Sandbox) async throws {
             let arguments = TransferStep.receiverOptions + step.options + options + [".", "\(target)/"]
-            let pipes = try await HostProgram.Pipes()
-            defer { pipes.close() }
-            async let end = sandbox.run("rsync", arguments, pipes: pipes)
-            // If the input fails, rsync sees its end and reports the error.
-            async let _ = try? pipes.feed(input)
-            while let bytes = try await pipes.output.next() { try await output(bytes) }
-            let result = try await end
+            let result = try await sandbox.relay("rsync", arguments, input: input, output: output)
             guard step.accepts(status: result.status) else { throw result.failure }
         }
         switch step {

@@ -76,7 +76,10 @@ struct ClientExampleProgramTests {
 
         try await expectEqual(client.waitUntilHealthy("shop", timeout: .seconds(60)), true)
         try await expectEqual(client.exec(["sh"], in: "shop.web", input: Array("exit 5".utf8)), 5)
+        let missing = await #expect(throws: ExecError.self) { try await client.exec(["nope"], in: "shop.web") }
+        #expect(missing?.status == 127)
         try await expectEqual(client.events(of: "shop").first { $0.type == .command }?.fields["command"], "deploy")
+        await #expect(throws: StellarError.self) { try await client.readEvents(LogQuery(names: ["nope"])) { _ in } }
         try await client.generateSecret("shop.other")
         try await client.deleteSecret("shop.other")
         try await expectEqual(client.secrets(of: "shop").map(\.name), ["shop.token"])

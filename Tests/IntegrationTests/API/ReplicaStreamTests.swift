@@ -30,6 +30,8 @@ struct ReplicaStreamTests {
                 #expect(events.contains { $0.contains("\(node.name)  \(id) is running at 172.16.") }, "\(events)")
             }
 
+            try await expectStatus(second.run("events", "nope"), 4)
+
             // Events also cover changes to resources other than apps.
             try await first.sctl("nameserver", "create", "printer.internal", "10.0.1.9")
             try await cluster.settle()
@@ -129,7 +131,7 @@ struct ReplicaStreamTests {
             $1 cp "./a b/deep/-n" $2:/tmp/new
             $1 cp $2:/tmp/new back && diff -r "a b/deep" back/deep && cmp "a b/it's \$(id).bin" "back/it's \$(id).bin"
             $1 cp $2:/tmp/new/-n back/deep && $1 cp $2:/etc/passwd ./users && grep -c ^root: users
-            ! $1 cp $2:/nowhere here 2> errors && ! [ -e here ] && grep -c nowhere errors && ls
+            { $1 cp $2:/nowhere here 2> errors; [ $? = 4 ]; } && ! [ -e here ] && grep -c nowhere errors && ls
             """#
         let result = try await ChildProcess.check("bash", ["-c", script, folder, node.client, id])
         #expect(result == "deep\nit's $(id).bin\n1\n1\na b\nback\nerrors\nusers\n", "\(result)")

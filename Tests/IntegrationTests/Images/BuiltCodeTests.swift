@@ -53,6 +53,24 @@ struct BuiltCodeTests {
         END
         """#
 
+    /// Each call of Docker takes a noticeable part of a small deploy.
+    private func checkDockerCalls(on laptop: StellarCluster.Node, with settings: String) async throws {
+        let script = #"""
+            export \#(settings); mkdir spy; cd shop
+            cat > ~/spy/docker << END
+            #!/bin/sh
+            echo \$1 >> ~/calls; [ \$1 != "\$KILL_AT" ] || kill -KILL \$PPID
+            exec $(command -v docker) "\$@"
+            END
+            chmod +x ~/spy/docker; sctl deploy 2> /dev/null
+            PATH=~/spy:$PATH sctl deploy -q 2>&1; xargs < ~/calls; docker images -q stellar-build
+            PATH=~/spy:$PATH KILL_AT=image sctl deploy || echo killed
+            timeout 60 sh -c 'while docker images -q stellar-build | grep -q .; do sleep 0.1; done' && echo untagged
+            """#
+        let result = try await laptop.asUser(script)
+        #expect(result.output == "version build image build image rmi\nkilled\nuntagged\n", "\(result)")
+    }
+
     @Test func baseImageAndArgumentsAreCurrent() async throws {
         let programs = try #require(NewestPrograms.directory) + "/usr"
         try await StellarCluster.with(2, containerd: .shared) { cluster in
@@ -83,10 +101,11 @@ struct BuiltCodeTests {
                     )
                     #expect(result.output == "file\(round)\n", "\(builder): \(result)")
                 }
+                try await checkDockerCalls(on: laptop, with: docker)
             }
 
             let theft = "tar -cf ~/private.tar .env; echo FROM tarball:$HOME/private.tar > app/Dockerfile"
-            let outside = try await laptop.asUser("cd shop; \(theft); \(buildah) sctl deploy")
+            let outside = try await laptop.asUser("cd shop; \(theft); \(buildah) sctl deploy -q")
             #expect(outside.errors.contains("rejected by policy"), "\(outside)")
 
             let secret = #"printf '    secrets: [key]\nsecrets: {key: {external: true}}\n' >> compose.yaml"#

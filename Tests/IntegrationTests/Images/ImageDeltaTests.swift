@@ -30,6 +30,7 @@ struct ImageDeltaTests {
     private func pushed(by script: String, on host: StellarCluster.Node) async throws -> Pushed {
         let result = try await host.asUser(script + " -o json")
         try #require(result.status == 0, "\(script): \(result)")
+        #expect(result.errors.contains("rsync failed") == script.contains("/rsync"), "\(script): \(result)")
         return try JSONDecoder().decode(Pushed.self, from: Data(result.output.utf8))
     }
 
@@ -69,19 +70,25 @@ struct ImageDeltaTests {
             }
             #expect(versions.flatMap(\.layers.keys) == [layer])
 
-            // A sender that substitutes its source. Only other bytes of the right size get as far as the digest check.
-            let hostile = try await image(version: 8, in: cluster)
+            // A sender that substitutes its source. The node rejects the result, and asks for the whole layer.
             func substitute(_ source: String) -> String {
                 """
                 mkdir -p hostile; PATH=$PWD/hostile:$PATH
                 printf '#!/bin/bash\\nexec /usr/bin/rsync "${@:1:$#-3}" \(source) node:layer' > hostile/rsync; chmod +x hostile/rsync
                 """
             }
-            let command = "\(node.client) images push \(hostile.layout.directory) --name web:8 --app shop"
-            let forged = try await node.asUser(substitute(node.path(ofBlob: layer)) + "\n" + command)
-            #expect(forged.status != 0 && forged.errors.contains("is corrupt"), "\(forged)")
+            try await expectValue(push(8, after: substitute(node.path(ofBlob: layer)))) { $0 > Self.size }
             try await expectValue(push(9, after: "truncate -s 50M huge; " + substitute("huge"))) { $0 > Self.size }
             try await expectValue(push(10, after: substitute("/etc/passwd /etc/group"))) { $0 > Self.size }
+            try await expectValue(push(11, after: substitute("/etc/passwd"))) { $0 > Self.size }
+
+            // The whole layer is wrong too.
+            let hostile = try await image(version: 12, in: cluster)
+            let forgery = "cp -f \(node.path(ofBlob: layer)) \(hostile.layout.path(of: hostile.layers[0]))"
+            let forged = try await node.asUser(
+                "\(forgery); \(node.client) images push \(hostile.layout.directory) --name web:12 --app shop"
+            )
+            #expect(forged.status != 0 && forged.errors.contains("is corrupt"), "\(forged)")
             try await expectEqual(ChildProcess.check("find", [node.directory, "-path", "*/layers/*"]), "")
         }
     }

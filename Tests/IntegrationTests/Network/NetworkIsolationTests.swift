@@ -60,8 +60,6 @@ struct NetworkIsolationTests {
             try await cluster.form()
             try await cluster.haveRoutes()
             let shared = #"{"name": "blog_own", "external": true}"#
-            // A new node may install its tables only at the first change after it has claimed its subnet.
-            try await deploy("first", on: near, image: image, networks: #""own""#)
             try await eventually("the tables are installed") {
                 try await far.inside("nft", "list table ip stellar-stellar0").status == 0
             }
@@ -80,7 +78,7 @@ struct NetworkIsolationTests {
                     try await near.inside("nft", "list set ip stellar-stellar0 containers").output.contains(replica)
                 }
             }
-            #expect(guarding == ["nft"], "a node's own change does not cause a check of the rules")
+            #expect(guarding == [], "a node updates its sets without a program, and does not check its own change")
             let blog = try await near.address(of: "blog.main.0")
             let cache = try await far.address(of: "cache.main.0")
             func blogGets(_ expected: String) async throws {

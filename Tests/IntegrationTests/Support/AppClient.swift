@@ -82,7 +82,12 @@ final class AppClient: Sendable {
             return try await eventually("\(app) is as acknowledged", within: .seconds(300), every: .milliseconds(500)) {
                 let count = try await cluster.places(of: app).count
                 let isListed = try await cluster.nodes[0].apps().contains { $0[0] == app }
-                return possible.contains(count) && isListed == (count > 0) ? count : nil
+                guard possible.contains(count), isListed == (count > 0) else { return nil }
+                guard isListed else { return 0 }
+                // While replicas are still being removed, their number can pass through another possible one.
+                let file = try await cluster.nodes[0].run("apps", "inspect", app, "--format", "file").output
+                let desired = file.firstMatch(of: /"replicas"\s*:\s*(\d+)/).flatMap { Int($0.1) } ?? 1
+                return desired == count ? count : nil
             }
         } catch {
             let places = try await cluster.places(of: app).map { "\($0.id) on \($0.node.name)" }

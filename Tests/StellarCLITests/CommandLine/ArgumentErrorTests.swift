@@ -45,6 +45,13 @@ struct ArgumentErrorTests {
             message: "--addr: invalid address \"\": use HOST:PORT, unix:///PATH or ssh://USER@HOST"
         ),
         Case(arguments: ["--key", "k", "apps", "list"], message: "--key requires --cert"),
+        Case(arguments: ["cp", "/nowhere/a", "shop:/"], message: "/nowhere/a: No such file", status: .notFound),
+        Case(
+            arguments: ["exec", "--bogus", "shop", "ls"],
+            message: "Unknown option '--bogus'",
+            status: .commandNotRun
+        ),
+        Case(arguments: ["secrets", "rm", "shop", "nope"], message: "name the secret as APP.NAME"),
         Case(arguments: ["images", "pull"], message: "you must specify an image"),
         Case(arguments: ["completion", "tcsh"], message: "The value 'tcsh' is invalid"),
         Case(

@@ -49,6 +49,12 @@ import Testing
         }
     }
 
+    @Test(arguments: [("shop.backup.1000007", true), ("shop.backup.7", false)])
+    func logLinesOfARunHaveItsNumber(container: String, isRun: Bool) {
+        let record = ReplicaLogRecord.with { $0.replica = container }
+        #expect(record.jsonText().contains(#""run_number": 7"#) == isRun)
+    }
+
     @Test func tablesShowSchedulesAndRuns() {
         var job = JobsJob()
         job.name = "shop.backup"

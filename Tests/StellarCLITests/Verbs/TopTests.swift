@@ -1,4 +1,5 @@
 import StellarAPI
+import StellarTestKit
 import SwiftProtobuf
 import Testing
 
@@ -11,6 +12,20 @@ struct TopTests {
             ($0.replica, $0.node, $0.time, $0.cpu) = (replica, "n", time, cpu)
             ($0.memory, $0.memoryLimit, $0.processes) = (61_000_000, limit, 9)
             $0.restarts = 3
+        }
+    }
+
+    @Test func jsonOutputWarnsAboutMissingNodes() async throws {
+        try await ScriptedDaemon.with { daemon in
+            [
+                daemon.unary(StellarMethods.Replicas.usage) { (_: ReplicaUsageRequest) in
+                    ReplicaUsageResponse.with { $0.missing = ["n2 is unreachable"] }
+                }
+            ]
+        } _: { address, _ in
+            let transcript = Transcript()
+            await expectEqual(transcript.sctl("-a", address, "top", "-o", "json"), .ok)
+            #expect(transcript.error.contains("n2 is unreachable") && !transcript.out.contains("n2"))
         }
     }
 

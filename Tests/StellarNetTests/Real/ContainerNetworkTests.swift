@@ -183,6 +183,33 @@ struct ContainerNetworkTests {
         }
     }
 
+    @Test func remoteContainersAreAddedAndRemovedWithoutAReload() async throws {
+        try await withNetwork { fixture in
+            let table = "ip stellar-\(Self.bridgeName)"
+            func list(afterConfining hosts: [UInt8]) async throws -> String {
+                var containers = [IPv4Address(10, 213, 0, 2): NetworkAccess(networks: ["own"])]
+                for host in hosts { containers[IPv4Address(10, 214, 0, host)] = NetworkAccess(networks: ["own"]) }
+                try await fixture.network.confine(containers, subnets: [])
+                return try await ChildProcess.check("nft", ["--handle", "list table \(table)"])
+            }
+            // A reload would change the table's handle.
+            let first = try await list(afterConfining: [2])
+            try await expectEqual(list(afterConfining: [3]), first.replacing("10.214.0.2", with: "10.214.0.3"))
+
+            try await ChildProcess.check("nft", ["delete table \(table)"])
+            try await expectValue(list(afterConfining: [4])) { $0.contains("10.214.0.4") }
+        }
+    }
+
+    @Test func aFailedOptionalRuleLeavesTheFirewallIncomplete() async throws {
+        let subnet = try IPv4Subnet.parse("10.213.0.0/24")
+        let rules = NodeFirewall(bridge: Self.bridgeName, subnet: subnet, network: subnet)
+        let outcome = try await Firewall(rules: rules, watch: FirewallWatch()).apply { _ in
+            [NodeFirewall.Change(text: "invalid\n", isOptional: true)]
+        }
+        #expect(!outcome.isComplete && !outcome.hasChanged)
+    }
+
     @Test func teardownRemovesPolicyTables() async throws {
         func hasTables() async throws -> Bool {
             try await ChildProcess.check("nft", ["list", "tables"]).contains(Self.bridgeName)

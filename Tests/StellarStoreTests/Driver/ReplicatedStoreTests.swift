@@ -34,6 +34,43 @@ struct ReplicatedStoreTests {
         }
     }
 
+    @Test func onlyGossipedStatusSkipsTheFlush() async throws {
+        var configuration = StoreConfiguration()
+        configuration.lazyPrefixes = [StoreKey("b", "status/")]
+        let status = StoreChange("b", "status/a", [1])
+        // 1 is NORMAL, and 2 is FULL.
+        let cases: [(changes: [StoreChange], level: Int64)] = [
+            ([status], 1), ([status, StoreChange("b", "app", [1])], 2), ([status], 1),
+            ([StoreChange("b", "status/a", nil)], 2), ([StoreChange("c", "status/a", [1])], 2),
+        ]
+        try await with { _, origin in
+            try await TemporaryDirectory.with { path in
+                let database = try await Database.open(path: path + "/b.db")
+                let store = try await ReplicatedStore.open(
+                    database,
+                    node: "b",
+                    configuration: configuration,
+                    logger: origin.logger
+                )
+                for (changes, level) in cases {
+                    let previous = origin.ownStamp
+                    let entries = try await origin.write(changes)
+                    let run = StoreRun(origin: "a", previous: previous, upTo: origin.ownStamp, entries: entries)
+                    try store.update {
+                        try $0.machine.receive(
+                            StoreMessage.fresh(run).encoded(),
+                            now: StoreTime(store.clock),
+                            using: &$0.random
+                        )
+                    }
+                    await store.commitQueue(for: .open)
+                    try await expectEqual(database.read { try $0.rows("PRAGMA synchronous") }, [[.integer(level)]])
+                }
+                await database.close()
+            }
+        }
+    }
+
     // MARK: Damage
 
     /// Corrupts a value on disk, as a failing disk or a manual edit with `sqlite3` would.

@@ -1,6 +1,12 @@
 import CStellarZlib
+import StellarCore
 package import StellarPlatform
 import SwiftProtobuf
+
+extension ImagesPushStart {
+    /// The app that the image is for; nil for all apps. A name that was copied from the list of images includes it.
+    package var owner: String? { app.isEmpty ? ImageReference(name)?.owner : app }
+}
 
 extension ImagesPushRequest {
     /// The maximum uncompressed size of one chunk, in bytes.

@@ -98,7 +98,7 @@ public nonisolated struct ImagesVersionsResponse: Sendable {
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
-  /// At most 8 images. Those with the requested name come first. Images with an index are left out.
+  /// Up to 8 of the app's images, starting with those that have the requested name. Multi-platform images are not listed.
   public var versions: [ImagesVersion] = []
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()

@@ -16,6 +16,7 @@ extension ReplicaLogRecord: JSONMessage {
             "time": hasTime ? time : nil, "replica": replica, "node": node, "stream": error ? "stderr" : "stdout",
             "run": hasRun ? run : nil, "text": JSONNode(.string(String(decoding: text, as: UTF8.self))),
             "partial": partial ? true : nil, "type": eventType, "fields": eventType.isEmpty ? nil : eventFields,
+            "run_number": ContainerID(replica)?.runNumber.map { UInt32($0) },
         ]
     }
 }

@@ -7,6 +7,8 @@ package import StellarState
 package protocol RuntimeBackend: Sendable {
     /// Waits until containerd has finished any requests left over from the previous run of the daemon.
     func waitForPendingWork() async throws
+    /// Throws if containerd does not respond. Its cost does not depend on the number of containers.
+    func checkConnection() async throws
     /// All containers that are labelled as belonging to an app.
     func containers() async throws -> [ObservedContainer]
     func container(_ id: ContainerID) async throws -> ObservedContainer?

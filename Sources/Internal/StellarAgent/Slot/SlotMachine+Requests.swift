@@ -3,6 +3,14 @@ package import StellarState
 
 /// The events that drive the state machine: user requests, resyncs, timers and process exits.
 extension SlotMachine {
+    /// Whether a resync would have nothing to do if it found this container.
+    func isSettled(with container: ObservedContainer) -> Bool {
+        guard let desired, journal == nil, container.isMade(from: desired.specification), case .idle(let rest) = state
+        else { return false }
+        guard let task = container.task, task.isAlive else { return rest == .ended }
+        return rest == .running(pid: task.pid)
+    }
+
     /// Requests that the replica be running and up to date. `occasion` says why, and `token` identifies a caller that waits for
     /// the result. If the state machine is busy, the request is queued.
     package mutating func request(_ occasion: Occasion, _ token: Token? = nil) -> [SlotEffect] {
@@ -130,6 +138,7 @@ extension SlotMachine {
             let timer = newTimer()
             state = .idle(.backingOff(timer: timer))
             show(.restarting, past.reason)
+            status.exitStatus = ending?.status
             (status.output, status.nextTry) = (past.output, past.nextTry)
             return [.startTimer(timer, at: now.instant + min(.seconds(wait), limit))]
         }
@@ -243,6 +252,7 @@ extension SlotMachine {
             return (.ended, effects)
         case .restart(let moment):
             show(.restarting, reason)
+            status.exitStatus = ending.status
             status.output = ending.output
             status.nextTry = now.seconds + (moment - now.instant).components.seconds
             let timer = newTimer()

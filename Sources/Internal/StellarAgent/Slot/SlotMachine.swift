@@ -226,6 +226,7 @@ extension SlotMachine {
     mutating func show(_ state: SlotState, _ reason: String = "", isOver: Bool = false) {
         (status.state, status.reason, status.isOver) = (state, reason, isOver)
         (status.output, status.nextTry) = ([], 0)
+        status.exitStatus = nil
     }
 
     /// Sets the desired state after the app has changed.

@@ -70,7 +70,9 @@ extension Verb {
         if !globals.quiet { error.message = FailureText.withoutOutput(error.message) }
         var failure = Failure(error, status: .notRunning)
         if let command = progress.logCommand { failure.notes.append("Full log: \(command)") }
-        guard let app, (try? await existingApp(named: app) == nil) == true else { return failure }
+        guard let app else { return failure }
+        let isMissing = try? await withCluster { try await $0.existingApp(app) == nil }
+        guard isMissing == true else { return failure }
         failure.notes.append("The app was not created. Any volumes are kept: sctl volumes list")
         failure.status = SctlExit(error.code)
         return failure

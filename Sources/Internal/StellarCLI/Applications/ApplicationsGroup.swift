@@ -2,7 +2,6 @@ import ArgumentParser
 import StellarAPI
 import StellarClient
 import StellarCore
-import StellarRPC
 
 struct ApplicationsGroup: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
@@ -39,15 +38,6 @@ extension ProxyStatusResponse {
 }
 
 extension Verb {
-    /// Fetches an app's status; nil if the app does not exist.
-    func existingApp(named name: String) async throws -> AppStatus? {
-        do {
-            return try await withCluster { try await $0.status(of: name) }
-        } catch let error as RPCError where error.code == .notFound {
-            return nil
-        }
-    }
-
     /// Fetches an app, with only the replicas that `name` selects.
     ///
     /// - Throws: `Failure` if `name` is a service or a replica that the app does not have.

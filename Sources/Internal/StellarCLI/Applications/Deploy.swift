@@ -109,7 +109,7 @@ struct Deploy: Verb {
 
     @Option(
         help: ArgumentHelp(
-            "Deploy only if the app is at this version (see 'sctl history'), or with 0, if it is new.",
+            "Deploy only if the app is at this version (see 'sctl history'), or with 0, if it is new. Scaling does not change the version.",
             valueName: "number"
         )
     )
@@ -150,6 +150,8 @@ struct Deploy: Verb {
             try await wait(waiting)
             if likeOriginal { try await reportApp(deployment.name) }
         }
+        let tags = TemporaryTags()
+        defer { tags.waitForRemoval() }
         var deployments: [Deployment] = []
         for project in projects {
             if !dry.dryRun, !likeOriginal {
@@ -158,7 +160,7 @@ struct Deploy: Verb {
                         .singleLine
                 )
             }
-            var options = options(for: project.app.name, client: client)
+            var options = options(for: project.app.name, client: client, tags: tags)
             options.isOriginalCreate = likeOriginal
             if let fromDocker {
                 let deployment = try Deployment(
@@ -182,11 +184,17 @@ struct Deploy: Verb {
         for deployment in deployments { try await run(deployment) }
     }
 
-    private func options(for app: String, client: ClusterClient) -> DeployOptions {
+    private func options(for app: String, client: ClusterClient, tags: TemporaryTags) -> DeployOptions {
         var options = DeployOptions()
         options.expectedVersion = ifVersion
-        let pusher = ImagePusher(client: client, app: app, console: console, progress: progress.progress)
-        options.builds = noBuild ? .skip : .using { try await pusher.buildAndPush($0, platform: $1) }
+        let pusher = ImagePusher(
+            client: client,
+            app: app,
+            console: console,
+            progress: progress.progress,
+            isQuiet: globals.quiet
+        )
+        options.builds = noBuild ? .skip : .using { try await pusher.buildAndPush($0, platform: $1, tags: tags) }
         options.pull = Set((pull ?? "").split(separator: ",").map(String.init))
         options.acceptedRisks = yes ? Set(DeployRisk.Kind.allCases) : []
         options.allowsEmptyVolumes = volumes.allowEmptyVolumes

@@ -52,8 +52,8 @@ struct Why: AppVerb {
         var isHealthy = true
         if let wait { isHealthy = try await client.waitUntilHealthy(String(name.prefix { $0 != "." }), timeout: wait) }
         let lines = try await client.explain(name, verbose: verbose)
-        let app = globals.output == .json ? try await existingApp(named: ApplicationName.app(of: name)) : nil
-        render(Explanation(of: name, in: app?.source.message, lines: lines)) { lines.terminated }
+        let app = globals.output == .json ? try await client.existingApp(ApplicationName.app(of: name)) : nil
+        render(Explanation(of: name, in: app, lines: lines)) { lines.terminated }
         guard isHealthy else { throw Failure("the app is not healthy", status: .notRunning) }
     }
 }

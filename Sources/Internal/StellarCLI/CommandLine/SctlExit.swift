@@ -38,6 +38,7 @@ enum SctlExit: Int32, CaseIterable {
         ]
         let others: [SctlExit: RPCCode] = [
             .notRunning: .aborted, .waitingForNode: .unavailable, .interrupted: .cancelled,
+            .programNotFound: .notFound, .programNotExecutable: .notFound,
         ]
         return others[self] ?? codes.first { SctlExit($0) == self } ?? .invalidArgument
     }

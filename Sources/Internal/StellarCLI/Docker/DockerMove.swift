@@ -58,12 +58,12 @@ final class DockerMove {
         }
         let app = compose.app
         (self.verb, self.app, project) = (verb, app, name)
-        existing = try await verb.withClient { client in
+        existing = try await verb.withCluster { client in
             guard try await client.existingApp(app.name) == nil else {
                 let advice = "to update it, leave out --from-docker; to start over: sctl rm \(app.name)"
                 throw Failure("\(app.name) is already deployed; \(advice)", status: .conflict)
             }
-            return Set(try await client.volumeSummaries(of: app.name).map(\.id))
+            return Set(try await client.volumes(of: app.name).map(\.id))
         }
         nodes = try await deployment.plannedNodes()
         host = try DockerHost(address)
@@ -247,8 +247,9 @@ final class DockerMove {
         Interruption.postpone()
         var notes: [String] = []
         do {
+            let isDeployed = try await verb.withCluster { try await $0.existingApp(app.name) != nil }
             try await verb.withClient(limit: .seconds(120)) { client in
-                if try await client.existingApp(app.name) != nil {
+                if isDeployed {
                     try await client.application.delete(app.name) { _ in }
                 }
                 for volume in Set(try await client.volumeSummaries(of: app.name).map(\.id)).subtracting(existing) {

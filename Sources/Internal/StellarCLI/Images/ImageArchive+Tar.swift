@@ -5,6 +5,10 @@ import StellarPlatform
 import SystemPackage
 
 extension ImageArchive {
+    static func tarArguments(unpacking file: String, into directory: String) -> [String] {
+        ["-xf", file, "-C", directory, "--no-same-owner", "--no-same-permissions"]
+    }
+
     /// Opens a directory with an image layout, or a tar archive, which may be compressed.
     static func open(_ path: String) throws -> Self {
         var status = stat()
@@ -15,9 +19,7 @@ extension ImageArchive {
             guard status.st_mode & S_IFMT != S_IFDIR else { return try Self(directory: path) }
             return try withTemporaryDirectory { directory in
                 // With a relative path, tar would take HOST:FILE for a remote file.
-                let arguments = [
-                    "-xf", path.realPath ?? path, "-C", directory, "--no-same-owner", "--no-same-permissions",
-                ]
+                let arguments = tarArguments(unpacking: path.realPath ?? path, into: directory)
                 guard try Program("tar").run(arguments) else {
                     throw Failure("tar cannot unpack it; it may be truncated or not an archive")
                 }

@@ -13,6 +13,8 @@ struct ImagePusher: Sendable {
     let app: String?
     let console: Console
     var progress: ProgressReporter.Mode
+    /// Whether the builder's output is shown only if it fails.
+    var isQuiet = false
 
     func push(_ archive: ImageArchive, as name: String, isUploadOnly: Bool = false) async throws -> PushResult {
         let counter = ByteCounter(console: console, mode: progress)
@@ -48,7 +50,7 @@ struct ImagePusher: Sendable {
     ) async throws -> PushResult {
         do {
             if let exported { return try await push(exported, as: name) }
-            return try await push(tool.export(image, over: client.versions(of: name, for: app) ?? .empty), as: name)
+            return try await push(tool.export(image, over: client.versions(of: name, for: app)), as: name)
         } catch is PushedVersions.Outdated {
             return try await push(tool.export(image, over: .empty), as: name)
         }
@@ -56,28 +58,36 @@ struct ImagePusher: Sendable {
 
     /// Builds an app's images, and pushes them. Each is uploaded during the next build, but no name in the cluster changes
     /// until all builds have succeeded.
-    func buildAndPush(_ builds: [ServiceBuild], platform: String) async throws -> [PushResult] {
+    func buildAndPush(_ builds: [ServiceBuild], platform: String, tags: TemporaryTags) async throws -> [PushResult] {
         let tool = try ImageTool.forBuilding()
         // Services with the same settings share a build. Two builds could differ, and would count as different code.
         var groups: [[ServiceBuild]] = []
         for build in builds where !groups.contains(where: { $0[0].settings == build.settings }) {
             groups.append(builds.filter { $0.settings == build.settings })
         }
-        // Only Docker's default builder sees local images.
-        if builds.contains(where: { usesOwnBase($0, among: builds) }) { unsetenv("BUILDX_BUILDER") }
-        // A tag of its own identifies each result, even if another build moves the image's name meanwhile.
-        let tags = groups.map { _ in "stellar-build:\(UInt64.random(in: 0 ... .max))" }
-        defer { tool.untag(tags) }
+        return try await tags.with(groups.count, of: tool) {
+            try await buildAndPush(groups, as: $0, with: tool, platform: platform)
+        }
+    }
+
+    private func buildAndPush(
+        _ groups: [[ServiceBuild]],
+        as tags: [String],
+        with tool: ImageTool,
+        platform: String
+    ) async throws -> [PushResult] {
+        let builds = Array(groups.joined())
         var archives: [ImageArchive] = []
         var uploaded: [String: UInt64] = [:]
         var pending: (archive: ImageArchive, name: String)?
         for (group, tag) in zip(groups, tags) {
             let previous = pending
             async let sent = upload(previous)
+            async let pushed = client.versions(of: group[0].image, for: app)
             try await build(group, among: builds, with: tool, tag: tag, platform: platform)
             if let previous { uploaded[previous.name] = await sent }
-            let versions = try await client.versions(of: group[0].image, for: app)
-            let archive = try await tool.export(tag, over: versions ?? .empty)
+            let versions = try await pushed
+            let archive = try await tool.export(tag, over: versions?.adding(archives))
             archives.append(archive)
             // A node of version 0.4.0 cannot take an upload without changing the name.
             pending = versions == nil ? nil : (archive, group[0].image)
@@ -103,10 +113,6 @@ struct ImagePusher: Sendable {
         return try? await pusher.push(image.archive, as: image.name, isUploadOnly: true).sentBytes
     }
 
-    private func usesOwnBase(_ build: ServiceBuild, among builds: [ServiceBuild]) -> Bool {
-        builds.contains { !build.names(for: $0).isEmpty }
-    }
-
     private func build(
         _ group: [ServiceBuild],
         among builds: [ServiceBuild],
@@ -117,7 +123,8 @@ struct ImagePusher: Sendable {
         var build = group[0]
         console.note("Building \(build.image) for \(platform)".singleLine)
         // Pulling would replace the project's own base image with a registry's image of the same name.
-        if build.settings.pullsBaseImages, usesOwnBase(build, among: builds) {
+        let usesOwnBase = builds.contains { !build.names(for: $0).isEmpty }
+        if build.settings.pullsBaseImages, usesOwnBase {
             console.note("Not pulling its base images, because this project builds one of them")
             build.settings.pullsBaseImages = false
         }
@@ -126,7 +133,13 @@ struct ImagePusher: Sendable {
             [$0, ImageReference($0)?.description ?? $0]
         }
         try await NIOThreadPool.singleton.runIfActive { [build] in
-            try tool.build(build, tags: group.map(\.image) + [tag] + names, platform: platform)
+            try tool.build(
+                build,
+                tags: group.map(\.image) + [tag] + names,
+                platform: platform,
+                usesLocalImages: usesOwnBase,
+                isQuiet: isQuiet
+            )
         }
     }
 }

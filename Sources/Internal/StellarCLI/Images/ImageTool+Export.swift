@@ -1,4 +1,5 @@
 import NIOCore
+import NIOPosix
 import StellarClient
 import StellarCore
 import StellarPlatform
@@ -17,8 +18,13 @@ extension ImageTool {
         return node.arrayElements?.first ?? node
     }
 
-    func export(_ image: String, over versions: PushedVersions) async throws -> ImageArchive {
-        guard let details = try inspect(image), let id = (details["Id"] ?? details["FromImageID"])?.scalar else {
+    /// - Parameter versions: nil for a node of version 0.4.0. It gets the tool's own manifest, as it did from that version's
+    ///   sctl. Another manifest would restart the replicas of an unchanged image.
+    func export(_ image: String, over versions: PushedVersions?) async throws -> ImageArchive {
+        guard let versions else { return try ImageArchive(files: save(image, without: [])) }
+        guard let details = try inspected[image] ?? inspect(image),
+            let id = (details["Id"] ?? details["FromImageID"])?.scalar
+        else {
             throw Failure("\(program.name) cannot find the image \(image)")
         }
         let digest = "sha256:" + id.trimmingPrefix("sha256:")
@@ -37,24 +43,31 @@ extension ImageTool {
         } catch  where !(error is Failure) {
             // None of the tools promises that its shortcut works.
         }
-        return try await save(image, without: known, over: versions)
+        return try await exportSaved(image, without: known, over: versions)
     }
 
     /// Unpacks the output of `docker save` as it arrives. This works with every tool, but reads all layers.
-    private func save(
+    private func save(_ image: String, without known: [String]) throws -> [String: Data] {
+        try withTemporaryDirectory { directory in
+            let save = isBuildah ? ["push", "--quiet", image, "docker-archive:/dev/stdout"] : ["save", image]
+            let unpack =
+                ["tar"] + ImageArchive.tarArguments(unpacking: "-", into: directory)
+                + known.map { "--exclude=\($0)*" }
+            let commands = [[program.name] + save, unpack].map { $0.map(\.shellQuoted).joined(separator: " ") }
+            let script = commands.joined(separator: " | ") + " & trap 'kill $!' INT TERM HUP; wait $!"
+            guard try Program("sh").run(["-c", script]) else {
+                throw Failure("\(program.name) could not export \(image)")
+            }
+            return try ImageArchive.files(in: directory)
+        }
+    }
+
+    private func exportSaved(
         _ image: String,
         without known: [String],
         over versions: PushedVersions
     ) async throws -> ImageArchive {
-        let files = try withTemporaryDirectory { directory in
-            let save = isBuildah ? ["push", "--quiet", image, "docker-archive:/dev/stdout"] : ["save", image]
-            let unpack =
-                ["tar", "-xf", "-", "-C", directory, "--no-same-owner", "--no-same-permissions"]
-                + known.map { "--exclude=\($0)*" }
-            let commands = [[program.name] + save, unpack].map { $0.map(\.shellQuoted).joined(separator: " ") }
-            guard try Program("sh").run(["-c", commands.joined(separator: " | ")]) else { return [String: Data]() }
-            return try ImageArchive.files(in: directory)
-        }
+        let files = try save(image, without: known)
         func file(_ path: String?) throws -> Data {
             guard let content = files[path ?? ""] else { throw Failure("\(program.name) could not export \(image)") }
             return content
@@ -70,7 +83,7 @@ extension ImageTool {
         }
         let entry = try ImageArchive.document(file("manifest.json")).arrayElements?.first
         return try await versions.image(configuration: file(entry?["Config"]?.scalar)) {
-            try file(entry?["Layers"]?.arrayElements?.dropFirst($0).first?.scalar)
+            (try file(entry?["Layers"]?.arrayElements?.dropFirst($0).first?.scalar), nil)
         }
     }
 
@@ -112,20 +125,42 @@ extension ImageTool {
 
     /// Reads single blobs of Docker's containerd image store, through the content service of its built-in BuildKit.
     private func readContentStore(at digest: String, over versions: PushedVersions) async throws -> ImageArchive {
-        // The built-in builder has the name of the context.
-        let script = #"exec 2>/dev/null; exec "$0" buildx --builder "$("$0" context show)" dial-stdio"#
         var archive: ImageArchive?
-        _ = try await LocalProgram.withSocket("sh", ["-c", script, program.name]) { socket in
-            var configuration = RPCClientConfiguration()
-            configuration.connectedSocket = socket
-            let client = RPCClient(address: .unix(path: program.name), configuration: configuration)
-            archive = try? await image(from: Self.blob(digest, from: client), over: versions) {
-                try await Self.blob($0, from: client)
+        // Docker's API 1.53 deprecates the upgrade. buildx knows its replacement, but takes half a second to start.
+        for needsUpgrade in [true, false] where archive == nil {
+            // The built-in builder has the name of the context.
+            let command = needsUpgrade ? "system" : #"buildx --builder "$("$0" context show)""#
+            let script = #"exec 2>/dev/null; exec "$0" \#(command) dial-stdio"#
+            _ = try await LocalProgram.withSocket("sh", ["-c", script, program.name]) { socket in
+                if needsUpgrade, try await !NIOThreadPool.singleton.runIfActive({ Self.upgradeToGRPC(socket) }) {
+                    return
+                }
+                var configuration = RPCClientConfiguration()
+                configuration.connectedSocket = socket
+                let client = RPCClient(address: .unix(path: program.name), configuration: configuration)
+                archive = try? await image(from: Self.blob(digest, from: client), over: versions) {
+                    try await Self.blob($0, from: client)
+                }
+                await client.close()
             }
-            await client.close()
         }
         guard let archive else { throw Unsupported() }
         return archive
+    }
+
+    /// Switches a connection from Docker's API to BuildKit's (RFC 9110, section 7.8). Blocking.
+    private static func upgradeToGRPC(_ socket: CInt) -> Bool {
+        let request =
+            "POST /grpc HTTP/1.1\r\nHost: docker\r\nConnection: Upgrade\r\nUpgrade: h2c\r\nContent-Length: 0\r\n\r\n"
+        _ = try? FileBytes.write(Array(request.utf8), to: socket)
+        var head: [UInt8] = []
+        var byte: UInt8 = 0
+        // The first HTTP/2 frame follows at once, and must stay in the socket.
+        while !head.suffix(4).elementsEqual("\r\n\r\n".utf8) {
+            guard head.count < 8192, read(socket, &byte, 1) == 1 else { return false }
+            head.append(byte)
+        }
+        return head.starts(with: "HTTP/1.1 101".utf8)
     }
 
     /// The messages are in `Protos/containerd/services/content.proto`, whose generated code only the daemon links.
@@ -163,7 +198,8 @@ extension ImageTool {
             manifest = try ImageArchive.document(await read(images.count == 1 ? images[0] : nil))
         }
         return try await versions.image(configuration: configuration(read(manifest["config"]))) {
-            try await read(manifest["layers"]?.arrayElements?.dropFirst($0).first)
+            let layer = manifest["layers"]?.arrayElements?.dropFirst($0).first
+            return (try await read(layer), layer?["digest"]?.scalar)
         }
     }
 }

@@ -7,13 +7,17 @@ import StellarPlatform
 /// The user's Docker, Podman or Buildah.
 struct ImageTool {
     let program: Program
+    /// Whether the program is known to be Docker's own CLI. Podman is often installed under that name.
+    private var isDockerCLI = false
+    /// The description that ``having(_:)`` has read, by image.
+    private(set) var inspected: [String: JSONNode] = [:]
     var isBuildah: Bool { program.name.hasSuffix("buildah") }
     private var isDocker: Bool { program.name.hasSuffix("docker") }
 
     /// The installed tools, in order of preference. `STELLAR_BUILDER` selects one.
     private static func installed() throws -> [Self] {
         let names = environmentVariable("STELLAR_BUILDER").map { [$0] } ?? ["docker", "podman", "buildah"]
-        let tools = names.map(Program.init).filter(\.isInstalled).map(Self.init)
+        let tools = names.map(Program.init).filter(\.isInstalled).map { Self(program: $0) }
         guard tools.isEmpty else { return tools }
         guard names.count > 1 else { throw Failure("STELLAR_BUILDER is \(quoted(names[0])), which is not installed") }
         throw Failure(
@@ -27,7 +31,10 @@ struct ImageTool {
         // Docker's attestations differ in every build, so an unchanged image would get a new digest.
         setenv("BUILDX_NO_DEFAULT_ATTESTATIONS", "1", 1)
         // `docker info` would start every plugin.
-        for tool in tools where try tool.program.run([tool.isDocker ? "version" : "info"], isQuiet: true) {
+        for var tool in tools {
+            let result = try tool.program.output(of: [tool.isDocker ? "version" : "info"], input: [], isQuiet: true)
+            guard result.status == 0 else { continue }
+            tool.isDockerCLI = tool.isDocker && result.output.contains(" Context:")
             return tool
         }
         let name = tools[0].program.name
@@ -37,7 +44,10 @@ struct ImageTool {
     /// The first tool that has an image.
     static func having(_ image: String) throws -> Self {
         let tools = try installed()
-        for tool in tools where try tool.inspect(image) != nil { return tool }
+        for var tool in tools {
+            tool.inspected[image] = try tool.inspect(image)
+            if !tool.inspected.isEmpty { return tool }
+        }
         let names = tools.map(\.program.name).joined(separator: " or ")
         throw Failure(
             "\(quoted(image)) is not an archive, an OCI layout directory, or an image of \(names) on this machine",
@@ -45,18 +55,27 @@ struct ImageTool {
         )
     }
 
+    /// Whether `docker build` may leave the image in the cache of a buildx builder, unless it gets `--load`.
+    private func needsLoad() throws -> Bool {
+        guard isDockerCLI else { return false }
+        // Only this variable, or the alias of `docker buildx install`, selects another builder than the built-in one.
+        let directory = environmentVariable("DOCKER_CONFIG")?.nonEmpty ?? "\(environmentVariable("HOME") ?? "")/.docker"
+        let settings = try? ImageArchive.document(Data(contentsOf: URL(filePath: "\(directory)/config.json")))
+        guard environmentVariable("BUILDX_BUILDER") != nil || settings?["aliases"] != nil else { return false }
+        // The legacy builder rejects the flag. Asking takes almost as long as a cached build.
+        return try program.output(of: ["build", "--help"], input: [], isQuiet: true).output.contains("--load")
+    }
+
     /// Builds an image. The tool's output goes to stderr.
-    func build(_ service: ServiceBuild, tags: [String], platform: String) throws {
+    ///
+    /// - Parameter usesLocalImages: Only Docker's built-in builder sees them.
+    func build(_ service: ServiceBuild, tags: [String], platform: String, usesLocalImages: Bool, isQuiet: Bool) throws {
         let build = service.settings
         var arguments = ["build", "--platform=\(platform)"] + tags.map { "--tag=\($0)" }
-        let help = isDocker ? try program.output(of: ["build", "--help"], input: [], isQuiet: true).output : ""
-        // Podman is often installed under the name docker.
-        let isBuildx = help.contains("--load") && !help.contains("--layers")
         // The OCI format, which is the default of Podman and Buildah, drops HEALTHCHECK.
         if !isDocker {
             arguments += ["--layers", "--format=docker"]
-        } else if isBuildx {
-            // Some buildx drivers otherwise leave the image in their cache. The legacy builder rejects this flag.
+        } else if try needsLoad() {
             arguments.append("--load")
         }
         if let target = build.target { arguments.append("--target=\(target)") }
@@ -75,11 +94,21 @@ struct ImageTool {
                 try Data(value).write(to: URL(filePath: "\(directory)/secret-\(id)"))
                 arguments.append("--secret=id=\(id),src=\(directory)/secret-\(id)")
             }
-            arguments += try fileOptions(for: service, in: directory) + (isBuildx ? [] : policyOptions(in: directory))
-            return try program.run(arguments + ["--", build.context])
+            arguments +=
+                try fileOptions(for: service, in: directory) + (isDockerCLI ? [] : policyOptions(in: directory))
+            arguments += ["--", build.context]
+            let command = (usesLocalImages ? ["-u", "BUILDX_BUILDER"] : []) + [program.name] + arguments
+            guard isQuiet else { return try Program("env").run(command) }
+            // The tools' own --quiet also drops the output of a step that fails.
+            let log = "\(directory)/log"
+            if try Program("sh").run(["-c", #"exec env "$@" >"$0" 2>&1"#, log] + command) { return true }
+            _ = try Program("tail").run(["-n", "100", log])
+            return false
         }
         guard isBuilt else {
-            throw Failure("\(program.name) could not build \(build.context); nothing was deployed")
+            throw Failure(
+                "\(program.name) could not build \(service.image) from \(build.context); nothing was deployed"
+            )
         }
     }
 
@@ -124,7 +153,4 @@ struct ImageTool {
         try text.write(toFile: "\(directory)/policy.json", atomically: false, encoding: .utf8)
         return [option]
     }
-
-    /// Removes tags, if they exist. An image stays while it has another one.
-    func untag(_ tags: [String]) { _ = try? program.run(["rmi"] + tags, isQuiet: true) }
 }

@@ -6,7 +6,7 @@ final class ByteCounter: Sendable {
     private let console: Console
     private let mode: ProgressReporter.Mode
     private let isLive: Bool
-    private let state = Mutex((title: "", line: "", due: ContinuousClock.now))
+    private let state = Mutex((title: "", sent: UInt64(0), due: ContinuousClock.now))
 
     init(console: Console, mode: ProgressReporter.Mode) {
         self.console = console
@@ -20,18 +20,20 @@ final class ByteCounter: Sendable {
         state.withLock { state in
             let interval = Duration.milliseconds(isLive ? 100 : 3000)
             if state.title != title { (state.title, state.due) = (title, .now + interval) }
-            let rest = total.flatMap { $0 > sent ? " of \(HumanSize.format($0))" : nil }
-            state.line = "\(title): \(HumanSize.format(sent))\(rest ?? "")"
+            state.sent = sent
             guard state.due <= .now else { return }
             state.due = .now + interval
-            console.writeError(isLive ? "\r\u{1B}[K" + state.line.singleLine : state.line.singleLine + "\n")
+            let rest = total.flatMap { $0 > sent ? " of \(HumanSize.format($0))" : nil }
+            let line = "\(title): \(HumanSize.format(sent))\(rest ?? "")"
+            console.writeError(isLive ? "\r\u{1B}[K" + line.singleLine : line.singleLine + "\n")
         }
     }
 
-    /// Prints the final count of the current transfer.
+    /// Prints the final count of the current transfer. With the total, a finished delta would look stalled.
     func finish() {
         state.withLock { state in
-            if !state.title.isEmpty { console.note((isLive ? "\r\u{1B}[K" : "") + state.line.singleLine) }
+            let line = "\(state.title): \(HumanSize.format(state.sent))"
+            if !state.title.isEmpty { console.note((isLive ? "\r\u{1B}[K" : "") + line.singleLine) }
             state.title = ""
         }
     }

@@ -2,7 +2,6 @@ import ArgumentParser
 import StellarAPI
 import StellarClient
 import StellarPlatform
-import StellarRPC
 
 /// The options and stream handling that `sctl exec` and `sctl run` share.
 struct CommandOptions: ParsableArguments {
@@ -45,7 +44,11 @@ struct CommandOptions: ParsableArguments {
         Array(words.dropFirst().first == "--" ? words.dropFirst(2) : words.dropFirst())
     }
 
-    func check() throws {
+    /// Checks the options. The parser leaves an unknown one in `words`, where it would be taken for the name.
+    func check(_ words: [String]) throws {
+        if let word = words.first, word.hasPrefix("-"), word != "--" {
+            throw ValidationError("Unknown option '\(word)'")
+        }
         for variable in env where !variable.contains("=") || variable.hasPrefix("=") {
             throw ValidationError("--env: \"\(variable)\" is not NAME=VALUE")
         }
@@ -107,10 +110,11 @@ struct CommandOptions: ParsableArguments {
                     }
                 }
             }
-        } catch let error as RPCError where error.code == .notFound && error.message.hasPrefix("exec: ") {
-            // The container runtime could not start the program. Exit as a shell would.
-            let isMissing = ["not found", "no such file"].contains { error.message.contains($0) }
-            throw Failure(error, status: isMissing ? .programNotFound : .programNotExecutable)
+        } catch let error as ExecError {
+            throw Failure(
+                error.description.singleLine,
+                status: error.status == 127 ? .programNotFound : .programNotExecutable
+            )
         }
     }
 

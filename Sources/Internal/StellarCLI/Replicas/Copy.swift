@@ -94,7 +94,13 @@ struct Copy: Verb {
 
     /// A shell script that writes `$1` in the directory `$0` to stdout as a tar archive. Without the variable, the
     /// tar of macOS would add `._*` files. Without `./`, it would read a name that starts with `@` as another archive.
-    private static let pack = #"export COPYFILE_DISABLE=1; exec tar -cf - -C "$0" "./$1""#
+    /// For a missing file it writes an empty archive, so that the receiving tar does not complain.
+    private static let pack = #"""
+        [ -e "$0/$1" ] || [ -L "$0/$1" ] || { head -c 10240 /dev/zero; exit \#(missingStatus); }
+        export COPYFILE_DISABLE=1; exec tar -cf - -C "$0" "./$1"
+        """#
+    /// `EX_NOINPUT`, which neither sh nor tar uses.
+    private static let missingStatus = 66
     /// A shell script that extracts a tar archive from stdin to `$0`. Unless it is copying into a directory, it
     /// extracts to a temporary directory and renames, so that a failure leaves no partial copy. If the archive is empty
     /// it fails silently, because the sender reports the error.
@@ -130,16 +136,19 @@ struct Copy: Verb {
     private func fetch(_ name: String, _ path: String, to target: String) async throws {
         let parts = Self.parts(of: path)
         let stream = try local(Self.unpackHere, [target, parts.name], mode: "w")
-        try await finish(stream, name) {
+        try await finish(stream) {
             try await run(in: name, Self.pack, [parts.folder, parts.name], input: nil, output: fileno(stream))
         }
     }
 
     private func send(_ path: String, to name: String, _ target: String) async throws {
-        guard access(path, F_OK) == 0 else { throw Failure("\(path): \(Errno(rawValue: errno))") }
+        guard access(path, F_OK) == 0 else {
+            let cause = Errno(rawValue: errno)
+            throw Failure("\(path): \(cause)", status: cause == .noSuchFileOrDirectory ? .notFound : .failure)
+        }
         let parts = Self.parts(of: path)
         let stream = try local(Self.pack, [parts.folder, parts.name], mode: "r")
-        try await finish(stream, name) {
+        try await finish(stream) {
             try await run(in: name, Self.unpack, [target, parts.name], input: fileno(stream), output: STDERR_FILENO)
         }
     }
@@ -156,7 +165,6 @@ struct Copy: Verb {
     /// Runs `body` and waits for the local script. If both sides fail, reports the container's failure.
     private func finish(
         _ stream: UnsafeMutablePointer<FILE>,
-        _ name: String,
         _ body: () async throws -> Int
     ) async throws {
         let status: Int
@@ -167,6 +175,9 @@ struct Copy: Verb {
             throw error
         }
         let end = closeShellPipe(stream)
+        guard status != Self.missingStatus else {
+            throw Failure("\(source) not found, or the container's user cannot open its directory", status: .notFound)
+        }
         guard status == 0 else { throw Failure("the copy failed in the container (exit code \(status))") }
         guard end == 0 else { throw Failure("the copy failed on this machine (exit code \(end >> 8))") }
     }

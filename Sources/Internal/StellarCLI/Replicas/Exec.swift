@@ -36,11 +36,11 @@ struct Exec: Verb {
     var words: [String] = []
 
     func validate() throws {
+        try options.check(words)
         _ = try ApplicationName.required(words.first)
         guard !CommandOptions.command(words).isEmpty else {
             throw ValidationError("the command is missing; for a shell: sctl exec -it \(words[0]) -- sh")
         }
-        try options.check()
     }
 
     func run() async throws {

@@ -51,10 +51,10 @@ struct Run: Verb {
     var words: [String] = []
 
     func validate() throws {
+        try options.check(words)
         guard let name = words.first, !name.hasPrefix("-") else {
             throw ValidationError("you must specify an image or a service, for example: sctl run -it busybox -- sh")
         }
-        try options.check()
         for port in publish { _ = try ForwardedPort(port) }
     }
 

@@ -23,15 +23,15 @@ struct SecretNameArgument: ParsableArguments {
 
     func validate() throws {
         // Do not repeat the arguments in an error: they may contain a value.
+        let parts = name.split(separator: ".", maxSplits: 1).map(String.init)
+        guard parts.count == 2, Name.problem(with: parts[0]) == nil else {
+            throw ValidationError("name the secret as APP.NAME, such as shop.db_password")
+        }
         guard extra.isEmpty, !name.contains("=") else {
             throw ValidationError(
                 "give only APP.NAME. A value is never an argument, because it would stay in your shell's history; "
                     + "sctl secrets set reads it from a prompt, stdin or --file"
             )
-        }
-        let parts = name.split(separator: ".", maxSplits: 1).map(String.init)
-        guard parts.count == 2, Name.problem(with: parts[0]) == nil else {
-            throw ValidationError("name the secret as APP.NAME, such as shop.db_password")
         }
         if let problem = Secret.problem(withName: parts[1]) { throw ValidationError(problem) }
     }

@@ -44,7 +44,7 @@ extension MonitorHistoryRequest: AppRequest { var names: [String] { [app] } }
 extension MonitorMetricsRequest: AppRequest { var names: [String] { [] } }
 
 extension ImagesPushStart: AppRequest {
-    var names: [String] { [app.isEmpty ? ImageReference(name)?.owner : app].compactMap(\.self) }
+    var names: [String] { [owner].compactMap(\.self) }
 }
 
 extension ApplicationPlanRequest: AppRequest {

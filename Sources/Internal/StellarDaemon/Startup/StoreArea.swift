@@ -38,9 +38,12 @@ struct StoreArea: Sendable {
         context.resources.add { await database.close() }
         await database.use(context.reserve)
         try await claim(database, configuration)
+        var replication = StoreConfiguration()
+        replication.lazyPrefixes = Tables.lazyPrefixes
         let store = try await ReplicatedStore.open(
             database,
             node: configuration.nodeID,
+            configuration: replication,
             logger: context.logger("store")
         )
         context.problems.register(.containers) { [store.problem].compactMap { $0 } }

@@ -65,6 +65,8 @@ package struct ContainerdBackend: RuntimeBackend {
         try await runtime.waitForPendingWork()
     }
 
+    package func checkConnection() async throws { try await runtime.checkConnection() }
+
     package func containers() async throws -> [ObservedContainer] {
         let filter = "labels.\"\(ContainerLabels.application)\""
         return Self.observed(try await runtime.containers(filters: [filter]))

@@ -16,8 +16,7 @@ extension ImageExchange {
 
     /// The name under which the requester may push an image.
     func checkedTag(of start: ImagesPushStart) throws -> ImageReference {
-        // A name that was copied from the list of images includes its app.
-        let app = start.app.isEmpty ? ImageReference(start.name)?.owner : start.app
+        let app = start.owner
         if let app {
             if let problem = Name.problem(with: app) { throw StellarError(.invalidArgument, "app: \(problem)") }
             try Requester.current.checkAccess(to: App(name: app))

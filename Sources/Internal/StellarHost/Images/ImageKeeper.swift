@@ -269,7 +269,7 @@ package final class ImageKeeper: PullSettings {
         // List the images first, so that the usage computed below includes the reason for every listed image.
         let images = try await runtime.images(withSizes: withSizes).filter { $0.labels[ContentLabels.managed] != nil }
         guard !images.isEmpty else { return [] }
-        var kept = Set(try await runtime.containers(filters: []).compactMap { ImageReference($0.image) })
+        var kept = Set(try await runtime.containerImages().compactMap { ImageReference($0) })
         kept.formUnion(state.withLock { $0.protected })
         for (tag, image) in store.pushedImages where !deletedTags.contains(tag.description) {
             kept.insert(tag.pinned(to: image.digest))
@@ -350,7 +350,7 @@ package final class ImageKeeper: PullSettings {
     /// The unused images and those of old versions, in the order of their arrival.
     private func expendableImages(withSizes: Bool = false) async throws -> [ImageInfo] {
         let images = try await runtime.images(withSizes: withSizes).filter { $0.labels[ContentLabels.managed] != nil }
-        var kept = Set(try await runtime.containers(filters: []).compactMap { ImageReference($0.image) })
+        var kept = Set(try await runtime.containerImages().compactMap { ImageReference($0) })
         kept.formUnion(state.withLock { $0.protected })
         kept.formUnion(undeployedImages())
         let essential = essentialUsage()

@@ -13,14 +13,14 @@ import SwiftProtobuf
 import Synchronization
 
 /// Receives one image from a client. A push is a pull in which the client takes the place of the registry.
+///
+/// It reads one blob at a time.
 package final class ImagePush: ContentSource {
     private static let stallLimit = Duration.seconds(60)
 
     private let keeper: ImageKeeper
     private let requests: RPCRequests<ImagesPushRequest>
     private let responses: RPCResponseWriter<ImagesPushResponse>
-    /// The client sends one blob at a time.
-    private let turn = KeyedLock<Bool>()
     private let lastID = Atomic<UInt32>(0)
 
     package init(
@@ -112,32 +112,28 @@ package final class ImagePush: ContentSource {
         _ sink: (Data) async throws -> Void
     ) async throws {
         idle()
-        try await turn.withLock(true) {
-            let id = try await request(descriptor, from: offset, withRsync: false)
-            var position = offset
-            while position < descriptor.size {
-                let message = try await nextMessage(answering: id)
-                guard let chunk = message.chunk, (1...descriptor.size - position).contains(Int64(chunk.count)) else {
-                    throw ImageError(.corrupt, "the client sent a malformed part of \(descriptor.digest)")
-                }
-                try await sink(chunk)
-                position += Int64(chunk.count)
-                idle()
+        let id = try await request(descriptor, from: offset, withRsync: false)
+        var position = offset
+        while position < descriptor.size {
+            let message = try await nextMessage(answering: id)
+            guard let chunk = message.chunk, (1...descriptor.size - position).contains(Int64(chunk.count)) else {
+                throw ImageError(.corrupt, "the client sent a malformed part of \(descriptor.digest)")
             }
+            try await sink(chunk)
+            position += Int64(chunk.count)
+            idle()
         }
     }
 
     package func prefersRsync(hasBase: Bool) -> Bool { hasBase }
 
     package func rsync(_ descriptor: Descriptor, to receiver: RsyncReceiver) async throws {
-        try await turn.withLock(true) {
-            let id = try await request(descriptor, from: 0, withRsync: true)
-            try await receiver { [self] in
-                try await nextMessage(answering: id).chunk.flatMap { $0.isEmpty ? nil : ByteBuffer(bytes: $0) }
-            } _: { [self] bytes in
-                try await withClient {
-                    try await responses.send(.with { $0.rsyncInput = Data(bytes.readableBytesView) })
-                }
+        let id = try await request(descriptor, from: 0, withRsync: true)
+        try await receiver { [self] in
+            try await nextMessage(answering: id).chunk.flatMap { $0.isEmpty ? nil : ByteBuffer(bytes: $0) }
+        } _: { [self] bytes in
+            try await withClient {
+                try await responses.send(.with { $0.rsyncInput = Data(bytes.readableBytesView) })
             }
         }
     }

@@ -57,14 +57,21 @@ package struct ReplicaLogs: Sendable {
         let nodes = request.node.isEmpty ? all : all.filter { $0.id == request.node }
         guard !nodes.isEmpty else { throw StellarError(.notFound, "node \(request.node) not found") }
         let own = nodes.contains(where: \.isSelf) ? try logs(selections, request.span) : []
-        // A deleted app still has events.
-        let unknown = content == .events ? [] : selections.filter { !isKnown($0) }.map(\.description)
+        // A deleted app still has events, which a filter may hide. A client may also follow an app before its first deploy.
+        let isFiltered =
+            request.hasSince || request.hasUntil || !request.node.isEmpty || request.hasLast && request.last == 0
+        let mayBeEmpty = content == .events && (isFiltered || request.follow)
+        let unknown = mayBeEmpty ? [] : selections.filter { !isKnown($0) }.map(\.description)
         try await warn(selections, nodes, send)
         // The first response shows the caller that the call works, however long the search takes.
         try await send(ReplicaLogsResponse())
         guard nodes.contains(where: \.isReachable) else {
-            if own.isEmpty, let name = unknown.first { throw StellarError(.notFound, "\(name) not found") }
-            try await LogMerge(sources: own).run { records in try await send(.with { $0.records = records }) }
+            var isFound = content == .output && !own.isEmpty
+            try await LogMerge(sources: own).run { records in
+                isFound = true
+                try await send(.with { $0.records = records })
+            }
+            if !isFound, let name = unknown.first { throw StellarError(.notFound, "\(name) not found") }
             if request.follow {
                 try await send(.with { $0.live = true })
                 async let _ = try? followOthers([:], request, send)

@@ -32,12 +32,12 @@ extension DesiredApp {
         guard selection.replica == nil else {
             throw AppError(.invalidArgument, "cannot scale the single replica \(name); specify its service")
         }
+        let names = app.services.map { "\(app.name).\($0.name)" }.joined(separator: ", ")
         guard selection.service != nil || app.services.count == 1 else {
-            let names = app.services.map { "\(app.name).\($0.name)" }.joined(separator: ", ")
             throw AppError(.invalidArgument, "\(name) has several services; specify one: \(names)")
         }
         guard let service = app.services.first(where: { selection.service ?? $0.name == $0.name }) else {
-            throw AppError.notFound(name)
+            throw AppError(.notFound, "service \(name) not found; specify one of: \(names)")
         }
         guard !service.isGlobal else {
             throw AppError(

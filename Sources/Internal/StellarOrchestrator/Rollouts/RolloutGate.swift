@@ -235,8 +235,7 @@ extension RolloutGate.Replica {
 
     /// Adds a remedy to the reason for an exit, if the service may be meant to exit: it is not a server, and has not crashed.
     func explain(exit reason: String) -> String {
-        // Nodes report the exit status only as text.
-        let hasCrashed = reason.contains("with status ") && !reason.contains("with status 0")
+        let hasCrashed = (status?.exitStatus ?? 0) != 0
         guard service.readinessPort == nil, service.restart.condition == .always, !hasCrashed else { return reason }
         let advice =
             "it must keep running; if it is meant to exit, repeat its work in a loop, or set restart to \"on-failure\""

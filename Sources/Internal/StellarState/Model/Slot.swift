@@ -30,6 +30,8 @@ package struct SlotStatus: Sendable, Hashable {
     package var restarts = 0
     /// The id of the process that exited most recently.
     package var endedPID: UInt32 = 0
+    /// The status of the exit that a pending restart follows, if it is known.
+    package var exitStatus: UInt32?
     /// The number of consecutive restarts. It is reset once the process has run for a while without exiting.
     package var restartsInARow = 0
     /// Whether the replica's process has exited and will not be restarted.

@@ -61,7 +61,7 @@ package actor NetworkMembers {
     /// Follows apps and containers until cancelled. The addresses of this node's running containers must be known.
     package func run() async {
         let tables = [store.changes(in: Tables.networkMembers), store.changes(in: Tables.subnets)]
-        await controller.run(on: [cache.changes(), directory.news(), owners.changes] + tables) {
+        await controller.run(on: [cache.changes(), directory.news(), owners.changes, network.subnetChanges] + tables) {
             try await update()
             try await publish()
         }

@@ -24,6 +24,8 @@ package struct ReplicaStatus: StoredValue {
     /// The id of the replica's process that exited most recently, so that a restarted daemon recognizes an exit it has
     /// already seen.
     package var endedPID: UInt32?
+    /// See ``SlotStatus/exitStatus``. Version 0.4.0 does not report it.
+    package var exitStatus: UInt32?
     /// True if the process has exited and will not be restarted; otherwise nil.
     package var isOver: Bool?
     package var reason = ""
@@ -53,6 +55,7 @@ package struct ReplicaStatus: StoredValue {
         (pid, startedAt, restarts, reason) = (status.pid, status.startedAt, status.restarts, status.reason)
         if status.restartsInARow > 0 { restartsInARow = status.restartsInARow }
         if status.endedPID > 0 { endedPID = status.endedPID }
+        exitStatus = status.exitStatus
         if status.isOver { isOver = true }
         if !status.output.isEmpty { output = status.output }
         if status.nextTry > 0 { nextTry = status.nextTry }

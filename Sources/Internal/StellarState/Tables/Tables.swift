@@ -1,7 +1,7 @@
 package import StellarAPI
 package import StellarCore
 package import StellarNet
-import StellarStore
+package import StellarStore
 
 /// Every kind of record in the replicated store.
 ///
@@ -143,6 +143,10 @@ package enum Tables {
     package static let replicas: Table<NestedKey<ContainerID>, ReplicaStatus> = nodeTable("replicas/")
     /// The container behind each address. Unlike ``replicas``, it includes job runs and containers that have yet to start.
     static let networkMembers: Table<NestedKey<IPv4Address>, NetworkMember> = nodeTable("addresses/")
+    /// The tables that need no flush on any node, for `StoreConfiguration.lazyPrefixes`.
+    package static let lazyPrefixes: [StoreKey] = [replicas.layout, networkMembers.layout].map {
+        StoreKey($0.bucket, $0.prefix)
+    }
 
     /// Recent job runs, by container and node. They survive `sctl node remove`, so that the job's next node knows when the
     /// schedule last ran.

@@ -104,10 +104,14 @@ package struct VolumeReport: Sendable {
             "Or use \(Self.describe(holder, now: now)): sctl volumes promote \(volume) --node \(holder.node)"
         }
         let hint = others.contains { $0.status.role == .diverged } ? [sizeHint] : []
-        let lastResorts = [
-            "If you have backups: sctl backups restore \(volume)",
-            "Or start with an empty volume: sctl volumes reset \(volume)",
-        ]
+        // The data of an unreachable node is probably intact, so do not suggest starting without it.
+        let lastResorts =
+            condition == .unreachable && !isOnForgottenNode
+            ? ["If the data is lost for good and you have backups: sctl backups restore \(volume)"]
+            : [
+                "If you have backups: sctl backups restore \(volume)",
+                "Or start with an empty volume: sctl volumes reset \(volume)",
+            ]
         return ([first] + promotions + hint + lastResorts)
             .joined(separator: ". ")
     }

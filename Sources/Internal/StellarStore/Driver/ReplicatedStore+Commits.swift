@@ -37,7 +37,12 @@ extension ReplicatedStore {
                     switch effect {
                     // Push under the lock, so that every reader sees the changes in order.
                     case .changed(let entries): readers.push(entries)
-                    case .store(let input): if state.phase != .stopped { state.queue.append(StoreJob(input)) }
+                    case .store(let input):
+                        let job = StoreJob(
+                            input,
+                            durability: state.machine.configuration.needsFlush(input) ? .durable : .lazy
+                        )
+                        if state.phase != .stopped { state.queue.append(job) }
                     default: effects.append(effect)
                     }
                 }

@@ -6,7 +6,8 @@ import Synchronization
 ///
 /// The machine's state always matches the disk. All changes, local or remote, go through one queue. Queued changes are
 /// written in a single transaction and applied to the machine once they are on disk. Many writers therefore share one
-/// flush, and no write is acknowledged or forwarded until it can survive a power loss.
+/// flush, and no write is acknowledged or forwarded until it can survive a power loss. The exceptions are lazy writes,
+/// and their copies under ``StoreConfiguration/lazyPrefixes``.
 ///
 /// The store accepts writes as soon as it is open. Until ``run()`` starts, writers commit on their own tasks. After
 /// ``run()`` is cancelled, the store rejects writes. ``synchronize(gossip:peers:trust:)`` connects it to other nodes;

@@ -72,6 +72,22 @@ package struct StoreConfiguration: Sendable, Hashable {
     package var clockLead = Duration.seconds(10)
     /// How far stamps must be ahead of all clocks to start a new epoch. Real time soon catches up with a smaller lead.
     package var epochLead = Duration.seconds(600)
+    /// The key prefixes of records that their own node does not flush, because it writes them again after a crash.
+    package var lazyPrefixes: [StoreKey] = []
 
     package init() {}
+
+    /// Whether an input that arrived by gossip needs a flush. A tombstone always does, because other nodes purge it once this
+    /// node has acknowledged it.
+    func needsFlush(_ input: StoreInput) -> Bool {
+        func isLazy(_ entry: StoreEntry) -> Bool {
+            !entry.isTombstone
+                && lazyPrefixes.contains { $0.bucket == entry.key.bucket && entry.key.key.hasPrefix($0.key) }
+        }
+        switch input {
+        case .fresh(let run): return !run.entries.allSatisfy(isLazy)
+        case .take(let entries): return !entries.allSatisfy(isLazy)
+        default: return true
+        }
+    }
 }
