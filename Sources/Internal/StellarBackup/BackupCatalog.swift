@@ -23,6 +23,13 @@ struct BackupCatalog: Sendable {
         var manifest = ""
         /// Higher than that of all backups that existed when it started. Unlike `time`, it does not depend on a clock.
         var sequence: Int64 = 0
+        /// The volumes that were saved as files, with their sizes in bytes. Version 0.4.0 did not record them.
+        var volumes: [VolumeID: UInt64] = [:]
+        /// The app, if only one app was backed up. Such a backup is never complete.
+        var scope: String?
+
+        /// Whether the backup has a volume's files. If it records no volumes, only its manifest can tell for sure.
+        func has(_ volume: VolumeID) -> Bool { volumes.isEmpty ? apps.contains(volume.app) : volumes[volume] != nil }
     }
 
     private static let day: Int64 = 86_400

@@ -127,6 +127,11 @@ package final class BackupCoordinator: Sendable {
         }
     }
 
+    /// Backs up one app. Throws unless all of it was saved.
+    func backUp(app: String, report: @escaping BackupReporter) async throws -> BackupCatalog.Backup {
+        throw StellarError(.unimplemented, "cannot back up a single app")
+    }
+
     // MARK: Steps
 
     private func attempt(

@@ -9,6 +9,8 @@ struct SavedDump: Sendable, Codable {
     var commands: BackupPolicy.Commands
     /// The TCP ports on which the replica accepted connections from other hosts.
     var ports: Set<UInt16>
+    /// The volumes that a restore empties before it loads the dump. If nil, all that the replica writes to.
+    var replaces: [VolumeID]?
 
     /// The name of the file in the snapshot.
     var file: String { Self.file(of: replica) }

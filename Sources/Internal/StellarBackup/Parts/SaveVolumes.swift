@@ -12,6 +12,8 @@ struct SavedVolume: Sendable, Codable {
     var snapshot: String
     /// The sum of the file sizes, in bytes.
     var size: UInt64
+    /// The paths in the volume that were left out on purpose.
+    var excluded: [String]?
 }
 
 /// Backs up volumes of one app as they were at one instant. Runs on the node that has their primaries.
