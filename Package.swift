@@ -183,7 +183,8 @@ let internalLibraries = [
             "StellarAPI", "StellarAgent", "StellarBackup", "StellarCore", "StellarGateway", "StellarGossip",
             "StellarLogs", "StellarMonitoring", "StellarNet", "StellarHost", "StellarOrchestrator", "StellarPeers",
             "StellarPlatform", "StellarProxy", "StellarRPC", "StellarRPCProtobuf", "StellarRuntime", "StellarState",
-            "StellarStore", "StellarSystem", "StellarTransfer", lifecycle, logging, nioCore, nioPosix, protobuf,
+            "StellarStore", "StellarSystem", "StellarTransfer", "StellarVolumes", lifecycle, logging, nioCore, nioPosix,
+            protobuf,
             signals, swiftSystem,
         ]
     ),
@@ -191,9 +192,9 @@ let internalLibraries = [
         "StellarBackup",
         in: internals,
         [
-            "StellarAPI", "StellarAgent", "StellarCore", "StellarGossip", "StellarNet", "StellarHost",
+            "CStellarLinux", "StellarAPI", "StellarAgent", "StellarCore", "StellarGossip", "StellarNet", "StellarHost",
             "StellarOrchestrator", "StellarPeers", "StellarProxy", "StellarRPC", "StellarRuntime", "StellarState",
-            "StellarStore", "StellarSystem", logging, nioCore, nioPosix, protobuf, swiftSystem,
+            "StellarStore", "StellarSystem", "StellarVolumes", logging, nioCore, nioPosix, protobuf, swiftSystem,
         ]
     ),
     library(
@@ -227,7 +228,15 @@ let internalLibraries = [
         [
             "StellarAPI", "StellarAgent", "StellarCore", "StellarLogs", "StellarNet", "StellarOrchestrator",
             "StellarPeers", "StellarPlatform", "StellarRPC", "StellarRPCProtobuf", "StellarRuntime", "StellarState",
-            "StellarStore", "StellarSystem", "StellarTransfer", logging, nioCore, nioPosix, protobuf,
+            "StellarStore", "StellarSystem", "StellarTransfer", "StellarVolumes", logging, nioCore, nioPosix, protobuf,
+        ]
+    ),
+    library(
+        "StellarVolumes",
+        in: internals,
+        [
+            "CStellarLinux", "StellarAgent", "StellarCore", "StellarPlatform", "StellarRuntime", "StellarState",
+            "StellarSystem", "StellarTransfer", logging, nioCore, swiftSystem,
         ]
     ),
     library(
@@ -430,7 +439,7 @@ let testTargets = [
         [
             "DaemonFakes", "StellarAPI", "StellarAgent", "StellarCore", "StellarDaemon", "StellarLogs", "StellarNet",
             "StellarHost", "StellarRPC", "StellarRuntime", "StellarState", "StellarStore", "StellarSystem",
-            "StellarTestKit", "StellarTransfer", "StoreFakes", logging, nioCore,
+            "StellarTestKit", "StellarTransfer", "StellarVolumes", "StoreFakes", logging, nioCore,
         ]
     ),
     tests(
@@ -485,6 +494,13 @@ let testTargets = [
     ),
     tests("StellarSystemTests", ["StellarSystem", "StellarTestKit"]),
     tests("StellarTestKitTests", ["StellarTestKit"]),
+    tests(
+        "StellarVolumesTests",
+        [
+            "CStellarLinux", "StellarAgent", "StellarCore", "StellarRuntime", "StellarState", "StellarSystem",
+            "StellarTestKit", "StellarTransfer", "StellarVolumes", logging, nioCore,
+        ]
+    ),
 ]
 
 /// The programs that each test target runs. As dependencies, they would be linked into the test binary with their linker flags.

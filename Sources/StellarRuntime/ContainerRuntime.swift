@@ -22,6 +22,8 @@ public final class ContainerRuntime: Sendable {
     package let logger: Logger
     /// Provides secrets to containers, or nil if secrets are not supported.
     package let secrets: ContainerSecrets?
+    /// nil if volumes are not supported.
+    let volumeMounter: (any VolumeMounter)?
     let prepared = PreparedSnapshots()
     let host: HostFacts
 
@@ -59,13 +61,20 @@ public final class ContainerRuntime: Sendable {
         self.init(address: address, namespace: namespace, host: .current(), logger: logger)
     }
 
-    /// Creates a runtime with secrets, or for a containerd whose host differs from this process's view.
-    package init(address: String, namespace: String, host: HostFacts, secrets: ContainerSecrets? = nil, logger: Logger)
-    {
+    /// Creates a runtime with secrets and volumes, or for a containerd whose host differs from this process's view.
+    package init(
+        address: String,
+        namespace: String,
+        host: HostFacts,
+        secrets: ContainerSecrets? = nil,
+        volumes: (any VolumeMounter)? = nil,
+        logger: Logger
+    ) {
         let address = address.hasPrefix("unix://") ? String(address.dropFirst(7)) : address
         self.address = address
         self.namespace = namespace
         self.secrets = secrets
+        volumeMounter = volumes
         self.logger = logger
         client = RPCClient(address: .unix(path: address), logger: logger)
         self.host = host

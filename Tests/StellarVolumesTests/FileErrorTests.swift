@@ -3,7 +3,7 @@ import StellarCore
 import StellarSystem
 import Testing
 
-@testable import StellarRuntime
+@testable import StellarVolumes
 
 struct FileErrorTests {
     @Test(arguments: [ENOSPC, EDQUOT, EACCES]) func aFullDiskHasOneCode(number: Int32) {

@@ -12,8 +12,7 @@ import StellarTransfer
 import Synchronization
 import Testing
 
-@testable import StellarDaemon
-@testable import StellarHost
+@testable import StellarVolumes
 
 /// The adapter with real files, tar and rsync.
 @Suite(.requires(.root), .timeLimit(.minutes(10))) struct HostVolumesTests {
@@ -27,6 +26,10 @@ import Testing
 
         func containers(filters: [String]) -> [ContainerInfo] { [] }
         func delete(_ id: String) {}
+        func freezeWatchdog(for id: String) -> FreezeWatchdog? { nil }
+        func holdingCommands<Result>(in id: String, _ body: () async throws -> Result) async throws -> Result {
+            try await body()
+        }
         func receiver(of volume: VolumeID, on node: NodeView, token: String) -> any TransferReceiver {
             Receiver(host: target, volume: volume, token: token, limit: limit)
         }
@@ -56,13 +59,12 @@ import Testing
 
     private func host(_ directory: String, target: HostVolumes? = nil, limit: Int = .max) -> HostVolumes {
         let logger = Logger(label: "test") { _ in SwiftLogNoOpLogHandler() }
-        let runtime = ContainerRuntime(address: "/nowhere", namespace: "test", logger: logger)
         let surroundings = Surroundings(target: target, limit: limit)
         return HostVolumes(
             directory: directory,
             containers: surroundings,
             freezer: ContainerFreezer(
-                runtime: runtime,
+                namespace: "test",
                 directory: "\(directory)-frozen",
                 clock: .system,
                 logger: logger

@@ -6,6 +6,7 @@ import StellarTransfer
 import Testing
 
 @testable import StellarRuntime
+@testable import StellarVolumes
 
 @Suite(.requires(.root))
 struct SandboxTests {

@@ -5,6 +5,7 @@ import StellarTransfer
 import Testing
 
 @testable import StellarRuntime
+@testable import StellarVolumes
 
 /// Merges a project's directory into a volume. In the scripts, `p` is the project's directory and `v` is the volume.
 /// Git ignores the names that start with `local`.

@@ -7,6 +7,7 @@ import StellarTestKit
 import Testing
 
 @testable import StellarRuntime
+@testable import StellarVolumes
 
 @Suite(.requires(.root))
 struct VolumeFoldersTests {

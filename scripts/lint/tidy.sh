@@ -31,7 +31,7 @@ grep -nE 'TODO|FIXME|\bXXX\b|HACK' "${swift[@]}" | breach 'finish it, or describ
 grep -nE '(contents\(atPath|Data\(contentsOf|contentsOfFile).*"/(proc|sys)/' "${swift[@]}" |
     breach 'FoundationEssentials reads only 4 KiB of /proc and /sys files; use ProcFile from StellarSystem'
 grep -rnE '\.(split\(separator: |contains\()"/"\)' Sources/StellarCore/AppFile Sources/Stellar{Net,Runtime} \
-    Sources/Internal/Stellar{Agent,Daemon,Monitoring,Host,Peers,Proxy,State,System} |
+    Sources/Internal/Stellar{Agent,Daemon,Monitoring,Host,Peers,Proxy,State,System,Volumes} |
     breach 'a combining mark hides a slash from these; use pathParts or hasSlash of StellarCore'
 mapfile -t tests < <(project_files 'Tests/*.swift')
 grep -nE '\.now - [a-z]+ <|within: \.(milliseconds\([0-9]+|seconds\([0-2]?[0-9])\)|timeLimit\(\.minutes\([1-4]\)\)' "${tests[@]}" |

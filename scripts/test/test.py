@@ -39,7 +39,8 @@ SIMULATIONS = "SimulationTests"
 # Starting the test binary takes longer than most unit suites, so several share a process. The suites of these targets are
 # slow, or change their namespaces.
 BATCH_SIZE = 8
-UNBATCHED = {INTEGRATION, SIMULATIONS, "GossipPeerTests", "StellarHostTests", "StellarNetTests", "StellarRuntimeTests"}
+UNBATCHED = {INTEGRATION, SIMULATIONS, "GossipPeerTests", "StellarHostTests", "StellarNetTests", "StellarRuntimeTests",
+             "StellarVolumesTests"}
 SLOW_TAGS = {"full", "soak", "soakInParts", "needsAxe", "needsWordPress"}
 # CI stops a run after 90 minutes, so end it in time to report.
 FULL_MINUTES = 88

@@ -1,5 +1,5 @@
 package import Logging
-import NIOCore
+package import NIOCore
 package import StellarAgent
 package import StellarCore
 package import StellarRuntime
@@ -9,7 +9,7 @@ import StellarSystem
 /// The volumes on this host's disk. This type checks no roles.
 package struct HostVolumes: VolumeBackend {
     package let folders: VolumeFolders
-    package let freezer: ContainerFreezer
+    private let freezer: ContainerFreezer
     private let containers: any VolumeContainers
     private let receivers: any VolumeReceivers
     private let uploader: VolumeUploader
@@ -153,7 +153,7 @@ package struct HostVolumes: VolumeBackend {
         atMost limit: Duration,
         _ body: @escaping @Sendable () async throws -> Void
     ) async throws -> Duration? {
-        try await freezer.whileFrozen(containers, atMost: limit, body)
+        try await freezer.whileFrozen(containers, in: self.containers, atMost: limit, body)
     }
 
     package func withCapture<Result>(
@@ -195,7 +195,7 @@ package struct HostVolumes: VolumeBackend {
     /// Reads a volume as a tar archive, and returns its checksum.
     ///
     /// - Parameter replaced: Reads the files that deploys have replaced, instead of the data.
-    func pack(
+    package func pack(
         _ id: VolumeID,
         replaced: Bool = false,
         _ body: (ByteBuffer) async throws -> Void
@@ -215,7 +215,7 @@ package struct HostVolumes: VolumeBackend {
     ///
     /// - Parameter next: returns the next bytes of the archive, and finally its end.
     /// - Throws: `StellarError`, whose message tells the user that the volume is unchanged.
-    func unpack(_ id: VolumeID, token: String, _ next: () async throws -> ArchivePart?) async throws {
+    package func unpack(_ id: VolumeID, token: String, _ next: () async throws -> ArchivePart?) async throws {
         do {
             try await stageArchive(of: id, token: token, next)
             try await blocking(evenIfCancelled: true) { try SeedStore(of: id, in: folders).link(toStaging: token) }
@@ -253,6 +253,8 @@ package struct HostVolumes: VolumeBackend {
 package protocol VolumeContainers: Sendable {
     func containers(filters: [String]) async throws -> [ContainerInfo]
     func delete(_ id: String) async throws
+    func freezeWatchdog(for id: String) async throws -> FreezeWatchdog?
+    func holdingCommands<Result>(in id: String, _ body: () async throws -> Result) async throws -> Result
 }
 
 extension ContainerRuntime: VolumeContainers {}
@@ -265,5 +267,5 @@ package protocol VolumeReceivers: Sendable {
 
 extension ContainerInfo {
     /// Whether the container has a process, or is about to start one.
-    var hasProcess: Bool { task.map { $0.status != .stopped } ?? false }
+    package var hasProcess: Bool { task.map { $0.status != .stopped } ?? false }
 }

@@ -26,7 +26,7 @@ package struct ContainerFile: Sendable, Hashable {
 
     /// Deletes copies, or directories of copies, along with whatever a container has put into them.
     package static func remove(_ paths: [String]) async throws {
-        try await VolumeFolders.remove(paths.filter { access($0, F_OK) == 0 }, describedAs: "the container's files")
+        try await Sandbox.remove(paths.filter { access($0, F_OK) == 0 }, describedAs: "the container's files")
     }
 
     /// Writes the copy and flushes it to disk. ``path`` must not exist. Blocking.

@@ -219,7 +219,7 @@ extension ContainerRuntime {
         root: [ContainerdMount]
     ) async throws -> [StellarCore.Mount] {
         let service = specification.service
-        guard !service.volumes.isEmpty, let directory = specification.volumes,
+        guard !service.volumes.isEmpty, let mounter = volumeMounter,
             let replica = specification.volumeOwner ?? ContainerID(specification.id)
         else { return [] }
         let others = try await containers(filters: []).filter {
@@ -227,8 +227,13 @@ extension ContainerRuntime {
         }
         return try await blocking {
             try self.specified(specification) { () throws(StellarError) in
-                try VolumeFolders(directory: directory)
-                    .mounts(of: service, replica: replica, root: LayeredRoot(mounts: root), owner: user, others: others)
+                try mounter.mounts(
+                    of: service,
+                    replica: replica,
+                    root: LayeredRoot(mounts: root),
+                    owner: user,
+                    others: others
+                )
             }
         }
     }

@@ -26,8 +26,6 @@ public struct ContainerSpecification: Sendable, Hashable {
     package var hostnameFile: String?
     /// The file mounted as /etc/resolv.conf; nil leaves the image's.
     public var resolvConf: String?
-    /// The directory with the node's volumes; nil mounts none.
-    package var volumes: String?
     /// The replica whose volumes the container mounts, if that is not the container itself.
     package var volumeOwner: ContainerID?
     /// The files that are written for the container and mounted into it.
@@ -65,7 +63,6 @@ public struct ContainerSpecification: Sendable, Hashable {
         hosts: String? = nil,
         hostnameFile: String? = nil,
         resolvConf: String? = nil,
-        volumes: String? = nil,
         labels: [String: String] = [:],
         extensions: [String: ContainerInfo.Document] = [:]
     ) {
@@ -77,7 +74,6 @@ public struct ContainerSpecification: Sendable, Hashable {
         self.hosts = hosts
         self.hostnameFile = hostnameFile
         self.resolvConf = resolvConf
-        self.volumes = volumes
         self.labels = labels
         self.extensions = extensions
     }

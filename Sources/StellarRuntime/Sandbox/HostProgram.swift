@@ -1,24 +1,24 @@
-import NIOCore
-import StellarCore
+package import NIOCore
+package import StellarCore
 import StellarSystem
 
 /// Runs the host's programs. Use ``Sandbox`` for any that reads what a container or a client wrote.
-enum HostProgram {
-    struct End {
-        var status: Int32
-        var output: String
+package enum HostProgram {
+    package struct End: Sendable {
+        package var status: Int32
+        package var output: String
         /// The first lines of its standard error.
-        var reason: String
+        package var reason: String
 
-        var failure: StellarError { StellarError(.failedPrecondition, reason) }
+        package var failure: StellarError { StellarError(.failedPrecondition, reason) }
     }
 
     /// The pipes to and from a process, which opens them by their paths.
-    struct Pipes: Sendable {
-        let input: CommandInput
-        let output: CommandOutputReader
+    package struct Pipes: Sendable {
+        package let input: CommandInput
+        package let output: CommandOutputReader
 
-        init() async throws {
+        package init() async throws {
             input = try await CommandInput()
             do {
                 output = try await CommandOutputReader()
@@ -29,18 +29,18 @@ enum HostProgram {
         }
 
         /// Writes to the process until `next` returns nil or the process exits. Its status says whether that is an error.
-        func feed(_ next: () async throws -> ByteBuffer?) async throws {
+        package func feed(_ next: () async throws -> ByteBuffer?) async throws {
             defer { input.end() }
             while let bytes = try await next(), (try? await input.write(bytes)) != nil {}
         }
 
         /// Call this when the process has exited. Reads then reach the end, and writes fail.
-        func processExited() {
+        package func processExited() {
             input.close()
             output.started()
         }
 
-        func close() {
+        package func close() {
             input.close()
             output.close()
         }
@@ -54,12 +54,12 @@ enum HostProgram {
     private static let maximumOutput = 8 << 20
     private static let maximumReasons = 3
 
-    static func path(of name: String) throws -> String {
+    package static func path(of name: String) throws -> String {
         try ProgramSearch.require(name, from: packages[name], in: folders)
     }
 
     /// Runs `command`, which starts with an absolute path. `name` is for error messages.
-    static func run(
+    package static func run(
         _ name: String,
         command: [String],
         input: [UInt8],

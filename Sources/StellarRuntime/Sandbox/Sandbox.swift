@@ -1,26 +1,47 @@
 import CStellarLinux
 import Glibc
-import NIOCore
+package import NIOCore
 import StellarCore
+import StellarSystem
+
+/// Returns the next bytes of a stream, or nil at its end.
+package typealias ByteSource = @Sendable () async throws -> ByteBuffer?
+package typealias ByteSink = @Sendable (ByteBuffer) async throws -> Void
 
 /// Runs a program that walks a volume, such as rsync or tar, under bubblewrap (bwrap(1)).
 ///
 /// A container can replace a directory with a symbolic link while the program reads it. So the program sees only the given
 /// paths and the system's programs and libraries. It has no `/proc` and no network, and cannot see other processes.
-struct Sandbox {
+package struct Sandbox: Sendable {
+    /// Replaces the defaults for a program that needs more than its paths, such as the network.
+    package struct Launch: Sendable {
+        /// Shell commands that run before the sandbox starts, and limit its memory.
+        var setup: String
+        /// Options of bwrap(1).
+        var options: [String]
+        var command: [String]
+        var environment: [String: String]
+
+        package init(setup: String, options: [String], command: [String], environment: [String: String]) {
+            self.setup = setup
+            self.options = options
+            self.command = command
+            self.environment = environment
+        }
+    }
+
     /// The paths that the program may change.
-    var writable: [String] = []
+    var writable: [String]
     /// The paths that it may only read. They can be inside writable ones.
-    var readable: [String] = []
-    /// Additional sandbox settings for a backup program; nil for other programs.
-    var client: StorageClient.Launch?
+    var readable: [String]
+    var launch: Launch?
     /// Whether the program may read and set all attributes of files.
-    var hasCapabilities = true
+    var hasCapabilities: Bool
     /// The size to which a file may grow, in bytes.
     var maximumFileSize: Int64?
 
     /// The address space of each process, in bytes: a quarter of the node's memory, and at least 256 MiB.
-    static let memoryLimit = max(sysconf(Int32(_SC_PHYS_PAGES)) * sysconf(Int32(_SC_PAGESIZE)) / 4, 256 << 20)
+    package static let memoryLimit = max(sysconf(Int32(_SC_PHYS_PAGES)) * sysconf(Int32(_SC_PAGESIZE)) / 4, 256 << 20)
 
     private static let systemPaths = ["/bin", "/lib", "/lib64", "/usr/bin", "/usr/lib", "/usr/lib64"]
     /// These preserve all attributes of files. SYS_ADMIN is for extended attributes such as overlayfs's `trusted.*`.
@@ -31,12 +52,26 @@ struct Sandbox {
         "open_tree", "open_tree_attr", "pivot_root", "setns", "umount2", "unshare",
     ]
 
+    package init(
+        writable: [String] = [],
+        readable: [String] = [],
+        launch: Launch? = nil,
+        hasCapabilities: Bool = true,
+        maximumFileSize: Int64? = nil
+    ) {
+        self.writable = writable
+        self.readable = readable
+        self.launch = launch
+        self.hasCapabilities = hasCapabilities
+        self.maximumFileSize = maximumFileSize
+    }
+
     /// Runs a program until it exits.
     ///
     /// - Parameters:
     ///   - pipes: its standard input and output.
     ///   - channel: a second pair of pipes, as its descriptors 5 (input) and 6 (output).
-    func run(
+    package func run(
         _ name: String,
         _ arguments: [String],
         pipes: HostProgram.Pipes? = nil,
@@ -53,13 +88,13 @@ struct Sandbox {
         // If the node runs out of memory, the kernel should end this program before any container.
         script += "echo 1000 >/proc/self/oom_score_adj; "
         if let maximumFileSize { script += "ulimit -c 0 && ulimit -f \(maximumFileSize / 512 + 1) && " }
-        script += (client?.setup ?? "ulimit -v \(Self.memoryLimit >> 10)") + " && exec \"$@\""
+        script += (launch?.setup ?? "ulimit -v \(Self.memoryLimit >> 10)") + " && exec \"$@\""
         script += " 7<\(ShimPipe.path(filter))"
         if let pipes { script += " <\(pipes.input.path) >\(pipes.output.path)" }
         if let channel { script += " 5<\(channel.input.path) 6>\(channel.output.path)" }
         let launcher = ["/bin/sh", "-c", script, "sh", try HostProgram.path(of: "bwrap"), "--seccomp", "7"]
-        let command = launcher + options + (try client?.command ?? [HostProgram.path(of: name)]) + arguments
-        let end = try await HostProgram.run(name, command: command, input: [], environment: client?.environment ?? [:])
+        let command = launcher + options + (try launch?.command ?? [HostProgram.path(of: name)]) + arguments
+        let end = try await HostProgram.run(name, command: command, input: [], environment: launch?.environment ?? [:])
         // bwrap fails with status 1, which for tar would only mean that a file has changed.
         guard !end.reason.hasPrefix("\(name): bwrap: ") || end.status != 1 else {
             throw StellarError(.failedPrecondition, "cannot start \(end.reason)")
@@ -71,7 +106,7 @@ struct Sandbox {
     }
 
     /// Runs a program, and passes its output to `body` as it arrives.
-    func read(
+    package func read(
         _ name: String,
         _ arguments: [String],
         _ body: (ByteBuffer) async throws -> Void
@@ -86,7 +121,7 @@ struct Sandbox {
     /// Runs a program that talks to another machine. If `input` fails, the program sees its end and reports the error.
     ///
     /// - Parameter usesChannel: Whether it talks through its descriptors 5 and 6, instead of its standard streams.
-    func relay(
+    package func relay(
         _ name: String,
         _ arguments: [String],
         usesChannel: Bool = false,
@@ -107,7 +142,34 @@ struct Sandbox {
         options += Self.systemPaths.flatMap { ["--ro-bind-try", $0, $0] }
         options += writable.flatMap { ["--bind", $0, $0] }
         options += readable.flatMap { ["--ro-bind", $0, $0] }
-        options += client?.options ?? ["--unshare-net"]
+        options += launch?.options ?? ["--unshare-net"]
         return options + ["--dev-bind", "/dev/null", "/dev/null", "--remount-ro", "/", "--chdir", "/", "--"]
+    }
+}
+
+extension Sandbox {
+    /// Deletes directories of any depth, even if the calling task is cancelled.
+    package static func remove(_ paths: [String], describedAs name: String) async throws {
+        func isRemoved(_ path: String) -> Bool { Glibc.remove(path) == 0 || errno == ENOENT }
+        var firstError: (any Error)?
+        for path in paths where !isRemoved(path) {
+            do {
+                var status = stat()
+                guard lstat(path, &status) == 0, status.st_mode & S_IFMT == S_IFDIR else {
+                    throw Disk.failure("delete", path)
+                }
+                // In the sandbox the directory is a mount point, so only its contents can be deleted there.
+                let arguments = [path, "-xdev", "-ignore_readdir_race", "-mindepth", "1", "-delete"]
+                let end = try await shielded { try await Sandbox(writable: [path]).run("find", arguments) }
+                guard end.status == 0 else {
+                    throw StellarError(.failedPrecondition, "cannot delete \(name): \(end.reason)")
+                }
+                guard isRemoved(path) else { throw Disk.failure("delete", path) }
+            } catch {
+                // Another task may have deleted it meanwhile.
+                if !isRemoved(path) { firstError = firstError ?? error }
+            }
+        }
+        if let firstError { throw firstError }
     }
 }

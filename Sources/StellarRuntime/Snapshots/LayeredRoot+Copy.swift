@@ -1,6 +1,6 @@
 import CStellarLinux
 import Glibc
-import StellarCore
+package import StellarCore
 import StellarSystem
 
 extension LayeredRoot {
@@ -9,7 +9,7 @@ extension LayeredRoot {
     ///
     /// - Parameter target: An existing directory.
     /// - Returns: False, leaving the target unchanged, if the image has no such directory.
-    func copy(_ path: String, to target: String) throws(StellarError) -> Bool {
+    package func copy(_ path: String, to target: String) throws(StellarError) -> Bool {
         guard let folders = folders(path) else { return false }
         try copy(folders, to: target)
         return true

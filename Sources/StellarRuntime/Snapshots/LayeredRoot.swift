@@ -7,7 +7,7 @@ import StellarCore
 ///
 /// It does not mount anything, so a crash cannot leak a mount. Symlinks resolve inside the root, as they do in the
 /// container. All methods block.
-struct LayeredRoot {
+package struct LayeredRoot: Sendable {
     /// The layer directories, topmost first.
     let layers: [String]
 
@@ -39,7 +39,7 @@ struct LayeredRoot {
     }
 
     /// `O_PATH` of open(2), which Glibc does not export to Swift.
-    static let pathOnly: Int32 = 0o10000000
+    package static let pathOnly: Int32 = 0o10000000
 
     /// The contents of a file; nil if it does not exist or is not a regular file.
     func contents(_ path: String) throws -> [UInt8]? {

@@ -1,6 +1,6 @@
 import CStellarLinux
 import Glibc
-import NIOCore
+package import NIOCore
 import NIOPosix
 import StellarCore
 import StellarRPC
@@ -8,12 +8,12 @@ import Synchronization
 import SystemPackage
 
 /// An anonymous pipe that a shim can open through `/proc`, which avoids a FIFO on disk.
-struct ShimPipe {
-    var reader: Int32
-    var writer: Int32
+package struct ShimPipe {
+    package var reader: Int32
+    package var writer: Int32
 
     /// - Throws: `StellarError` if this process has too many open files.
-    init() throws {
+    package init() throws {
         var ends: [Int32] = [-1, -1]
         let result = CStellar_pipe(&ends)
         guard result == 0 else {
@@ -23,12 +23,12 @@ struct ShimPipe {
     }
 
     /// Returns the path at which another process can open one end.
-    static func path(_ end: Int32) -> String { "/proc/\(getpid())/fd/\(end)" }
+    package static func path(_ end: Int32) -> String { "/proc/\(getpid())/fd/\(end)" }
 }
 
 /// Reads a command's output, with backpressure.
-final class CommandOutputReader: Sendable {
-    let path: String
+package final class CommandOutputReader: Sendable {
+    package let path: String
     /// This process's write end, which prevents EOF while it is open.
     private let writer: Mutex<Int32?>
     private let channel: any Channel
@@ -36,7 +36,7 @@ final class CommandOutputReader: Sendable {
     /// `ByteReader` allows one caller at a time.
     private let isReading = Atomic(false)
 
-    init() async throws {
+    package init() async throws {
         let (pipe, reader) = (try ShimPipe(), ByteReader())
         path = ShimPipe.path(pipe.writer)
         writer = Mutex(pipe.writer)
@@ -55,7 +55,7 @@ final class CommandOutputReader: Sendable {
     }
 
     /// Call this once the shim has opened its end.
-    func started() {
+    package func started() {
         writer.withLock { writer in
             if let writer { Glibc.close(writer) }
             writer = nil
@@ -63,7 +63,7 @@ final class CommandOutputReader: Sendable {
     }
 
     /// The next bytes; nil at the end.
-    func next() async throws -> ByteBuffer? {
+    package func next() async throws -> ByteBuffer? {
         guard !isReading.exchange(true, ordering: .acquiring) else {
             throw StellarError(.failedPrecondition, "another task is already reading this output")
         }
@@ -74,23 +74,23 @@ final class CommandOutputReader: Sendable {
     }
 
     /// Makes the command's writes fail. Unlike ``close()``, this keeps ``path`` valid.
-    func stopReading() { channel.close(promise: nil) }
+    package func stopReading() { channel.close(promise: nil) }
 
-    func close() {
+    package func close() {
         started()
         stopReading()
     }
 }
 
 /// Writes a command's input, with backpressure.
-final class CommandInput: Sendable {
-    let path: String
+package final class CommandInput: Sendable {
+    package let path: String
     /// This process's read end. The shim opens its own just after it reports the start, and input written while there
     /// is no reader would be lost.
     private let reader: Mutex<Int32?>
     private let channel: any Channel
 
-    init() async throws {
+    package init() async throws {
         let pipe = try ShimPipe()
         path = ShimPipe.path(pipe.reader)
         reader = Mutex(pipe.reader)
@@ -104,7 +104,7 @@ final class CommandInput: Sendable {
     }
 
     /// Writes to the command, waiting while the pipe is full. Cancelling the task closes the pipe.
-    func write(_ bytes: ByteBuffer) async throws {
+    package func write(_ bytes: ByteBuffer) async throws {
         try await withTaskCancellationHandler {
             try await channel.writeAndFlush(bytes)
         } onCancel: {
@@ -113,9 +113,9 @@ final class CommandInput: Sendable {
     }
 
     /// Closes the input. The command sees EOF after reading the buffered bytes.
-    func end() { channel.close(promise: nil) }
+    package func end() { channel.close(promise: nil) }
 
-    func close() {
+    package func close() {
         end()
         reader.withLock { reader in
             if let reader { Glibc.close(reader) }

@@ -55,6 +55,11 @@ package struct ContainerCgroup: Sendable {
         throw StellarError(.failedPrecondition, "timed out waiting for \(control)")
     }
 
+    /// Ends a freeze. Does nothing if the group is not frozen, or is gone.
+    package func thaw() async throws {
+        if hasFreezer { try await setFrozen(false) }
+    }
+
     static func write(_ value: String, to control: String) async throws {
         // systemd can make the daemon's own view of the cgroups read-only.
         try await blocking(evenIfCancelled: true) {

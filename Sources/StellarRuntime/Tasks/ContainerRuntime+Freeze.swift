@@ -10,12 +10,6 @@ extension ContainerRuntime {
         return try await blocking(evenIfCancelled: true) { try FreezeWatchdog(for: cgroup) }
     }
 
-    /// Ends a freeze. Does nothing if the container is not frozen, or is gone.
-    package func thaw(_ id: String) async throws {
-        let cgroup = ContainerCgroup(namespace: namespace, id: id)
-        if cgroup.hasFreezer { try await cgroup.setFrozen(false) }
-    }
-
     /// Runs `body` while no command is being started in a container. New commands wait until it returns, because runc fails or
     /// hangs if it starts one in a frozen container.
     package func holdingCommands<Result>(in id: String, _ body: () async throws -> Result) async throws -> Result {

@@ -17,7 +17,7 @@ package struct FreezeWatchdog: Sendable {
     private let pipe: ShimPipe
 
     /// Starts the process. Blocking. The caller must call ``dismiss()``.
-    init(for cgroup: ContainerCgroup) throws {
+    package init(for cgroup: ContainerCgroup) throws {
         self.cgroup = cgroup
         let (path, thawed) = cgroup.freezerControl
         // systemd can make the daemon's own view of the cgroups read-only.
@@ -77,30 +77,6 @@ package struct FreezeWatchdog: Sendable {
         close(pipe.writer)
         await shielded {
             while waitpid(process.pid, nil, WNOHANG) == 0 { try? await Task.sleep(for: .milliseconds(2)) }
-        }
-    }
-}
-
-extension FreezeWatchdog {
-    /// Freezes all containers of a containerd namespace, for `limit` at most. It does not need containerd or disk space.
-    ///
-    /// - Returns: The function that thaws them, or nil if the namespace has no cgroup.
-    package static func freezeAll(in namespace: String, for limit: Duration) async -> (@Sendable () async -> Void)? {
-        let parent = ContainerCgroup(namespace: namespace, id: "")
-        guard parent.hasFreezer, let watchdog = try? await blocking(evenIfCancelled: true, { try Self(for: parent) })
-        else {
-            return nil
-        }
-        // The caller's work may succeed without the freeze.
-        try? await watchdog.freeze(for: limit)
-        return {
-            // The watchdog stays until the thaw has succeeded, even in a cancelled task.
-            await shielded {
-                while parent.hasFreezer, (try? await parent.setFrozen(false)) == nil {
-                    try? await Task.sleep(for: limit)
-                }
-            }
-            await watchdog.dismiss()
         }
     }
 }

@@ -1,13 +1,13 @@
 import CStellarLinux
 import Glibc
-import StellarCore
+package import StellarCore
 import StellarSystem
 import SystemPackage
 
 /// Changes file owners into a ``UserMapping``'s ID range, or back to host IDs. Blocking and idempotent.
 ///
 /// This is necessary because containerd before 2.0 has no ID-mapped mounts. Symlinks are never followed.
-struct OwnerShift {
+package struct OwnerShift {
     /// The maximum directory depth. Each level uses a file descriptor and a stack frame.
     private static let maximumDepth = 256
 
@@ -15,7 +15,7 @@ struct OwnerShift {
     private var base: UInt32
 
     /// Shifts a volume, unless the owner of its top directory shows that it is already shifted.
-    static func shift(volume path: String, _ mapping: UserMapping, isMapped: Bool) throws(StellarError) {
+    package static func shift(volume path: String, _ mapping: UserMapping, isMapped: Bool) throws(StellarError) {
         var status = stat()
         guard stat(path, &status) == 0, (status.st_uid &- mapping.hostID < UserMapping.size) != isMapped else { return }
         try OwnerShift(base: isMapped ? mapping.hostID : 0).shift(open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC), path)

@@ -10,9 +10,9 @@ package struct UserMapping: Codable, Hashable, Sendable {
     package var size = Self.size
 
     /// The number of mapped IDs, enough to include `nobody`.
-    static let size: UInt32 = 1 << 16
+    package static let size: UInt32 = 1 << 16
     /// Room for 8,192 ranges. They lie above those of subuid(5) and below 2^31, which some software treats as negative.
-    static let hostIDs: Range<UInt32> = 0x4000_0000..<0x6000_0000
+    package static let hostIDs: Range<UInt32> = 0x4000_0000..<0x6000_0000
 
     package init(container id: String) {
         // Existing volumes are owned by these ids, so this formula must not change.

@@ -1,25 +1,26 @@
 import CStellarLinux
 import Glibc
-package import NIOCore
-package import StellarCore
+import NIOCore
+import StellarCore
+import StellarRuntime
 import StellarSystem
 import Synchronization
 
-/// Runs a backup program in the ``Sandbox``, with access to its storage. The program dies with this process.
+/// Runs a backup program in the `Sandbox`, with access to its storage. The program dies with this process.
 ///
 /// Secrets are in its environment, which no symbolic link can reach because the sandbox has no `/proc`.
-package struct StorageClient: Sendable {
-    package typealias Sink = @Sendable (ByteBuffer) async throws -> Void
+struct StorageClient: Sendable {
+    typealias Sink = @Sendable (ByteBuffer) async throws -> Void
 
     /// An SFTP connection. ssh runs outside the sandbox, so the program needs neither the key nor the network.
-    package struct SFTP: Sendable {
+    struct SFTP: Sendable {
         /// The command that reaches the server from inside the sandbox.
-        package static let relay = "sh -c 'cat <&5 & cat >&6; kill $!'"
+        static let relay = "sh -c 'cat <&5 & cat >&6; kill $!'"
 
         var server: StorageURL.Server
         var user, key, hostKeys: String
 
-        package init(server: StorageURL.Server, user: String, key: String, hostKeys: String) {
+        init(server: StorageURL.Server, user: String, key: String, hostKeys: String) {
             self.server = server
             self.user = user
             self.key = key
@@ -27,23 +28,14 @@ package struct StorageClient: Sendable {
         }
     }
 
-    /// The additions to an ordinary sandbox.
-    struct Launch {
-        /// Shell commands that run before the sandbox starts.
-        var setup: String
-        var options: [String]
-        var command: [String]
-        var environment: [String: String]
-    }
-
     /// Reports on a running program.
-    package final class Meter: Sendable {
+    final class Meter: Sendable {
         fileprivate let launcher = Atomic<Int32>(0)
 
-        package init() {}
+        init() {}
 
         /// The bytes that the program has read and written; nil if that is unknown.
-        package var transferred: (read: UInt64, written: UInt64)? {
+        var transferred: (read: UInt64, written: UInt64)? {
             var pid = launcher.load(ordering: .relaxed)
             // The program is the child of the sandbox's init process.
             for _ in 0..<2 {
@@ -57,7 +49,7 @@ package struct StorageClient: Sendable {
     }
 
     /// In bytes. It limits the data segment, because Go reserves far more address space than it uses.
-    package static let memoryLimit = max(Sandbox.memoryLimit, 1 << 30)
+    static let memoryLimit = max(Sandbox.memoryLimit, 1 << 30)
     /// For name resolution, and the CA certificates of the common distributions.
     private static let networkFiles = [
         "/etc/hosts", "/etc/resolv.conf", "/etc/ssl/certs/ca-certificates.crt", "/etc/pki/tls/certs/ca-bundle.crt",
@@ -66,20 +58,20 @@ package struct StorageClient: Sendable {
 
     /// An absolute path.
     var program: String
-    package var arguments: [String]
-    package var environment: [String: String] = [:]
+    var arguments: [String]
+    var environment: [String: String] = [:]
     /// The host's path for each path in the sandbox.
-    package var writable: [String: String] = [:]
-    package var readable: [String: String] = [:]
-    package var hostName: String?
-    package var hasNetwork = false
-    package var sftp: SFTP?
+    var writable: [String: String] = [:]
+    var readable: [String: String] = [:]
+    var hostName: String?
+    var hasNetwork = false
+    var sftp: SFTP?
     /// Whether to lower the program's CPU and disk priority, if the system permits that.
-    package var isBackground = false
+    var isBackground = false
     /// A program normally has the process id 2. With this, no process or thread has that id.
-    package var leavesUsualIDFree = false
+    var leavesUsualIDFree = false
 
-    package init(program: String, arguments: [String]) {
+    init(program: String, arguments: [String]) {
         self.program = program
         self.arguments = arguments
     }
@@ -88,7 +80,7 @@ package struct StorageClient: Sendable {
     /// of its input.
     ///
     /// - Parameter watch: runs beside the program, and is cancelled when it exits.
-    package func run(
+    func run(
         input: @escaping @Sendable (@escaping Sink) async throws -> Void,
         errors: @escaping @Sendable (String) throws -> Void,
         watch: @escaping @Sendable (Meter) async throws -> Void,
@@ -155,7 +147,7 @@ package struct StorageClient: Sendable {
     ) async throws -> Int32 {
         async let status = {
             defer { log.started() }
-            let sandbox = Sandbox(readable: [program], client: launch(files: files))
+            let sandbox = Sandbox(readable: [program], launch: launch(files: files))
             return try await launching { try await sandbox.run(program, arguments, pipes: pipes).status }
         }()
         var lines = OutputLines()
@@ -172,7 +164,7 @@ package struct StorageClient: Sendable {
         return try await status
     }
 
-    private func launch(files: String) -> Launch {
+    private func launch(files: String) -> Sandbox.Launch {
         var setup = isBackground ? "{ renice -n 5 -p $$; ionice -c 2 -n 7 -p $$; } >/dev/null 2>&1; " : ""
         setup += "exec \(files); echo $$ >&2; ulimit -d \(Self.memoryLimit >> 10)"
         // The parent is the thread that starts all subprocesses, which lives as long as this process.
@@ -186,7 +178,7 @@ package struct StorageClient: Sendable {
             options.append("--as-pid-1")
             command = ["/bin/sh", "-c", "(:); \"$@\"; exit $?", "sh", program]
         }
-        return Launch(setup: setup, options: options, command: command, environment: environment)
+        return Sandbox.Launch(setup: setup, options: options, command: command, environment: environment)
     }
 }
 
@@ -234,16 +226,16 @@ extension StorageClient.SFTP {
 }
 
 /// Splits a program's output into lines, and skips empty ones.
-package struct OutputLines: Sendable {
+struct OutputLines: Sendable {
     /// In bytes, enough for a message with two paths. Longer lines are cut off.
     static let maximumLength = 16 << 10
 
     private var line: [UInt8] = []
 
-    package init() {}
+    init() {}
 
     /// Returns the lines that `bytes` completes.
-    package mutating func add(_ bytes: ByteBuffer) -> [String] {
+    mutating func add(_ bytes: ByteBuffer) -> [String] {
         var lines: [String] = []
         for byte in bytes.readableBytesView {
             if byte == UInt8(ascii: "\n") {

@@ -10,6 +10,7 @@ import StellarRPCProtobuf
 import StellarRuntime
 import StellarState
 import StellarTransfer
+import StellarVolumes
 import SwiftProtobuf
 
 /// Implements the gRPC service `io.stellar.peer.v1.Volumes`, which other nodes call to work on this node's volumes.

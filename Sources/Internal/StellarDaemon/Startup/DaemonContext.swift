@@ -2,9 +2,9 @@ import Logging
 import StellarCore
 import StellarHost
 import StellarPeers
-import StellarRuntime
 import StellarState
 import StellarSystem
+import StellarVolumes
 
 /// The configuration and shared dependencies of all daemon components.
 struct DaemonContext: Sendable {
@@ -18,6 +18,7 @@ struct DaemonContext: Sendable {
     var resources = OpenResources()
     let clock = HostClock.system
     let reserve: DiskReserve
+    let freezer: ContainerFreezer
     /// This node's identity; nil unless the cluster is secured.
     var identity: NodeIdentity?
     private let logger: Logger
@@ -25,10 +26,17 @@ struct DaemonContext: Sendable {
     init(_ configuration: DaemonConfiguration, logger: Logger) {
         self.configuration = configuration
         self.logger = logger
-        reserve = DiskReserve(in: configuration.dataDirectory) { [namespace = configuration.namespace] in
-            await FreezeWatchdog.freezeAll(in: namespace, for: Self.fullDiskPause)
-        }
+        let freezer = ContainerFreezer(
+            namespace: configuration.namespace,
+            directory: "\(configuration.stateDirectory)/frozen",
+            clock: .system,
+            logger: Logger(label: "stellar.volumes") { StandardErrorLog(label: $0, configuration) }
+        )
+        self.freezer = freezer
+        reserve = DiskReserve(in: configuration.dataDirectory) { await freezer.freezeAll(atMost: Self.fullDiskPause) }
     }
+
+    var volumesDirectory: String { "\(configuration.dataDirectory)/volumes" }
 
     /// This node.
     var node: Node {

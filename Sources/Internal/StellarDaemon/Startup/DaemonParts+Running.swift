@@ -12,6 +12,7 @@ import StellarRuntime
 import StellarState
 import StellarStore
 import StellarSystem
+import StellarVolumes
 
 extension DaemonParts {
     /// Sets up the bridge, firewall and directories, and adopts the containers of an earlier run.

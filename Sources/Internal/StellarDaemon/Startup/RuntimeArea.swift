@@ -9,6 +9,7 @@ import StellarRuntime
 import StellarState
 import StellarStore
 import StellarSystem
+import StellarVolumes
 
 /// Sets up the containerd client and the control plane that manages this node's containers.
 struct RuntimeArea: Sendable {
@@ -33,9 +34,9 @@ struct RuntimeArea: Sendable {
         let runtime = runtime(context)
         let volumes = volumes(context, runtime: runtime, clients: traffic.cluster.clients)
         let images = images(context, runtime: runtime, traffic: traffic)
-        let port = port(context, images: images, volumes: volumes, store: disk.store)
+        let port = port(context, images: images, store: disk.store)
         let guards = ContainerGuards(context, disk, network.network, traffic: traffic)
-        let runner = runner(configuration, port, network, guards, services: traffic.services, freezer: volumes.freezer)
+        let runner = runner(configuration, port, network, guards, services: traffic.services, freezer: context.freezer)
         let plane = controlPlane(
             context,
             disk,
@@ -63,6 +64,7 @@ struct RuntimeArea: Sendable {
             namespace: context.configuration.namespace,
             host: .current(),
             secrets: context.containerSecrets,
+            volumes: VolumeFolders(directory: context.volumesDirectory),
             logger: context.logger("runtime")
         )
         context.resources.add { await runtime.close() }
@@ -102,14 +104,9 @@ struct RuntimeArea: Sendable {
         clients: NodeClients
     ) -> HostVolumes {
         HostVolumes(
-            directory: "\(context.configuration.dataDirectory)/volumes",
+            directory: context.volumesDirectory,
             containers: runtime,
-            freezer: ContainerFreezer(
-                runtime: runtime,
-                directory: "\(context.configuration.stateDirectory)/frozen",
-                clock: context.clock,
-                logger: context.logger("volumes")
-            ),
+            freezer: context.freezer,
             receivers: clients,
             logger: context.logger("volumes")
         )
@@ -142,7 +139,6 @@ struct RuntimeArea: Sendable {
     private static func port(
         _ context: DaemonContext,
         images: ImageKeeper,
-        volumes: HostVolumes,
         store: ReplicatedStore
     ) -> ContainerdBackend {
         let configuration = context.configuration
@@ -152,7 +148,6 @@ struct RuntimeArea: Sendable {
             allowedRuntimes: configuration.allowedRuntimes,
             policy: context.privilegePolicy,
             stateDirectory: configuration.stateDirectory,
-            volumes: volumes.folders.directory,
             helpers: context.helperPrograms,
             reserve: context.reserve,
             store: store,

@@ -28,8 +28,6 @@ package struct ContainerdBackend: RuntimeBackend {
     package var policy: PrivilegePolicy
     /// The directory that contains the apps' API sockets.
     package var stateDirectory: String
-    /// The directory with this node's volumes.
-    package var volumes: String
     var helpers: HelperBinaries
     var reserve: DiskReserve
     /// The store that holds the contents of the services' files.
@@ -43,7 +41,6 @@ package struct ContainerdBackend: RuntimeBackend {
         allowedRuntimes: [String],
         policy: PrivilegePolicy,
         stateDirectory: String,
-        volumes: String,
         helpers: HelperBinaries,
         reserve: DiskReserve,
         store: any StoreBackend,
@@ -54,7 +51,6 @@ package struct ContainerdBackend: RuntimeBackend {
         self.allowedRuntimes = allowedRuntimes
         self.policy = policy
         self.stateDirectory = stateDirectory
-        self.volumes = volumes
         self.helpers = helpers
         self.reserve = reserve
         self.store = store
@@ -151,7 +147,6 @@ package struct ContainerdBackend: RuntimeBackend {
             hosts: files.hosts,
             hostnameFile: files.hostname,
             resolvConf: files.resolvConf,
-            volumes: volumes,
             labels: labels,
             extensions: Self.extensions(slot)
         )

@@ -1,6 +1,7 @@
 package import StellarAPI
 package import StellarRuntime
 import StellarSystem
+import StellarVolumes
 
 extension HealthDiskUsage {
     /// One measurement at a time, because each one visits every file.

@@ -6,6 +6,7 @@ import StellarRPC
 package import StellarRuntime
 package import StellarState
 package import StellarSystem
+package import StellarVolumes
 
 /// Runs health checks from the host: command checks through containerd, and all others over the network.
 package struct HostProbes: ProbeBackend {

@@ -6,6 +6,7 @@ import StellarRPC
 import StellarRPCProtobuf
 import StellarRuntime
 import StellarState
+import StellarVolumes
 import SwiftProtobuf
 
 /// Implements `sctl run`, which runs a command in a temporary container.

@@ -8,6 +8,7 @@ import StellarRPCProtobuf
 import StellarRuntime
 import StellarState
 import StellarTransfer
+import StellarVolumes
 import SwiftProtobuf
 
 /// The receiving side of a transfer on another node, called over gRPC.

@@ -11,6 +11,7 @@ import StellarRuntime
 import StellarState
 import StellarSystem
 import StellarTransfer
+import StellarVolumes
 import SwiftProtobuf
 
 extension VolumeOperations {

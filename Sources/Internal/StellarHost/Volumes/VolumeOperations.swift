@@ -10,6 +10,7 @@ package import StellarRPCProtobuf
 import StellarRuntime
 import StellarState
 import StellarSystem
+package import StellarVolumes
 import SwiftProtobuf
 
 /// The volume calls that read or write the data itself: measuring, backup and restore. Each runs on the node that has the data.

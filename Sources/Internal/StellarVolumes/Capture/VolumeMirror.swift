@@ -1,6 +1,7 @@
 import CStellarLinux
 import Glibc
 import StellarCore
+import StellarRuntime
 import SystemPackage
 
 /// Builds the tree of one volume for a ``VolumeCapture``. All methods block.

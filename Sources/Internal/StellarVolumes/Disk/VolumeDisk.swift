@@ -2,7 +2,6 @@ import FoundationEssentials
 import Glibc
 import StellarAgent
 import StellarCore
-import StellarRuntime
 import StellarState
 import StellarSystem
 

@@ -1,13 +1,14 @@
 import FoundationEssentials
 import Glibc
 package import StellarCore
+package import StellarRuntime
 import StellarSystem
 
 /// Mounting volumes in containers.
 ///
 /// runc follows links in the source of a mount. So no part of a subpath may be a link, and no container may mount a directory
 /// above one that is mounted too: it could replace the lower one with a link to the host's files.
-extension VolumeFolders {
+extension VolumeFolders: VolumeMounter {
     /// Whether a container mounts one of these volumes, or a directory in one.
     package func isAnyMounted(of ids: [VolumeID], in container: ContainerInfo) -> Bool {
         sources(of: container).contains { source in
@@ -19,7 +20,7 @@ extension VolumeFolders {
     ///
     /// - Parameter others: the node's other containers. List them before this call, because one may create a link and exit.
     /// - Throws: if a volume's directory is missing. It is never created here.
-    func mounts(
+    package func mounts(
         of service: Service,
         replica: ContainerID,
         root: LayeredRoot?,

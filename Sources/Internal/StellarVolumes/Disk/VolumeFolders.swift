@@ -2,6 +2,7 @@ import CStellarLinux
 import FoundationEssentials
 import Glibc
 package import StellarCore
+import StellarRuntime
 import StellarSystem
 
 /// The directory with a node's volumes.
@@ -94,25 +95,8 @@ package struct VolumeFolders: Sendable {
     // MARK: Whole trees
 
     /// Deletes directories of any depth, even if the calling task is cancelled.
-    package static func remove(_ paths: [String], describedAs name: String = "the volume's data") async throws {
-        func isRemoved(_ path: String) -> Bool { Glibc.remove(path) == 0 || errno == ENOENT }
-        var firstError: (any Error)?
-        for path in paths where !isRemoved(path) {
-            do {
-                guard isDirectory(path) else { throw Disk.failure("delete", path) }
-                // In the sandbox the directory is a mount point, so only its contents can be deleted there.
-                let arguments = [path, "-xdev", "-ignore_readdir_race", "-mindepth", "1", "-delete"]
-                let end = try await shielded { try await Sandbox(writable: [path]).run("find", arguments) }
-                guard end.status == 0 else {
-                    throw StellarError(.failedPrecondition, "cannot delete \(name): \(end.reason)")
-                }
-                guard isRemoved(path) else { throw Disk.failure("delete", path) }
-            } catch {
-                // Another task may have deleted it meanwhile.
-                if !isRemoved(path) { firstError = firstError ?? error }
-            }
-        }
-        if let firstError { throw firstError }
+    package static func remove(_ paths: [String]) async throws {
+        try await Sandbox.remove(paths, describedAs: "the volume's data")
     }
 
     /// Whether anything in a volume was created, written or deleted after a time, in milliseconds since 1970.

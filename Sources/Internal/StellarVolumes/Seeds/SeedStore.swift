@@ -3,6 +3,7 @@ package import FoundationEssentials
 import Glibc
 package import StellarCore
 import StellarPlatform
+package import StellarRuntime
 import StellarSystem
 package import StellarTransfer
 import Synchronization

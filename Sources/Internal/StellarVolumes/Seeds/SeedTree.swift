@@ -1,6 +1,7 @@
 import Glibc
 import StellarCore
 import StellarPlatform
+import StellarRuntime
 import StellarSystem
 import StellarTransfer
 

@@ -1,6 +1,7 @@
 import Glibc
 import NIOCore
 import StellarCore
+import StellarRuntime
 
 /// The files of a volume.
 ///

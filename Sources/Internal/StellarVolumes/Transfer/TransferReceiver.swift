@@ -1,13 +1,10 @@
 import Glibc
-package import NIOCore
+import NIOCore
 package import StellarCore
+package import StellarRuntime
 import StellarSystem
 package import StellarTransfer
 import Synchronization
-
-/// Returns the next bytes of a stream, or nil at its end.
-package typealias ByteSource = @Sendable () async throws -> ByteBuffer?
-package typealias ByteSink = @Sendable (ByteBuffer) async throws -> Void
 
 /// The receiving side of one transfer of one volume.
 package protocol TransferReceiver: Sendable {

@@ -1,6 +1,7 @@
 import Glibc
 package import NIOCore
 import StellarCore
+import StellarRuntime
 import StellarSystem
 
 /// Packs and unpacks volumes with the host's `tar`, preserving owners, modes, sparse files and extended attributes.

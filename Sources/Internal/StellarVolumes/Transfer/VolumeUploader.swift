@@ -2,6 +2,7 @@ import CStellarLinux
 import Glibc
 import NIOCore
 package import StellarCore
+import StellarRuntime
 import StellarSystem
 import StellarTransfer
 import Synchronization

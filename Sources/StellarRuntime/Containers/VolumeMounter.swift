@@ -1,0 +1,17 @@
+package import StellarCore
+
+/// Provides volumes to new containers.
+package protocol VolumeMounter: Sendable {
+    /// Prepares a service's volumes and returns their mounts. Blocking.
+    ///
+    /// - Parameters:
+    ///   - root: The image's files; nil if the snapshotter does not expose them.
+    ///   - others: The app's other containers on this node.
+    func mounts(
+        of service: Service,
+        replica: ContainerID,
+        root: LayeredRoot?,
+        owner: ImageUser,
+        others: [ContainerInfo]
+    ) throws(StellarError) -> [StellarCore.Mount]
+}
