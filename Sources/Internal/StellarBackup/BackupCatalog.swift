@@ -38,11 +38,11 @@ struct BackupCatalog: Sendable {
 
     /// Oldest first.
     let backups: [Backup]
-    private let snapshots: [ResticRepository.Snapshot]
+    private let snapshots: [RepositorySnapshot]
     /// Whether a snapshot could not be read. It may be the manifest of any backup.
     private let hasDamage: Bool
 
-    init(_ snapshots: [ResticRepository.Snapshot], hasDamage: Bool = false) {
+    init(_ snapshots: [RepositorySnapshot], hasDamage: Bool = false) {
         self.hasDamage = hasDamage
         self.snapshots = snapshots
         backups = snapshots.compactMap(Backup.init).sorted {
@@ -155,7 +155,7 @@ struct BackupCatalog: Sendable {
 
 extension BackupCatalog.Backup {
     /// Returns nil unless the snapshot is a manifest.
-    fileprivate init?(_ snapshot: ResticRepository.Snapshot) {
+    fileprivate init?(_ snapshot: RepositorySnapshot) {
         func number(_ name: String) -> Int64? { snapshot.values(of: name).first.flatMap { Int64($0) } }
         guard let id = snapshot.values(of: "backup").first, let time = number("time"), let series = number("series"),
             [time, series].allSatisfy({ $0 >> 37 == 0 })
@@ -187,15 +187,15 @@ extension BackupCatalog.Backup {
     }
 }
 
-extension ResticRepository.Snapshot {
+extension RepositorySnapshot {
     fileprivate func values(of name: String) -> [String] {
         tags.filter { $0.hasPrefix("\(name)=") }.map { String($0.dropFirst(name.count + 1)) }
     }
 }
 
-extension ResticRepository {
-    private static let manifestName = "cluster.json"
-    private static let maximumManifestSize = 1 << 30
+extension BackupRepository {
+    private static var manifestName: String { "cluster.json" }
+    private static var maximumManifestSize: Int { 1 << 30 }
 
     func catalog() async throws -> BackupCatalog {
         let found = try await listing()

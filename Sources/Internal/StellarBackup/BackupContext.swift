@@ -2,10 +2,11 @@ package import Logging
 package import StellarAPI
 package import StellarAgent
 import StellarCore
-package import StellarHost
 package import StellarOrchestrator
 package import StellarPeers
 import StellarState
+import StellarStore
+package import StellarSystem
 import SwiftProtobuf
 
 /// The parts of the daemon that backups and restores use.
@@ -13,44 +14,54 @@ package struct BackupContext: Sendable {
     /// The search path for restic. A version in /usr/local/bin overrides the distribution's.
     package static let resticSearchPath = "/usr/local/bin:/usr/bin:/bin"
 
-    var cluster: ClusterOperations
+    var cluster: any BackupCluster
     var apps: Orchestrator
     var reconciler: Reconciler
-    var volumes: HostVolumes
-    var images: ImageKeeper
-    var commands: ReplicaCommands
+    var host: any BackupHost
     /// nil if access control is off.
     var access: AccessParts?
-    var dataDirectory: String
+    var random: RandomSource
     var logger: Logger
+    /// Per-app lock, so that no restore installs data that a newer one is deleting.
+    let stagingLock = KeyedLock<String>()
+    let clusterRestoreLock = KeyedLock<SingleKey>()
 
     package init(
-        cluster: ClusterOperations,
+        cluster: any BackupCluster,
         apps: Orchestrator,
         reconciler: Reconciler,
-        volumes: HostVolumes,
-        images: ImageKeeper,
-        commands: ReplicaCommands,
+        host: any BackupHost,
         access: AccessParts?,
-        dataDirectory: String,
+        random: RandomSource = .system,
         logger: Logger
     ) {
         self.cluster = cluster
         self.apps = apps
         self.reconciler = reconciler
-        self.volumes = volumes
-        self.images = images
-        self.commands = commands
+        self.host = host
         self.access = access
-        self.dataDirectory = dataDirectory
+        self.random = random
         self.logger = logger
     }
 
     var own: String { cluster.own.id }
+    var clock: HostClock { cluster.clock }
+    var volumes: any VolumeBackend { reconciler.volumes.disk }
+    var images: any BackupImages { host.images }
+
+    func randomNumber() -> UInt64 {
+        var random = random
+        return random.next()
+    }
+
+    /// Random bytes in Base32.
+    func randomText(bytes count: Int) -> String {
+        var random = random
+        return Base32.text(random.bytes(count))
+    }
 
     func session(at location: BackupLocation, report: @escaping BackupReporter = { _ in }) throws -> BackupSession {
-        let repository = try ResticRepository(location, node: own, directory: "\(dataDirectory)/backups")
-        return BackupSession(context: self, repository: repository, report: report)
+        BackupSession(context: self, repository: try host.repository(at: location), report: report)
     }
 }
 
@@ -58,14 +69,14 @@ package struct BackupContext: Sendable {
 package typealias BackupReporter = @Sendable (BackupEvent) -> Void
 
 /// One operation on a backup location.
-struct BackupSession: Sendable {
+package struct BackupSession: Sendable {
     var context: BackupContext
-    var repository: ResticRepository
+    package var repository: any BackupRepository
     var report: BackupReporter
 
     /// Reports the start of a step, and returns the function that reports its progress.
     @discardableResult
-    func step(_ text: String) -> ResticRepository.Progress {
+    func step(_ text: String) -> BackupRepository.Progress {
         report(.with { $0.step = text })
         return { bytes, total in report(.with { ($0.step, $0.bytes, $0.total) = (text, bytes, total) }) }
     }

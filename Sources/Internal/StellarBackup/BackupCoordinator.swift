@@ -23,8 +23,8 @@ package final class BackupCoordinator: Sendable {
 
     package let context: BackupContext
     private let lock = KeyedLock<SingleKey>()
-    /// The work that gives way to a restore or a setup.
-    private let interruptible = Mutex<Task<Void, any Error>?>(nil)
+    /// Ends the work that gives way to a restore or a setup.
+    private let interruptible = Mutex<AsyncStream<Void>.Continuation?>(nil)
     private let lastScheduled = Mutex<ContinuousClock.Instant?>(nil)
 
     package init(context: BackupContext) { self.context = context }
@@ -231,7 +231,7 @@ package final class BackupCoordinator: Sendable {
         _ report: BackupReporter = { _ in },
         _ body: () async throws -> Result
     ) async throws -> Result {
-        interruptible.withLock { $0 }?.cancel()
+        interruptible.withLock { $0 }?.finish()
         return try await exclusively(report, body)
     }
 
@@ -240,15 +240,12 @@ package final class BackupCoordinator: Sendable {
         _ body: @escaping @Sendable () async throws -> Void
     ) async throws {
         try await exclusively(report) {
-            let task = Task { try await body() }
-            interruptible.withLock { $0 = task }
-            do {
-                try await withTaskCancellationHandler {
-                    try await task.value
-                } onCancel: {
-                    task.cancel()
-                }
-            } catch  where task.isCancelled && !Task.isCancelled {
+            // Only child tasks stay on the simulator's executor, so this cannot cancel a `Task` of its own.
+            let (interruption, signal) = AsyncStream<Void>.makeStream()
+            interruptible.withLock { $0 = signal }
+            try await race(body) {
+                for await _ in interruption {}
+                try Task.checkCancellation()
                 throw StellarError(.aborted, "interrupted by a restore or a setup; try again when that has finished")
             }
         }

@@ -23,7 +23,7 @@ struct BackupRun {
     init(in session: BackupSession, series: Int64, sequence: Int64, time: Int64) async throws {
         self.session = session
         initialApps = session.context.reconciler.cache.current.apps
-        let id = Base32.text((0..<5).map { _ in .random(in: .min ... .max) })
+        let id = session.context.randomText(bytes: 5)
         backup = BackupCatalog.Backup(id: id, time: time, series: series, isComplete: false, apps: [])
         backup.sequence = sequence
         manifest = BackupManifest(state: try await ClusterState(of: session.context))

@@ -121,7 +121,7 @@ extension BackupContext {
             return current.location.password
         }
         if let generated = cluster.store.get(.only, from: Tables.generatedBackupPassword) { return generated }
-        let password = Base32.text((0..<20).map { _ in .random(in: .min ... .max) })
+        let password = randomText(bytes: 20)
         try await publish([Tables.generatedBackupPassword.put(password, at: .only)])
         return password
     }

@@ -1,7 +1,6 @@
 package import FoundationEssentials
 package import StellarAPI
 import StellarCore
-import StellarPeers
 import StellarState
 import SwiftProtobuf
 
@@ -27,10 +26,7 @@ extension BackupSession {
         }
         request.kind = Work.kind
         request.json = try JSONEncoder().encode(task)
-        var result = Data()
-        try await context.cluster.client(of: node).peerBackups.perform(request) { event in
-            if event.hasResult { result = event.result } else { report(event.progress) }
-        }
+        let result = try await context.cluster.perform(request, on: node, report: report)
         return try JSONDecoder().decode(Work.Output.self, from: result)
     }
 }

@@ -44,7 +44,7 @@ struct ClusterState: Sendable, Codable {
         self.init(entries: context.cluster.store.everything)
         cluster = context.access?.identity.own.cluster
         authorityFile = try context.access?.identity.authority.file
-        keys = await context.cluster.keyring.keys.map { Data($0.bytes) }
+        keys = await context.cluster.gossipKeys().map { Data($0.bytes) }
         for node in await context.cluster.nodes() where node.belongs {
             nodes[node.id] = context.cluster.store.outsideAddresses(of: node.id, announced: node.address)
         }

@@ -2,9 +2,9 @@ import StellarCore
 import StellarOrchestrator
 import StellarState
 
-struct SavedDump: Sendable, Codable {
+package struct SavedDump: Sendable, Codable {
     var replica: ContainerID
-    var snapshot: String
+    package var snapshot: String
     var size: UInt64
     var commands: BackupPolicy.Commands
     /// The TCP ports on which the replica accepted connections from other hosts.
@@ -13,7 +13,7 @@ struct SavedDump: Sendable, Codable {
     var replaces: [VolumeID]?
 
     /// The name of the file in the snapshot.
-    var file: String { Self.file(of: replica) }
+    package var file: String { Self.file(of: replica) }
 
     static func file(of replica: ContainerID) -> String { "\(replica).dump" }
 }
@@ -29,12 +29,12 @@ struct SaveDump: BackupTask {
     var replica: ContainerID
 
     func run(in session: BackupSession) async throws -> SavedDump {
-        let container = DumpContainer(replica: replica, context: session.context)
+        let container = session.context.host.container(of: replica)
         let app = session.context.apps.context.cache.current.apps[replica.app]?.app
         guard let commands = app?.service(named: replica.service)?.backup.commands else {
             throw StellarError(.aborted, "\(replica) no longer has a dump command; run the backup again")
         }
-        guard container.runningStatus != nil else {
+        guard container.isRunning else {
             throw StellarError(
                 .failedPrecondition,
                 "cannot dump \(replica), because it is not running (see: sctl why \(replica))"

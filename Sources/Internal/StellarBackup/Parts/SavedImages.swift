@@ -1,5 +1,3 @@
-import FoundationEssentials
-import NIOCore
 import StellarCore
 import StellarHost
 import StellarPeers
@@ -11,7 +9,7 @@ import StellarSystem
 ///
 /// A blob that several images share is in the file once. restic splits files by content, so a new blob does not make it store
 /// the others again.
-struct SavedImages: Sendable, Codable {
+package struct SavedImages: Sendable, Codable {
     struct Image: Sendable, Codable {
         var mediaType: String
         /// Indexes into ``SavedImages/blobs``, starting with the manifest or index that the image's name refers to.
@@ -45,43 +43,8 @@ struct SaveImages: BackupTask {
     var images: [String]
 
     func run(in session: BackupSession) async throws -> [SavedImages] {
-        let keeper = session.context.images
         let wanted = images.compactMap { ImageReference($0) }.filter(\.isPushed)
-        return try await keeper.protecting(wanted) {
-            let runtime = keeper.exchange.runtime
-            var parts: [String: [Descriptor]] = [:]
-            for image in wanted { parts[image.description] = try await runtime.blobs(ofImage: image.description) }
-            guard !parts.isEmpty else { return [] }
-            let blobs = Set(parts.values.joined().map { SavedImages.Blob(digest: $0.digest, size: $0.size) })
-                .sorted { $0.digest.hexadecimal < $1.digest.hexadecimal }
-            let summary = try await session.repository.save(
-                file: SavedImages.file,
-                tags: [BackupCatalog.tag(of: backup)],
-                progress: session.step("Backing up pushed images")
-            ) { sink in
-                for blob in blobs { try await Self.copy(blob, from: runtime, to: sink) }
-            }
-            let positions = Dictionary(zip(blobs.map(\.digest), 0...)) { first, _ in first }
-            let saved = parts.mapValues {
-                SavedImages.Image(mediaType: $0.first?.mediaType ?? "", blobs: $0.compactMap { positions[$0.digest] })
-            }
-            return [SavedImages(snapshot: summary.snapshot, size: summary.size, blobs: blobs, images: saved)]
-        }
-    }
-
-    private static func copy(
-        _ blob: SavedImages.Blob,
-        from runtime: ContainerRuntime,
-        to sink: ResticRepository.Sink
-    ) async throws {
-        var hasher: ContentHasher? = ContentHasher(blob.digest.algorithm)
-        try await runtime.readBlob(blob.digest, from: 0) { bytes in
-            hasher?.update(bytes)
-            try await sink(bytes.withUnsafeBytes { ByteBuffer(bytes: $0) })
-        }
-        guard hasher.take()?.finish() == blob.digest else {
-            throw StellarError(.dataLoss, "blob \(blob.digest) is corrupt; delete its image and push it again")
-        }
+        return try await session.context.images.save(wanted, backup: backup, in: session)
     }
 }
 

@@ -8,29 +8,7 @@ import SwiftProtobuf
 
 /// Runs restic in the sandbox. All methods throw `StellarError` with a remedy, end restic when cancelled, and give up on
 /// storage that stalls. Reading takes no lock, and writes nothing to the location.
-struct ResticRepository: Sendable {
-    /// Gets the bytes done and the total, which is 0 if unknown.
-    typealias Progress = @Sendable (UInt64, UInt64) -> Void
-    typealias Sink = @Sendable (ByteBuffer) async throws -> Void
-
-    struct Snapshot: Sendable, Hashable {
-        var id: String
-        /// In seconds since 1970.
-        var time: Int64
-        var paths: [String]
-        var tags: [String]
-    }
-
-    struct Summary: Sendable {
-        /// The id, or with old versions of restic its first 8 digits.
-        var snapshot: String
-        /// The size of the content, and the bytes that were new to the repository.
-        var size, added: UInt64
-        var filesNew, filesChanged, filesUnmodified: Int
-        /// Why some files could not be read (exit status 3); nil if all were.
-        var unreadable: String?
-    }
-
+struct ResticRepository: BackupRepository {
     /// The fields that Stellar uses in restic's JSON output.
     private struct Message: Decodable, Equatable {
         var messageType, id, time, snapshotId: String?
@@ -92,9 +70,6 @@ struct ResticRepository: Sendable {
         }
         if end.hasLeftLock { throw end.monitor.failure }
     }
-
-    /// Lists the snapshots. A damaged one is left out, so that the others can still be restored.
-    func snapshots() async throws -> [Snapshot] { try await listing().snapshots }
 
     /// Lists the snapshots, and says whether a damaged one was left out.
     func listing() async throws -> (snapshots: [Snapshot], hasDamage: Bool) {

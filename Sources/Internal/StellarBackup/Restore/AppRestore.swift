@@ -45,7 +45,7 @@ extension BackupSession {
         let current = await apps.commands.latest(name)
         let input = await apps.placementInput(restoring: saved.desired?.app.renamed(to: name) ?? App(name: name))
         let reports = apps.context.cache.volumeReports(of: name, nodes: await apps.context.nodes())
-        var plan = RestorePlan(for: name, attempt: .random(in: 0 ... .max), input: input)
+        var plan = RestorePlan(for: name, attempt: context.randomNumber(), input: input)
         try plan.add(
             saved,
             replacing: current,
@@ -80,7 +80,7 @@ extension BackupSession {
                 "volume \(target) must share a node with \(lost), which is unavailable; \(advice)"
             )
         }
-        var plan = RestorePlan(for: target.app, attempt: .random(in: 0 ... .max), input: input)
+        var plan = RestorePlan(for: target.app, attempt: context.randomNumber(), input: input)
         try plan.add(saved, as: target, in: current)
         let restore = AppRestore(session: self, plan: plan, source: "\(volume)", isCopy: target != volume, saved: nil)
         try await restore.checkTarget()

@@ -14,7 +14,7 @@ extension BackupContext {
     /// Implements `Backups.RestoreCluster`, including its last event.
     package func restoreCluster(_ request: BackupRestoreClusterRequest, report: @escaping BackupReporter) async throws {
         let session = try session(at: BackupLocation(request.storage), report: report)
-        try await ClusterRestore.lock.withLock(dataDirectory) {
+        try await clusterRestoreLock.withLock(.only) {
             session.step("Waiting for the restore that is already running")
         } _: {
             report(try await ClusterRestore(session: session, request: request).run())
@@ -29,7 +29,6 @@ extension BackupContext {
 /// 3. The images and the apps are restored.
 /// 4. Nightly backups are turned on.
 private struct ClusterRestore {
-    static let lock = KeyedLock<String>()
     /// How long an app that failed to start gets to recover, now that the apps it needs may be back.
     private static let startLimit = Duration.seconds(90)
 
@@ -181,7 +180,7 @@ private struct ClusterRestore {
         if !request.rehearsal { try await checkIsGone(latest) }
         session.step("Restoring logins, secrets and certificates")
         var changes = Tables.changes(rebuildingFrom: chosen.entries.filter(suitsThisNetwork), latest: latest.entries)
-        if let key = await context.cluster.keyring.keys.first {
+        if let key = await context.cluster.gossipKeys().first {
             changes += try SharedCertificates.changes(
                 importing: latest.entries,
                 oldKeys: latest.gossipKeys,

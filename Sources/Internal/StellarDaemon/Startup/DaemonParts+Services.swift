@@ -195,11 +195,15 @@ extension DaemonParts {
             cluster: operations,
             apps: apps,
             reconciler: runtime.reconciler,
-            volumes: runtime.volumes,
-            images: runtime.images,
-            commands: commands,
+            host: LocalBackupHost(
+                node: operations.own.id,
+                store: operations.store,
+                volumes: runtime.volumes,
+                images: runtime.images,
+                commands: commands,
+                dataDirectory: context.configuration.dataDirectory
+            ),
             access: control.access,
-            dataDirectory: context.configuration.dataDirectory,
             logger: context.logger("backups")
         )
     }

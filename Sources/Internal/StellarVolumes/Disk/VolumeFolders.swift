@@ -55,6 +55,22 @@ package struct VolumeFolders: Sendable {
         return path
     }
 
+    /// Creates a directory for temporary files that is deleted with a staging area, and returns its path.
+    package func stageScratch(_ name: String, token: String) throws(StellarError) -> String {
+        try create(".staging", token, ".\(name)")
+        return "\(staging)/\(token)/.\(name)"
+    }
+
+    /// Stages a volume by moving `data` and `seeds` out of a directory on the same file system.
+    package func stage(_ id: VolumeID, token: String, movingFrom source: String) throws(StellarError) {
+        try create(".staging", token, "\(id)")
+        for part in ["data", "seeds"] where Self.isDirectory("\(source)/\(part)") {
+            guard rename("\(source)/\(part)", "\(staged(id, token: token))/\(part)") == 0 else {
+                throw Disk.failure("move", source)
+            }
+        }
+    }
+
     /// Stages a blank volume. The first container that mounts it fills it from its image.
     package func stageBlank(_ id: VolumeID, token: String) throws(StellarError) {
         let path = try stage(id, token: token)

@@ -8,23 +8,26 @@ import StellarSystem
 import Synchronization
 
 /// Runs dump and restore commands in a replica on this node.
-struct DumpContainer: Sendable {
+struct DumpContainer: DumpTarget {
     /// How many bytes of a command's standard error are kept for the error message.
     private static let maximumErrorBytes = 4096
     /// Ports from here on are usually chosen at random; see ip_local_port_range in ip(7).
     private static let firstEphemeralPort: UInt16 = 32768
 
     var replica: ContainerID
-    var context: BackupContext
+    var node: String
+    var store: any StoreBackend
+    var runtime: ContainerRuntime
+
+    var isRunning: Bool { runningStatus != nil }
 
     /// The replica's status; nil unless it is running.
-    var runningStatus: ReplicaStatus? {
-        context.apps.context.store.status(of: replica, on: context.own).flatMap {
+    private var runningStatus: ReplicaStatus? {
+        store.status(of: replica, on: node).flatMap {
             $0.state == .known(.running) ? $0 : nil
         }
     }
 
-    /// The fixed TCP ports that other hosts can connect to.
     func openPorts() async throws -> Set<UInt16> {
         guard let pid = runningStatus?.pid else { return [] }
         let listeners = try await blocking(evenIfCancelled: true) { PortHolder.listeners(ofProcess: pid) }
@@ -34,8 +37,7 @@ struct DumpContainer: Sendable {
         )
     }
 
-    /// Passes a command's output to `sink`. Throws unless the command prints something and exits with status 0.
-    func dump(_ arguments: [String], stallLimit: Duration, to sink: @escaping ResticRepository.Sink) async throws {
+    func dump(_ arguments: [String], stallLimit: Duration, to sink: @escaping BackupRepository.Sink) async throws {
         let bytes = Atomic(0)
         try await run(ContainerCommand(Self.strict(arguments, refusesUncheckedPipes: true)), named: "dump") { command in
             while let buffer = try await command.nextOutput() {
@@ -55,7 +57,6 @@ struct DumpContainer: Sendable {
         }
     }
 
-    /// Passes the buffers from `next` to a command. Throws unless the command takes them and exits with status 0.
     func load(_ arguments: [String], from next: @escaping @Sendable () async throws -> ByteBuffer?) async throws {
         var request = ContainerCommand(Self.strict(arguments))
         request.hasInput = true
@@ -82,7 +83,7 @@ struct DumpContainer: Sendable {
         read: @escaping @Sendable (RunningCommand) async throws -> Void,
         meanwhile: @escaping @Sendable (RunningCommand) async throws -> Void
     ) async throws {
-        try await context.commands.runtime.withCommand(request, in: replica.description) { command in
+        try await runtime.withCommand(request, in: replica.description) { command in
             try await withThrowingTaskGroup(of: Bool.self) { group in
                 group.addTask {
                     try await meanwhile(command)
@@ -110,7 +111,7 @@ struct DumpContainer: Sendable {
             tail = (tail + buffer.readableBytesView).suffix(Self.maximumErrorBytes)
         }
         let lines = String(decoding: tail, as: UTF8.self).split(whereSeparator: \.isNewline).suffix(3).map(String.init)
-        return context.apps.context.store.maskingSecrets(of: replica.app, in: lines)
+        return store.maskingSecrets(of: replica.app, in: lines)
     }
 
     private func failure(of name: String, _ reason: String) -> StellarError {

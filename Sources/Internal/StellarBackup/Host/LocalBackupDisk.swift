@@ -1,0 +1,130 @@
+import NIOCore
+import StellarCore
+import StellarRuntime
+import StellarState
+import StellarSystem
+import SystemPackage
+
+/// The volumes directory of this host.
+struct LocalBackupDisk: BackupDisk {
+    private static let chunkSize = 256 << 10
+
+    var folders: VolumeFolders
+
+    func save(
+        _ statuses: [VolumeStatus],
+        for task: SaveVolumes,
+        in session: BackupSession
+    ) async throws -> [SavedVolume] {
+        try await VolumeCapture.with(task.volumes, in: folders, isForBackup: true) {
+            try await VolumeSaver(task: task, folders: folders, session: session).save(statuses, with: $0)
+        }
+    }
+
+    func withRoom(
+        for bytes: UInt64,
+        describedAs name: String,
+        _ body: @escaping @Sendable () async throws -> Void
+    ) async throws {
+        try await folders.withRoom(for: bytes, describedAs: name, body)
+    }
+
+    func stagingTokens() async throws -> [String] {
+        try await blocking(evenIfCancelled: true) { try Disk.names(in: folders.staging) }
+    }
+
+    func stage(
+        _ volumes: [VolumeID: SavedVolume],
+        dumps: [SavedDump],
+        token: String,
+        in session: BackupSession
+    ) async throws {
+        let directory = try await scratch("dumps", token: token)
+        for snapshot in Set(volumes.values.map(\.snapshot)).sorted() {
+            try await download(
+                volumes.filter { $0.value.snapshot == snapshot },
+                from: snapshot,
+                token: token,
+                in: session
+            )
+        }
+        for dump in dumps { try await download(dump, into: directory, in: session) }
+        // Otherwise the data would be written to disk while the app is stopped.
+        try await blocking(evenIfCancelled: true) { try VolumeFolders.flush(folders.directory) }
+    }
+
+    func load(
+        _ dump: SavedDump,
+        token: String,
+        into container: any DumpTarget,
+        progress: @escaping BackupRepository.Progress
+    ) async throws {
+        let directory = try await scratch("dumps", token: token)
+        let file = try FileDescriptor.open(FilePath("\(directory)/\(dump.file)"), .readOnly, options: .closeOnExec)
+        defer { try? file.close() }
+        try await container.load(dump.commands.restore) {
+            try await blocking(evenIfCancelled: true) {
+                var buffer = ByteBuffer()
+                let count = try buffer.writeWithUnsafeMutableBytes(minimumWritableBytes: Self.chunkSize) {
+                    try file.read(into: $0)
+                }
+                let offset = UInt64(try file.seek(offset: 0, from: .current))
+                if Self.isWorthReporting(offset, after: count) { progress(offset, dump.size) }
+                return count == 0 ? nil : buffer
+            }
+        }
+    }
+
+    private func scratch(_ name: String, token: String) async throws -> String {
+        try await blocking(evenIfCancelled: true) { try folders.stageScratch(name, token: token) }
+    }
+
+    private func download(
+        _ volumes: [VolumeID: SavedVolume],
+        from snapshot: String,
+        token: String,
+        in session: BackupSession
+    ) async throws {
+        let directory = try await scratch("files", token: token)
+        let names = volumes.keys.sorted().map(\.description).joined(separator: ", ")
+        try await session.repository.restore(
+            snapshot,
+            into: directory,
+            size: RestoreData.sum(volumes.values.map(\.size)),
+            progress: session.step("Downloading volume \(names)")
+        )
+        try await blocking(evenIfCancelled: true) {
+            for (id, saved) in volumes {
+                let source = "\(directory)/\(saved.status.volume)"
+                guard VolumeFolders.isDirectory(source), VolumeFolders.isDirectory("\(source)/data") else {
+                    throw StellarError(
+                        .dataLoss,
+                        "the backup lacks the data of volume \(saved.status.volume); choose another with --at"
+                    )
+                }
+                try folders.stage(id, token: token, movingFrom: source)
+            }
+        }
+        try await VolumeFolders.remove([directory])
+    }
+
+    private func download(_ dump: SavedDump, into directory: String, in session: BackupSession) async throws {
+        let progress = session.step("Downloading the dump of \(dump.replica)")
+        let file = try FileDescriptor.open(
+            FilePath("\(directory)/\(dump.file)"),
+            .writeOnly,
+            options: [.create, .exclusiveCreate, .closeOnExec],
+            permissions: .ownerReadWrite
+        )
+        defer { try? file.close() }
+        var size: UInt64 = 0
+        try await session.repository.read(file: dump.file, of: dump.snapshot) { buffer in
+            let count = try await blocking(evenIfCancelled: true) { try file.writeAll(buffer.readableBytesView) }
+            size += UInt64(count)
+            if Self.isWorthReporting(size, after: count) { progress(size, dump.size) }
+        }
+    }
+
+    /// Limits progress reports to one in 16 MiB.
+    private static func isWorthReporting(_ total: UInt64, after count: Int) -> Bool { total % (16 << 20) < count }
+}
