@@ -4,7 +4,7 @@ import { can, load, path, redraw, state } from './api.js';
 import { chart } from './chart.js';
 import { h } from './dom.js';
 import {
-  action, ago, alertRow, appStatus, bytes, capitalize, card, count, duration, empty, logsLink, number, pageHeader,
+  action, ago, alertRow, appStatus, bytes, capitalize, card, count, duration, empty, lastBackup, logsLink, number, pageHeader,
   replicaStatus, replicasOf, secondsSince, serviceOf, squares, status, table, urls,
 } from './ui.js';
 
@@ -151,8 +151,9 @@ function volumes(app) {
     volume.node,
     status({ tone: tones[volume.role] ?? 'critical', label: capitalize(volume.role) }),
     volume.updated_at ? ago(volume.updated_at) : '–',
+    lastBackup(volume),
   ]);
-  return rows.length > 0 && card('Volumes', null, table(['Volume', 'Node', 'Role', '~Copied'], rows));
+  return rows.length > 0 && card('Volumes', null, table(['Volume', 'Node', 'Role', '~Copied', '~Last backup'], rows));
 }
 
 function history(app, versions) {

@@ -2,13 +2,13 @@
 
 import { state } from './api.js';
 import { h } from './dom.js';
-import { appLink, card, empty, pageHeader, sortedNodes, status, table } from './ui.js';
+import { appLink, card, empty, lastBackup, pageHeader, sortedNodes, status, table } from './ui.js';
 
 /** The worst first. Nothing here has failed yet, so nothing is red. */
 const EFFECTS = {
   lost: { tone: 'warning', label: 'Data is lost' },
   down: { tone: 'warning', label: 'Stays down' },
-  image: { tone: 'warning', label: 'Image is lost' },
+  image: { tone: 'warning', label: 'Needs a new push' },
   stale: { tone: 'info', label: 'Recent writes are lost' },
   interrupted: { tone: 'info', label: 'Is interrupted' },
 };
@@ -27,6 +27,10 @@ export function risksPage() {
       ? table(['Service, volume or image', 'Effect', '~Why'], rows)
       : empty('No running service or data depends on this node alone.')));
   });
-  const backups = risks.filter(risk => !risk.node).map(risk => card('If all nodes die', null, empty(risk.detail)));
+  const volumes = state.volumes.filter(volume => !['copy', 'diverged', 'new'].includes(volume.role)).map(volume =>
+    [h('b', appLink(volume.volume)), status(EFFECTS[volume.last_backup ? 'stale' : 'lost']), lastBackup(volume)]);
+  const hasBackups = state.volumes.some(volume => volume.last_backup);
+  const backups = risks.filter(risk => !risk.node).map(risk => h('div.risks',
+    card('If all nodes die', null, empty(risk.detail), hasBackups && table(['Volume', 'Effect', 'Last backup'], volumes))));
   return [pageHeader('Risks', 'What would stop or be lost if a node died.'), backups, cards];
 }

@@ -92,6 +92,10 @@ export function appStatus(app) {
   return { tone: app.status === 'running' ? 'ok' : isComplete ? 'idle' : 'warning', label: capitalize(app.status ?? '') };
 }
 
+/** The age and size of a volume's last backup. */
+export const lastBackup = ({ last_backup: backup }) =>
+  (backup ? h('span', ago(backup.time), `, ${bytes(backup.size ?? 0)}${backup.dump ? ' dump' : ''}`) : '–');
+
 /** One square for each replica. */
 export function squares(replicas) {
   const ready = replicas.filter(replica => replicaStatus(replica).tone === 'ok').length;

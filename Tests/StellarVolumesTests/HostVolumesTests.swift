@@ -185,6 +185,7 @@ import Testing
             defer { umount2(folder, Int32(MNT_DETACH)) }
             let host = host("\(folder)/volumes")
             try await host.install(.empty, as: status(), displaced: .none)
+            try await shell(in: host.folders.data(id), "head -c 2M /dev/zero > file")
             let fill = "cat /dev/zero >> filler || true"
             for claim in ["two", "three"] {
                 try await shell(in: folder, fill)
@@ -194,6 +195,12 @@ import Testing
             #expect(await host.isLowOnSpace())
             try await host.trash(item(1, status("three")))
             try await expectEqual(host.trashed(), [item(1, status("three"))])
+            let refusal = await #expect(throws: StellarError.self) { try await host.withRoom(for: 1, of: id) {} }
+            #expect(refusal?.message.hasSuffix("sctl volumes delete shop.data --purge --trash-only") == true)
+            try await expectEqual(host.sizes(of: [token(1)], isEstimate: false), [token(1): 2 << 20])
+            try await shell(in: folder, fill)
+            try await host.purge(token(1))
+            try await host.withRoom(for: 1 << 20, of: id) {}
         }
     }
 

@@ -16,6 +16,7 @@ struct SandboxTests {
         var folders: VolumeFolders
         /// A shell script that runs after the sender has listed its files, and before it reads them.
         var meanwhile = "true"
+        var rejectedStep: TransferStep?
 
         func snapshot() async throws -> String? {
             try await ChildProcess.check("sh", ["-ec", meanwhile])
@@ -23,7 +24,28 @@ struct SandboxTests {
         }
 
         func run(_ step: TransferStep, input: @escaping ByteSource, output: @escaping ByteSink) async throws {
+            guard step != rejectedStep else { throw StellarError(.invalidArgument, "unknown step") }
             try await folders.receive(step, of: SandboxTests.id, token: "1", input: input, output: output)
+        }
+    }
+
+    @Test(arguments: [TransferStep.overwrite, .overwriteWhole])
+    func aFastLinkGetsWholeFilesUnlessTheReceiverRejectsThem(rejected: TransferStep) async throws {
+        try await TemporaryDirectory.with { directory in
+            let uploader = VolumeUploader(folders: VolumeFolders(directory: "\(directory)/a"), wholeFileRate: 0)
+            let receiver = Receiver(folders: VolumeFolders(directory: "\(directory)/b"), rejectedStep: rejected)
+            func shell(_ script: String) async throws {
+                try await ChildProcess.check("sh", ["-ec", "cd \(directory); f=shop.data/data/table; \(script)"])
+            }
+            try await shell("mkdir -p a/shop.data/data b/shop.data/data; head -c 4M /dev/urandom > a/$f")
+            try await uploader.withCapture(of: [Self.id], token: "1") { capture in
+                _ = try await uploader.send(Self.id, to: "b", receiver: receiver, token: "1", isFinal: false) { _ in }
+                // Zeros become a hole, which must not keep the old bytes.
+                try await shell("dd if=/dev/zero of=a/$f bs=1M seek=1 count=1 conv=notrunc; truncate -s 3M a/$f")
+                try await capture.complete()
+                _ = try await uploader.send(Self.id, to: "b", receiver: receiver, token: "1", isFinal: true) { _ in }
+            }
+            try await shell("cmp a/$f b/.staging/1/$f")
         }
     }
 

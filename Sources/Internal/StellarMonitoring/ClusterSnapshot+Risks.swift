@@ -47,11 +47,14 @@ extension ClusterSnapshot {
         let copies = volume.copies.filter { up.contains($0.node) }
         var risk = MonitorRisk()
         risk.subject = "\(volume.volume)"
-        risk.effect = "lost"
+        risk.effect = volume.backup == nil ? "lost" : "stale"
+        let restore = volume.backup.map {
+            " You can restore its backup (\(RelativeTime.format(.seconds(min(max(now &- $0.time, 1), 1 << 32)))) old)."
+        }
         guard up.contains(primary) else {
             guard copies.count == 1 else { return nil }
             risk.node = copies[0].node
-            risk.detail = "This is the only reachable copy, because \(primary) is down."
+            risk.detail = "This is the only reachable copy, because \(primary) is down." + (restore ?? "")
             return risk
         }
         risk.node = primary
@@ -59,7 +62,8 @@ extension ClusterSnapshot {
             risk.effect = "stale"
             risk.detail = "You can promote \(VolumeReport.describe(copy, now: now))."
         } else {
-            risk.detail = "No other live node has a copy. Give its service a standby copy, or back it up."
+            risk.detail =
+                "No other live node has a copy." + (restore ?? " Give its service a standby copy, or back it up.")
         }
         return risk
     }

@@ -17,6 +17,8 @@ package enum TransferStep: String, Sendable, CaseIterable {
     case flush
     /// Final pass: updates the listed files in place. They must be among those that ``flush`` listed.
     case overwrite
+    /// Like ``overwrite``, but sends whole files. Nodes of version 0.4.0 reject it.
+    case overwriteWhole
     /// Final pass: replaces the listed files.
     case replace
     /// Final pass: adds and deletes files and links, and sets the attributes of directories.
@@ -32,6 +34,7 @@ package enum TransferStep: String, Sendable, CaseIterable {
         switch self {
         case .copyChanged, .replace: return common + listed
         case .overwrite: return common + listed + ["--inplace"]
+        case .overwriteWhole: return common + listed + ["--inplace", "--whole-file"]
         case .copyRest: return common + ["--recursive", "--ignore-existing"]
         case .copyRestByChecksum: return common + ["--recursive", "--ignore-existing", "--checksum"]
         case .finish, .copySeeds: return common + ["--recursive", "--delete"]

@@ -13,6 +13,7 @@ package struct HostVolumes: VolumeBackend {
     private let containers: any VolumeContainers
     private let receivers: any VolumeReceivers
     private let uploader: VolumeUploader
+    private let sizeCache = SizeCache(clock: .system) { try await VolumeFolders.size(ofDirectory: $0) }
     private let logger: Logger
     /// Serializes the calls to ``VolumeDisk``.
     private let lock = AsyncLock()
@@ -189,8 +190,24 @@ package struct HostVolumes: VolumeBackend {
         try await onDisk { $0.status(in: $0.folders.home(id)) }.map { $0.snapshot ?? "" }
     }
 
-    /// The disk space that a volume uses, in bytes.
-    package func size(_ id: VolumeID) async throws -> UInt64 { try await folders.size(id) }
+    /// The disk space that volumes and trash items use, in bytes.
+    ///
+    /// - Parameter isEstimate: Returns after about a second, and leaves out the sizes that are not known by then.
+    package func sizes(of ids: Set<String>, isEstimate: Bool) async throws -> [String: UInt64] {
+        var trees: [String: SizeCache.Tree] = [:]
+        for status in try await volumes(of: nil) where ids.contains("\(status.volume)") {
+            // The status of a copy has its size.
+            if isEstimate, status.size != nil { continue }
+            trees["\(status.volume)"] = SizeCache.Tree(path: folders.data(status.volume), claim: status.claim)
+        }
+        for item in try await trashed() where ids.contains(item.id) {
+            trees[item.id] = SizeCache.Tree(path: "\(folders.trash)/\(item.id)/data")
+        }
+        if isEstimate { return await sizeCache.estimates(of: trees) }
+        var sizes: [String: UInt64] = [:]
+        for (id, tree) in trees { sizes[id] = try await sizeCache.measure(tree) }
+        return sizes
+    }
 
     /// Reads a volume as a tar archive, and returns its checksum.
     ///

@@ -46,6 +46,7 @@ struct VolumeTests {
             try await eventually("the old volume is gone everywhere") {
                 let lines = try await home.sctl("volumes", "list").split(separator: "\n").dropFirst()
                 return lines.count == 1 && lines.first?.contains(other.name) == true
+                    && lines.first?.contains("9.0 MB") == true
             }
             try await backup(home, other)
         }
@@ -83,6 +84,17 @@ struct VolumeTests {
             try await expectEqual(there.sctl("run", "shop.main", "--", "head", "-n", "1", "/data/log"), "one\n")
         }
         try await here.sctl("apps", "start", "shop")
+        try await eventually("the trash shows sizes") {
+            try await here.sctl("volumes", "list", "--trash").contains("9.0 MB")
+        }
+        func copies() async throws -> Int {
+            let directories = [here, there].map { "\($0.dataDirectory)/volumes" }
+            return try await ChildProcess.check("find", directories + ["-name", "big", "-printf", "x"]).count
+        }
+        try await here.refuses("volumes", "delete", id, "--purge", "--trash-only", saying: "add --yes")
+        try await expectValue(copies()) { $0 > 1 }
+        try await here.sctl("volumes", "delete", id, "--purge", "--trash-only", "--yes")
+        try await expectEqual(copies(), 1)
         try await expectEqual(
             here.sctl("exec", "shop.main", "--", "cat", "/data/log"),
             "one\ntwo\nthree\nthree\nthree\n"
@@ -92,6 +104,10 @@ struct VolumeTests {
         try await eventually("nobody lists it") {
             try await here.sctl("volumes", "list").split(separator: "\n").count == 1
         }
+        try await here.sctl("volumes", "undelete", id)
+        try await here.sctl("volumes", "delete", id, "--purge", "--yes")
+        try await expectEqual(copies(), 0)
+        try await here.refuses("volumes", "undelete", id, saying: "no matching data")
     }
 
     /// A copy freezes the container, and runc cannot start a command in a frozen container.

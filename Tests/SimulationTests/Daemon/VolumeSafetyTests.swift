@@ -243,6 +243,39 @@ struct VolumeSafetyTests {
         }
     }
 
+    @Test func purgeDeletesOnlyWhatWasConfirmed() async throws {
+        try await DatabaseCluster.with { test in
+            func purge(isTrashOnly: Bool = false, isConfirmed: Bool = true, refusal: String? = nil) {
+                test.run(refusal: refusal) {
+                    _ = try await $0.volumes.purge(
+                        "shop.data",
+                        on: nil,
+                        isTrashOnly: isTrashOnly,
+                        isConfirmed: isConfirmed
+                    )
+                }
+            }
+            test.move(to: "n1")
+            test.wait(5)
+            purge(refusal: "add --trash-only")
+            purge(isTrashOnly: true, isConfirmed: false, refusal: "the data on n0 that was moved")
+            test.expect(test.trash, [1, 0, 0])
+            test.run(.stop("shop"))
+            purge(isConfirmed: false, refusal: "its current data on n1")
+            purge(isTrashOnly: true)
+            test.expect(test.trash, [0, 0, 0])
+            test.expect(test.roles, ["none", "primary", "none"])
+            purge(isTrashOnly: true, refusal: "no matching data")
+
+            test.run(.copy("shop.data", to: "n0"))
+            test.run(.delete("shop.data", node: nil))
+            test.cluster.cutOff(0)
+            test.wait(60)
+            purge(refusal: "still has data of volume shop.data on n0")
+            test.expect(test.trash, [1, 0, 0])
+        }
+    }
+
     /// Deleting a volume whose disk is not mounted puts nothing in the trash.
     @Test(arguments: [true, false]) func remediesForDeletedVolumeWork(hasData: Bool) async throws {
         try await DatabaseCluster.with { test in

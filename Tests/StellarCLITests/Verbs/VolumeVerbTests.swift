@@ -51,11 +51,13 @@ struct VolumeVerbTests {
         copy.size = 2000
         var primary = row("shop.data", .unreachable)
         primary.lastFreezeMs = 120
+        primary.lastBackup.time.seconds = 400
         let lines = VolumesList.table([primary, copy], now: 1000).split(separator: "\n")
         #expect(
             lines.map { $0.split(separator: " ").joined(separator: " ") } == [
-                "VOLUME NODE ROLE USE DATA AGE SIZE LAST FREEZE", "shop.data a unreachable used - - 120ms",
-                "shop.data b copy used 5 minutes 2.0 kB -",
+                "VOLUME NODE ROLE USE DATA AGE SIZE LAST FREEZE LAST BACKUP",
+                "shop.data a unreachable used - - 120ms 10 minutes ago",
+                "shop.data b copy used 5 minutes 2.0 kB - -",
             ]
         )
     }
@@ -75,7 +77,11 @@ struct VolumeVerbTests {
             let forget = Transcript()
             await expectEqual(forget.sctl("-a", address, "node", "remove", "--gone", "a"), .ok)
             #expect(forget.error == Self.problem + "\n")
-            #expect(daemon.requests == [#"List: names: "shop""#, "Nodes", #"Forget: node: "a""#, #"List: node: "a""#])
+            #expect(
+                daemon.requests == [
+                    #"List: names: "shop" estimate: true"#, "Nodes", #"Forget: node: "a""#, #"List: node: "a""#,
+                ]
+            )
         }
     }
 

@@ -97,6 +97,8 @@ public enum MethodAccess: Sendable, Hashable {
             Methods.Node.setupContainerNetwork, Methods.Node.createContainer, Methods.Node.deleteContainer,
             Methods.Node.restartContainer, Methods.Node.deleteImage,
             Methods.Proxy.reload, Methods.Proxy.config, Methods.Proxy.setCertificate,
+            // The trash protects against the mistakes of deployers.
+            Methods.Volumes.purge,
             // The archive is unpacked as root on the host.
             Methods.Volumes.restore, Methods.Volumes.ingest,
         ]

@@ -308,10 +308,6 @@ extension APIClient.PeerNode {
     package func containers(filters: [String]) async throws -> [RuntimeContainer] {
         try await containers(.with { $0.filters = filters }).containers
     }
-
-    package func volumeSizes(_ ids: [String]) async throws -> [String: UInt64] {
-        try await volumeSizes(.with { $0.ids = ids }).sizes
-    }
 }
 
 extension APIClient.Proxy {

@@ -203,7 +203,7 @@ extension APIClient {
         }
 
         /// Makes a backup, after any that is running. Fails unless the backup is complete.
-        public func run(_ request: Google_Protobuf_Empty = .init(), _ body: (BackupEvent) async throws -> Void) async throws {
+        public func run(_ request: BackupRunRequest, _ body: (BackupEvent) async throws -> Void) async throws {
             try await client.stream(StellarMethods.Backups.run, request, body)
         }
 
@@ -1120,6 +1120,11 @@ extension APIClient {
         /// Moves a volume to the trash. Fails while a replica uses it.
         public func delete(_ request: VolumeDeleteRequest) async throws -> VolumeOutcome {
             try await client.call(StellarMethods.Volumes.delete, request)
+        }
+
+        /// Permanently deletes a volume and its data in the trash, or only the data in the trash.
+        public func purge(_ request: VolumePurgeRequest) async throws -> VolumeOutcome {
+            try await client.call(StellarMethods.Volumes.purge, request)
         }
 
         /// Makes data in the trash the primary of its volume.

@@ -338,6 +338,7 @@ public enum StellarMethods {
         public static let list = RPCMethod(serviceName, "List")
         public static let create = RPCMethod(serviceName, "Create")
         public static let delete = RPCMethod(serviceName, "Delete")
+        public static let purge = RPCMethod(serviceName, "Purge")
         public static let undelete = RPCMethod(serviceName, "Undelete")
         public static let rename = RPCMethod(serviceName, "Rename")
         public static let copy = RPCMethod(serviceName, "Copy")

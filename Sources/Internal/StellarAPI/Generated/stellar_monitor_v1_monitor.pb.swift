@@ -190,7 +190,7 @@ public nonisolated struct MonitorRisk: Sendable {
   public var subject: String = String()
 
   /// For a service, interrupted (it restarts on another node) or down (it cannot be rescheduled). For a volume, stale
-  /// (another live node has an older copy) or lost (no other live node has a copy).
+  /// (another live node or a backup has older data) or lost (neither has).
   public var effect: String = String()
 
   /// A human-readable explanation of the effect, or advice on what to do.

@@ -56,7 +56,11 @@ public nonisolated struct PeerNodeVolumeSizesRequest: Sendable {
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
+  /// Volumes, or items in the trash.
   public var ids: [String] = []
+
+  /// Returns within about a second, with the sizes that are known by then.
+  public var estimate: Bool = false
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
@@ -650,7 +654,7 @@ nonisolated extension PeerNodeTunnel: SwiftProtobuf.Message, SwiftProtobuf._Mess
 
 nonisolated extension PeerNodeVolumeSizesRequest: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".NodeVolumeSizesRequest"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}ids\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}ids\0\u{1}estimate\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -659,6 +663,7 @@ nonisolated extension PeerNodeVolumeSizesRequest: SwiftProtobuf.Message, SwiftPr
       // enabled. https://github.com/apple/swift-protobuf/issues/1034
       switch fieldNumber {
       case 1: try { try decoder.decodeRepeatedStringField(value: &self.ids) }()
+      case 2: try { try decoder.decodeSingularBoolField(value: &self.estimate) }()
       default: break
       }
     }
@@ -668,11 +673,15 @@ nonisolated extension PeerNodeVolumeSizesRequest: SwiftProtobuf.Message, SwiftPr
     if !self.ids.isEmpty {
       try visitor.visitRepeatedStringField(value: self.ids, fieldNumber: 1)
     }
+    if self.estimate != false {
+      try visitor.visitSingularBoolField(value: self.estimate, fieldNumber: 2)
+    }
     try unknownFields.traverse(visitor: &visitor)
   }
 
   public static func ==(lhs: PeerNodeVolumeSizesRequest, rhs: PeerNodeVolumeSizesRequest) -> Bool {
     if lhs.ids != rhs.ids {return false}
+    if lhs.estimate != rhs.estimate {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }

@@ -131,6 +131,9 @@ public nonisolated struct VolumeListRequest: Sendable {
   /// Lists the trash instead.
   public var trash: Bool = false
 
+  /// Adds the sizes that nodes can measure within a second, or have measured within the last hour.
+  public var estimate: Bool = false
+
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
   public init() {}
@@ -200,7 +203,7 @@ public nonisolated struct VolumeVolume: Sendable {
   /// Clears the value of `updatedAt`. Subsequent reads from it will return its default value.
   public mutating func clearUpdatedAt() {self._updatedAt = nil}
 
-  /// The size in bytes; absent if it is not known. A primary has a size only if the request sets `measure`.
+  /// The size in bytes; absent if it is not known. For a primary, set `measure` or `estimate` in the request.
   public var size: UInt64 {
     get {_size ?? 0}
     set {_size = newValue}
@@ -222,6 +225,16 @@ public nonisolated struct VolumeVolume: Sendable {
   public var hasLastFreezeMs: Bool {self._lastFreezeMs != nil}
   /// Clears the value of `lastFreezeMs`. Subsequent reads from it will return its default value.
   public mutating func clearLastFreezeMs() {self._lastFreezeMs = nil}
+
+  /// The last backup that has the volume. Absent for copies and diverged data, and if no backup is known.
+  public var lastBackup: VolumeLastBackup {
+    get {_lastBackup ?? VolumeLastBackup()}
+    set {_lastBackup = newValue}
+  }
+  /// Returns true if `lastBackup` has been explicitly set.
+  public var hasLastBackup: Bool {self._lastBackup != nil}
+  /// Clears the value of `lastBackup`. Subsequent reads from it will return its default value.
+  public mutating func clearLastBackup() {self._lastBackup = nil}
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
@@ -351,6 +364,39 @@ public nonisolated struct VolumeVolume: Sendable {
   fileprivate var _updatedAt: SwiftProtobuf.Google_Protobuf_Timestamp? = nil
   fileprivate var _size: UInt64? = nil
   fileprivate var _lastFreezeMs: UInt32? = nil
+  fileprivate var _lastBackup: VolumeLastBackup? = nil
+}
+
+/// A volume in a backup.
+public nonisolated struct VolumeLastBackup: Sendable {
+  // SwiftProtobuf.Message conformance is added in an extension below. See the
+  // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
+  // methods supported on all messages.
+
+  /// The backup's id.
+  public var id: String = String()
+
+  /// When the backup started.
+  public var time: SwiftProtobuf.Google_Protobuf_Timestamp {
+    get {_time ?? SwiftProtobuf.Google_Protobuf_Timestamp()}
+    set {_time = newValue}
+  }
+  /// Returns true if `time` has been explicitly set.
+  public var hasTime: Bool {self._time != nil}
+  /// Clears the value of `time`. Subsequent reads from it will return its default value.
+  public mutating func clearTime() {self._time = nil}
+
+  /// The size of the files or the dump in bytes, before compression and deduplication.
+  public var size: UInt64 = 0
+
+  /// Whether the backup has a dump in place of the files.
+  public var dump: Bool = false
+
+  public var unknownFields = SwiftProtobuf.UnknownStorage()
+
+  public init() {}
+
+  fileprivate var _time: SwiftProtobuf.Google_Protobuf_Timestamp? = nil
 }
 
 /// Data that Undelete can bring back. It stays in the trash for 24 hours, unless the node's disk is nearly full.
@@ -394,12 +440,23 @@ public nonisolated struct VolumeTrashItem: Sendable {
   /// Whether the data was the primary until it was deleted, replaced or moved away.
   public var wasPrimary: Bool = false
 
+  /// The size in bytes; absent if it is not known. Set `measure` or `estimate` in the request.
+  public var size: UInt64 {
+    get {_size ?? 0}
+    set {_size = newValue}
+  }
+  /// Returns true if `size` has been explicitly set.
+  public var hasSize: Bool {self._size != nil}
+  /// Clears the value of `size`. Subsequent reads from it will return its default value.
+  public mutating func clearSize() {self._size = nil}
+
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
   public init() {}
 
   fileprivate var _trashedAt: SwiftProtobuf.Google_Protobuf_Timestamp? = nil
   fileprivate var _updatedAt: SwiftProtobuf.Google_Protobuf_Timestamp? = nil
+  fileprivate var _size: UInt64? = nil
 }
 
 public nonisolated struct VolumeCreateRequest: Sendable {
@@ -428,6 +485,28 @@ public nonisolated struct VolumeDeleteRequest: Sendable {
 
   /// Deletes only this node's data. Empty deletes the volume and all of its copies.
   public var node: String = String()
+
+  public var unknownFields = SwiftProtobuf.UnknownStorage()
+
+  public init() {}
+}
+
+public nonisolated struct VolumePurgeRequest: Sendable {
+  // SwiftProtobuf.Message conformance is added in an extension below. See the
+  // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
+  // methods supported on all messages.
+
+  /// The full name of the volume.
+  public var name: String = String()
+
+  /// Deletes only this node's data. Empty means all nodes.
+  public var node: String = String()
+
+  /// Keeps the volume and its copies, and deletes only its data in the trash.
+  public var trashOnly: Bool = false
+
+  /// If false, the call fails with a message that says what would be deleted.
+  public var confirmed: Bool = false
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
@@ -946,7 +1025,7 @@ nonisolated extension VolumeOutcome: SwiftProtobuf.Message, SwiftProtobuf._Messa
 
 nonisolated extension VolumeListRequest: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".ListRequest"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}names\0\u{1}node\0\u{1}measure\0\u{1}trash\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}names\0\u{1}node\0\u{1}measure\0\u{1}trash\0\u{1}estimate\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -958,6 +1037,7 @@ nonisolated extension VolumeListRequest: SwiftProtobuf.Message, SwiftProtobuf._M
       case 2: try { try decoder.decodeSingularStringField(value: &self.node) }()
       case 3: try { try decoder.decodeSingularBoolField(value: &self.measure) }()
       case 4: try { try decoder.decodeSingularBoolField(value: &self.trash) }()
+      case 5: try { try decoder.decodeSingularBoolField(value: &self.estimate) }()
       default: break
       }
     }
@@ -976,6 +1056,9 @@ nonisolated extension VolumeListRequest: SwiftProtobuf.Message, SwiftProtobuf._M
     if self.trash != false {
       try visitor.visitSingularBoolField(value: self.trash, fieldNumber: 4)
     }
+    if self.estimate != false {
+      try visitor.visitSingularBoolField(value: self.estimate, fieldNumber: 5)
+    }
     try unknownFields.traverse(visitor: &visitor)
   }
 
@@ -984,6 +1067,7 @@ nonisolated extension VolumeListRequest: SwiftProtobuf.Message, SwiftProtobuf._M
     if lhs.node != rhs.node {return false}
     if lhs.measure != rhs.measure {return false}
     if lhs.trash != rhs.trash {return false}
+    if lhs.estimate != rhs.estimate {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }
@@ -1041,7 +1125,7 @@ nonisolated extension VolumeListResponse: SwiftProtobuf.Message, SwiftProtobuf._
 
 nonisolated extension VolumeVolume: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".Volume"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}id\0\u{1}node\0\u{1}role\0\u{1}use\0\u{3}created_at\0\u{3}updated_at\0\u{1}size\0\u{1}global\0\u{3}last_freeze_ms\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}id\0\u{1}node\0\u{1}role\0\u{1}use\0\u{3}created_at\0\u{3}updated_at\0\u{1}size\0\u{1}global\0\u{3}last_freeze_ms\0\u{3}last_backup\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -1058,6 +1142,7 @@ nonisolated extension VolumeVolume: SwiftProtobuf.Message, SwiftProtobuf._Messag
       case 7: try { try decoder.decodeSingularUInt64Field(value: &self._size) }()
       case 8: try { try decoder.decodeSingularBoolField(value: &self.global) }()
       case 9: try { try decoder.decodeSingularUInt32Field(value: &self._lastFreezeMs) }()
+      case 10: try { try decoder.decodeSingularMessageField(value: &self._lastBackup) }()
       default: break
       }
     }
@@ -1095,6 +1180,9 @@ nonisolated extension VolumeVolume: SwiftProtobuf.Message, SwiftProtobuf._Messag
     try { if let v = self._lastFreezeMs {
       try visitor.visitSingularUInt32Field(value: v, fieldNumber: 9)
     } }()
+    try { if let v = self._lastBackup {
+      try visitor.visitSingularMessageField(value: v, fieldNumber: 10)
+    } }()
     try unknownFields.traverse(visitor: &visitor)
   }
 
@@ -1108,6 +1196,7 @@ nonisolated extension VolumeVolume: SwiftProtobuf.Message, SwiftProtobuf._Messag
     if lhs._size != rhs._size {return false}
     if lhs.global != rhs.global {return false}
     if lhs._lastFreezeMs != rhs._lastFreezeMs {return false}
+    if lhs._lastBackup != rhs._lastBackup {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }
@@ -1121,9 +1210,58 @@ nonisolated extension VolumeVolume.Use: SwiftProtobuf._ProtoNameProviding {
   public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{2}\0UNKNOWN\0\u{1}IN_USE\0\u{1}STOPPED\0\u{1}UNUSED\0")
 }
 
+nonisolated extension VolumeLastBackup: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
+  public static let protoMessageName: String = _protobuf_package + ".LastBackup"
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}id\0\u{1}time\0\u{1}size\0\u{1}dump\0")
+
+  public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
+    while let fieldNumber = try decoder.nextFieldNumber() {
+      // The use of inline closures is to circumvent an issue where the compiler
+      // allocates stack space for every case branch when no optimizations are
+      // enabled. https://github.com/apple/swift-protobuf/issues/1034
+      switch fieldNumber {
+      case 1: try { try decoder.decodeSingularStringField(value: &self.id) }()
+      case 2: try { try decoder.decodeSingularMessageField(value: &self._time) }()
+      case 3: try { try decoder.decodeSingularUInt64Field(value: &self.size) }()
+      case 4: try { try decoder.decodeSingularBoolField(value: &self.dump) }()
+      default: break
+      }
+    }
+  }
+
+  public func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
+    // The use of inline closures is to circumvent an issue where the compiler
+    // allocates stack space for every if/case branch local when no optimizations
+    // are enabled. https://github.com/apple/swift-protobuf/issues/1034 and
+    // https://github.com/apple/swift-protobuf/issues/1182
+    if !self.id.isEmpty {
+      try visitor.visitSingularStringField(value: self.id, fieldNumber: 1)
+    }
+    try { if let v = self._time {
+      try visitor.visitSingularMessageField(value: v, fieldNumber: 2)
+    } }()
+    if self.size != 0 {
+      try visitor.visitSingularUInt64Field(value: self.size, fieldNumber: 3)
+    }
+    if self.dump != false {
+      try visitor.visitSingularBoolField(value: self.dump, fieldNumber: 4)
+    }
+    try unknownFields.traverse(visitor: &visitor)
+  }
+
+  public static func ==(lhs: VolumeLastBackup, rhs: VolumeLastBackup) -> Bool {
+    if lhs.id != rhs.id {return false}
+    if lhs._time != rhs._time {return false}
+    if lhs.size != rhs.size {return false}
+    if lhs.dump != rhs.dump {return false}
+    if lhs.unknownFields != rhs.unknownFields {return false}
+    return true
+  }
+}
+
 nonisolated extension VolumeTrashItem: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".TrashItem"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}id\0\u{1}volume\0\u{1}node\0\u{1}reason\0\u{3}trashed_at\0\u{3}updated_at\0\u{3}was_primary\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}id\0\u{1}volume\0\u{1}node\0\u{1}reason\0\u{3}trashed_at\0\u{3}updated_at\0\u{3}was_primary\0\u{1}size\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -1138,6 +1276,7 @@ nonisolated extension VolumeTrashItem: SwiftProtobuf.Message, SwiftProtobuf._Mes
       case 5: try { try decoder.decodeSingularMessageField(value: &self._trashedAt) }()
       case 6: try { try decoder.decodeSingularMessageField(value: &self._updatedAt) }()
       case 7: try { try decoder.decodeSingularBoolField(value: &self.wasPrimary) }()
+      case 8: try { try decoder.decodeSingularUInt64Field(value: &self._size) }()
       default: break
       }
     }
@@ -1169,6 +1308,9 @@ nonisolated extension VolumeTrashItem: SwiftProtobuf.Message, SwiftProtobuf._Mes
     if self.wasPrimary != false {
       try visitor.visitSingularBoolField(value: self.wasPrimary, fieldNumber: 7)
     }
+    try { if let v = self._size {
+      try visitor.visitSingularUInt64Field(value: v, fieldNumber: 8)
+    } }()
     try unknownFields.traverse(visitor: &visitor)
   }
 
@@ -1180,6 +1322,7 @@ nonisolated extension VolumeTrashItem: SwiftProtobuf.Message, SwiftProtobuf._Mes
     if lhs._trashedAt != rhs._trashedAt {return false}
     if lhs._updatedAt != rhs._updatedAt {return false}
     if lhs.wasPrimary != rhs.wasPrimary {return false}
+    if lhs._size != rhs._size {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }
@@ -1250,6 +1393,51 @@ nonisolated extension VolumeDeleteRequest: SwiftProtobuf.Message, SwiftProtobuf.
   public static func ==(lhs: VolumeDeleteRequest, rhs: VolumeDeleteRequest) -> Bool {
     if lhs.name != rhs.name {return false}
     if lhs.node != rhs.node {return false}
+    if lhs.unknownFields != rhs.unknownFields {return false}
+    return true
+  }
+}
+
+nonisolated extension VolumePurgeRequest: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
+  public static let protoMessageName: String = _protobuf_package + ".PurgeRequest"
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0\u{1}node\0\u{3}trash_only\0\u{1}confirmed\0")
+
+  public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
+    while let fieldNumber = try decoder.nextFieldNumber() {
+      // The use of inline closures is to circumvent an issue where the compiler
+      // allocates stack space for every case branch when no optimizations are
+      // enabled. https://github.com/apple/swift-protobuf/issues/1034
+      switch fieldNumber {
+      case 1: try { try decoder.decodeSingularStringField(value: &self.name) }()
+      case 2: try { try decoder.decodeSingularStringField(value: &self.node) }()
+      case 3: try { try decoder.decodeSingularBoolField(value: &self.trashOnly) }()
+      case 4: try { try decoder.decodeSingularBoolField(value: &self.confirmed) }()
+      default: break
+      }
+    }
+  }
+
+  public func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
+    if !self.name.isEmpty {
+      try visitor.visitSingularStringField(value: self.name, fieldNumber: 1)
+    }
+    if !self.node.isEmpty {
+      try visitor.visitSingularStringField(value: self.node, fieldNumber: 2)
+    }
+    if self.trashOnly != false {
+      try visitor.visitSingularBoolField(value: self.trashOnly, fieldNumber: 3)
+    }
+    if self.confirmed != false {
+      try visitor.visitSingularBoolField(value: self.confirmed, fieldNumber: 4)
+    }
+    try unknownFields.traverse(visitor: &visitor)
+  }
+
+  public static func ==(lhs: VolumePurgeRequest, rhs: VolumePurgeRequest) -> Bool {
+    if lhs.name != rhs.name {return false}
+    if lhs.node != rhs.node {return false}
+    if lhs.trashOnly != rhs.trashOnly {return false}
+    if lhs.confirmed != rhs.confirmed {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }

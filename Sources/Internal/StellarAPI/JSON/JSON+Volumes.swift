@@ -4,15 +4,20 @@ extension VolumeVolume: JSONMessage {
             "volume": id, "node": node, "role": role.word, "use": use.word,
             "created_at": hasCreatedAt ? createdAt : nil, "updated_at": hasUpdatedAt ? updatedAt : nil,
             "size": hasSize ? size : nil, "last_freeze_ms": hasLastFreezeMs ? lastFreezeMs : nil,
+            "last_backup": hasLastBackup ? lastBackup : nil,
         ]
     }
+}
+
+extension VolumeLastBackup: JSONMessage {
+    package var members: KeyValuePairs<String, any JSONValue> { ["id": id, "time": time, "size": size, "dump": dump] }
 }
 
 extension VolumeTrashItem: JSONMessage {
     package var members: KeyValuePairs<String, any JSONValue> {
         [
             "volume": volume, "node": node, "item": id, "was_primary": wasPrimary, "reason": reason,
-            "trashed_at": trashedAt, "updated_at": updatedAt,
+            "trashed_at": trashedAt, "updated_at": updatedAt, "size": hasSize ? size : nil,
         ]
     }
 }

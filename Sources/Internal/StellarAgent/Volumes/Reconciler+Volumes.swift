@@ -62,6 +62,12 @@ extension Reconciler {
     ) async throws -> [StoreEntry] {
         let app = try request.validatedApp()
         try await volumes.record(request.known.claims, of: app)
+        func trashItems() -> [String] {
+            store.rows(in: Tables.volumeTrash, under: node.id).filter { $0.value.status.volume.app == app }.map(
+                \.key.child
+            )
+        }
+        let earlierItems = trashItems()
         var entries: [StoreEntry] = []
         if request.action.isInternal {
             try await volumes.edit(request.action, request.volumes)
@@ -79,11 +85,10 @@ extension Reconciler {
             try? await store.take(entries)
         }
         let named = Set(request.volumes + store.volumeCatalog(of: app).volumes).sorted()
+        let items = Set(earlierItems + trashItems()).sorted()
+        entries += items.compactMap { store.entry(NestedKey(node.id, $0), in: Tables.volumeTrash) }
         return entries + store.volumeClaimEntries(of: app)
             + named.compactMap { store.entry(NestedKey(node.id, $0), in: Tables.volumes) }
-            + store.rows(in: Tables.volumeTrash, under: node.id).filter { $0.value.status.volume.app == app }.map(
-                \.entry
-            )
     }
 
     private nonisolated func sender(

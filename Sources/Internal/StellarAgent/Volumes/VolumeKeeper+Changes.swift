@@ -17,6 +17,7 @@ extension VolumeKeeper {
             case .inspect: return try await inspect(volumes, &local)
             case .findWrites: return try await findWrites(to: volumes, &local)
             case .promote: return try await promote(volumes, &local)
+            case .purge: return try await emptyTrash(of: volumes, local)
             default: try await checkUnused(volumes, local)
             }
             for volume in volumes { try await edit(action, volume, &local) }
@@ -49,8 +50,17 @@ extension VolumeKeeper {
             try await disk.install(.volume(volume), as: status, displaced: .none)
             local.remove(volume)
             local.update(status)
-        case .promote, .confirm, .copy, .move, .prepare, .commit, .discard, .accept, .inspect, .findWrites: break
+        case .promote, .purge, .confirm, .copy, .move, .prepare, .commit, .discard, .accept, .inspect, .findWrites:
+            break
         }
+    }
+
+    private func emptyTrash(of volumes: [VolumeID], _ local: LocalVolumes) async throws {
+        let items = try await disk.trashed().filter { volumes.contains($0.status.volume) }
+        for item in items { try item.status.checkAccess(by: Requester.current) }
+        // An item may have the only record of a delete. On a full disk, `changing` publishes it once there is room.
+        try? await publish(volumes[0].app, local)
+        for item in items { try await disk.purge(item.id) }
     }
 
     private func promote(_ volumes: [VolumeID], _ local: inout LocalVolumes) async throws {

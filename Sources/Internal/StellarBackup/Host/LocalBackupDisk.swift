@@ -30,7 +30,7 @@ struct LocalBackupDisk: BackupDisk {
     }
 
     func stagingTokens() async throws -> [String] {
-        try await blocking(evenIfCancelled: true) { try Disk.names(in: folders.staging) }
+        try await blocking(evenIfCancelled: true) { try folders.stagingTokens() }
     }
 
     func stage(

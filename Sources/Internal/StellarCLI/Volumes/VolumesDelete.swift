@@ -68,13 +68,17 @@ struct VolumesDelete: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "delete",
         abstract: "Move a volume, or one copy of it, to the trash.",
-        usage: "sctl [global options] volumes delete <volume> [--node <node>]",
+        usage: "sctl [global options] volumes delete <volume> [<options>]",
         discussion: """
             You can restore the data with 'sctl volumes undelete' for one day, unless the disk runs low on space.
+
+            --purge frees the space at once: it permanently deletes the volume, and all of its data in the trash. A \
+            restore that replaced that data can then no longer be undone. It requires the admin role.
 
             EXAMPLES:
               sctl volumes delete shop.data                # Delete the volume
               sctl volumes delete shop.data --node node-2  # Delete one copy
+              sctl volumes delete shop.data --purge --trash-only --yes
             """
     )
 
@@ -87,12 +91,42 @@ struct VolumesDelete: Verb {
     )
     var node: String?
 
+    @Flag(help: "Delete the data permanently, including what is already in the trash.")
+    var purge = false
+
+    @Flag(help: "With --purge, keep the volume, and delete only its data in the trash.")
+    var trashOnly = false
+
+    @Flag(help: "Confirm --purge. Without this flag, it only shows what would be deleted.")
+    var yes = false
+
+    func validate() throws {
+        if trashOnly, !purge { throw ValidationError("--trash-only requires --purge") }
+    }
+
     /// - Parameter volume: a name, or a placeholder for it.
     static func undoHint(_ volume: String) -> String {
         "the trash keeps the data for a day if disk space allows; to restore it: sctl volumes undelete \(volume)"
     }
 
+    private func deletePermanently() async throws {
+        let request = VolumePurgeRequest.with {
+            $0.name = argument.volume
+            $0.node = node ?? ""
+            $0.trashOnly = trashOnly
+            $0.confirmed = yes
+        }
+        let outcome = try await withClient(limit: nil) { try await $0.volumes.purge(request) }
+        let part = trashOnly ? "the trashed data" : "the data"
+        report(
+            outcome,
+            action: "purged",
+            text: "permanently deleted \(part) of \(outcome.volumeList) on \(outcome.nodeList)"
+        )
+    }
+
     func run() async throws {
+        if purge { return try await deletePermanently() }
         let outcome = try await withClient(limit: nil) { try await $0.volumes.delete(argument.volume, on: node ?? "") }
         let part = node == nil ? "" : "the copy of "
         report(outcome, action: "deleted", text: "deleted \(part)\(outcome.volumeList) on \(outcome.nodeList)")

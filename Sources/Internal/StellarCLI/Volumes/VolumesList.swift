@@ -23,6 +23,9 @@ struct VolumesList: Verb {
             USE is 'used' if a replica mounts the volume, 'stopped' if its service is stopped or scaled down, and \
             'unused' if no service refers to it. It is 'unknown' if the contacted node cannot tell yet.
 
+            SIZE is the disk space in use. A volume that takes more than a second to measure shows '-' at first, and \
+            then a size from the last hour.
+
             LAST FREEZE is how long the replicas were last paused for a standby copy or a backup.
 
             With --trash, PRIMARY shows whether the data was the primary when it was deleted, replaced or moved.
@@ -35,7 +38,7 @@ struct VolumesList: Verb {
 
     @OptionGroup(title: "Global options") var globals: GlobalOptions
 
-    @Flag(help: "Measure the size of each volume, which can take minutes.")
+    @Flag(help: "Wait for the current size of each volume, which can take minutes.")
     var size = false
 
     @Flag(help: "List the trash instead. 'sctl volumes undelete' can restore this data.")
@@ -47,14 +50,11 @@ struct VolumesList: Verb {
     )
     var names: [String] = []
 
-    func validate() throws {
-        if size, trash { throw ValidationError("--size cannot be used with --trash") }
-    }
-
     func run() async throws {
         let request = VolumeListRequest.with {
             $0.names = names
             $0.measure = size
+            $0.estimate = !size
             $0.trash = trash
         }
         let response = try await withClient(limit: size ? nil : Connection.answerLimit) {
@@ -71,24 +71,31 @@ struct VolumesList: Verb {
 
     /// - Parameter now: seconds since 1970.
     static func table(_ volumes: [VolumeVolume], now: Int64) -> String {
-        var table = Table(["VOLUME", "NODE", "ROLE", "USE", "DATA AGE", "SIZE", "LAST FREEZE"], minimumWidth: 8)
+        var table = Table(
+            ["VOLUME", "NODE", "ROLE", "USE", "DATA AGE", "SIZE", "LAST FREEZE", "LAST BACKUP"],
+            minimumWidth: 8
+        )
         for volume in volumes {
             let age = volume.hasUpdatedAt ? volume.updatedAt.age(now: now) : "-"
             let size = volume.hasSize ? HumanSize.format(volume.size) : "-"
             let freeze = volume.hasLastFreezeMs ? GoDuration.format(.milliseconds(volume.lastFreezeMs)) : "-"
-            table.add([volume.id, volume.node, volume.role.word, volume.use.word, age, size, freeze])
+            let backup = volume.hasLastBackup ? volume.lastBackup.time.ago(now: now) : "-"
+            table.add([volume.id, volume.node, volume.role.word, volume.use.word, age, size, freeze, backup])
         }
         return table.text
     }
 
     /// - Parameter now: seconds since 1970.
     static func table(_ trash: [VolumeTrashItem], now: Int64) -> String {
-        var table = Table(["VOLUME", "NODE", "ITEM", "WAS PRIMARY", "REASON", "TRASHED", "DATA AGE"], minimumWidth: 8)
+        var table = Table(
+            ["VOLUME", "NODE", "ITEM", "WAS PRIMARY", "REASON", "TRASHED", "DATA AGE", "SIZE"],
+            minimumWidth: 8
+        )
         for item in trash {
             table.add([
                 item.volume, item.node, item.id, item.wasPrimary ? "yes" : "no", item.reason,
                 item.trashedAt.ago(now: now),
-                item.updatedAt.age(now: now),
+                item.updatedAt.age(now: now), item.hasSize ? HumanSize.format(item.size) : "-",
             ])
         }
         return table.text

@@ -28,6 +28,7 @@ extension VolumeBackupRequest: AppRequest {}
 extension VolumeCopyRequest: AppRequest {}
 extension VolumeCreateRequest: AppRequest {}
 extension VolumeDeleteRequest: AppRequest {}
+extension VolumePurgeRequest: AppRequest {}
 extension VolumeRenameRequest: AppRequest {}
 extension VolumeReplaceRequest: AppRequest {}
 extension VolumeRestoreStart: AppRequest {}

@@ -155,7 +155,7 @@ struct PeerNodeService: Sendable {
         guard let volumes else { return [] }
         return [
             .unary(StellarMethods.PeerNode.volumeSizes) { (request: PeerNodeVolumeSizesRequest, _) in
-                let sizes = try await volumes.sizes(request.ids)
+                let sizes = try await volumes.sizes(request)
                 return PeerNodeVolumeSizesResponse.with { $0.sizes = sizes }
             }
         ]

@@ -9,6 +9,8 @@ import StellarRPC
 import StellarRPCProtobuf
 import StellarRuntime
 import StellarState
+import StellarStore
+import StellarSystem
 import StellarTransfer
 import StellarVolumes
 import SwiftProtobuf
@@ -21,6 +23,7 @@ struct PeerVolumesService: Sendable {
     var node: LocalNode
     var host: HostVolumes
     var permissions: Permissions
+    var reserve: DiskReserve
 
     var service: RPCService {
         RPCService(
@@ -49,7 +52,7 @@ struct PeerVolumesService: Sendable {
         }
         var outcome = PeerVolumeOutcome()
         do {
-            let entries = try await ProgressRelay.run({ try await node.perform(request, $0) }) { progress in
+            let entries = try await ProgressRelay.run({ try await perform(request, progress: $0) }) { progress in
                 try await writer.send(.with { $0.progress = Data(progress.encoded) })
             }
             outcome.entries = entries.map { PeerAppRecord($0) }
@@ -59,6 +62,14 @@ struct PeerVolumesService: Sendable {
             outcome.failure.reason = cause.message
         }
         try await writer.send(.with { $0.outcome = outcome })
+    }
+
+    private func perform(
+        _ request: VolumeRequest,
+        progress: @escaping VolumeProgressHandler
+    ) async throws -> [StoreEntry] {
+        guard [.delete, .purge].contains(request.action) else { return try await node.perform(request, progress) }
+        return try await reserve.spending { try await node.perform(request, progress) }
     }
 
     /// Checks that this node expects the transfer.

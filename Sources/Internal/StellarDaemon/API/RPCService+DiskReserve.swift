@@ -7,7 +7,7 @@ extension RPCService {
         StellarMethods.Application.delete, StellarMethods.Application.deleteStream,
         StellarMethods.Application.stopStream,
         StellarMethods.Images.delete, StellarMethods.Images.prune, StellarMethods.Volumes.delete,
-        StellarMethods.Node.deleteContainer, StellarMethods.Node.deleteImage,
+        StellarMethods.Volumes.purge, StellarMethods.Node.deleteContainer, StellarMethods.Node.deleteImage,
     ]
 
     /// Lets the methods that free disk space use the reserve.

@@ -49,6 +49,7 @@ extension SecretsSetRequest: SubjectRequest { var subject: String { name } }
 extension VolumeBackupRequest: SubjectRequest { var subject: String { name } }
 extension VolumeCopyRequest: SubjectRequest { var subject: String { name } }
 extension VolumeCreateRequest: SubjectRequest { var subject: String { name } }
+extension VolumePurgeRequest: SubjectRequest { var subject: String { name } }
 extension VolumeDeleteRequest: SubjectRequest { var subject: String { name } }
 extension VolumeRenameRequest: SubjectRequest { var subject: String { name } }
 extension VolumeReplaceRequest: SubjectRequest { var subject: String { name } }

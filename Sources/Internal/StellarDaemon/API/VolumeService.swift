@@ -37,6 +37,17 @@ struct VolumeService: Sendable {
                     $0.notes = outcomes.flatMap(\.notes)
                 }
             },
+            change(Methods.purge) { (request: VolumePurgeRequest) in
+                var outcome = VolumeOutcome()
+                outcome.volumes = [request.name]
+                outcome.nodes = try await commands.purge(
+                    request.name,
+                    on: request.node.nonEmpty,
+                    isTrashOnly: request.trashOnly,
+                    isConfirmed: request.confirmed
+                )
+                return outcome
+            },
             change(Methods.undelete) { (request: VolumeUndeleteRequest) in
                 VolumeOutcome(
                     try await commands.undelete(
@@ -161,6 +172,7 @@ extension VolumeCopyRequest: VolumeMessage { var texts: [String] { [name, node] 
 extension VolumeCreateRequest: VolumeMessage { var texts: [String] { [name, node] } }
 extension VolumeDeleteRequest: VolumeMessage { var texts: [String] { [name, node] } }
 extension VolumeListRequest: VolumeMessage { var texts: [String] { names + [node] } }
+extension VolumePurgeRequest: VolumeMessage { var texts: [String] { [name, node] } }
 extension VolumeRenameRequest: VolumeMessage { var texts: [String] { [name, newName] } }
 extension VolumeReplaceRequest: VolumeMessage { var texts: [String] { [name, node] } }
 extension VolumeRestoreStart: VolumeMessage { var texts: [String] { [name, node] } }

@@ -126,7 +126,8 @@ extension DaemonParts {
             PeerVolumesService(
                 node: LocalNode(reconciler: reconciler),
                 host: runtime.volumes,
-                permissions: control.permissions
+                permissions: control.permissions,
+                reserve: context.reserve
             ).service,
             PeerImagesService(keeper: runtime.images).service,
             StoreExchangeService(store: disk.store).service,

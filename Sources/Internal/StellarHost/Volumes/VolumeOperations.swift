@@ -17,6 +17,8 @@ import SwiftProtobuf
 package struct VolumeOperations: Sendable {
     /// Measuring millions of files on a slow disk takes minutes.
     private static let measuringLimit = Duration.seconds(300)
+    /// Nodes answer a request for estimates after a second.
+    private static let estimatingLimit = Duration.seconds(2)
 
     package var cluster: ClusterOperations
     package var host: HostVolumes
@@ -38,37 +40,33 @@ package struct VolumeOperations: Sendable {
         let nodes = await apps.context.nodes()
         let view = VolumesView(cache: apps.context.cache, nodes: nodes, now: cluster.clock.unixSeconds)
         var response = try view.list(request)
-        guard request.measure else { return response }
-        let present = response.volumes.filter(\.hasCreatedAt)
-        let ids = Set(present.map(\.id)).sorted()
+        guard request.measure || request.estimate else { return response }
+        let present = response.volumes.filter { $0.hasCreatedAt && (request.measure || !$0.hasSize) }
+        var query = PeerNodeVolumeSizesRequest()
+        query.ids = Set(present.map(\.id) + response.trash.map(\.id)).sorted()
+        query.estimate = !request.measure
         var cluster = cluster
-        cluster.limit = Self.measuringLimit
-        let holders = Set(present.map(\.node)).sorted().map { id in nodes.first { $0.id == id } ?? .unknown(id) }
+        cluster.limit = request.measure ? Self.measuringLimit : Self.estimatingLimit
+        let names = Set(present.map(\.node) + response.trash.map(\.node)).sorted()
+        let holders = names.map { id in nodes.first { $0.id == id } ?? .unknown(id) }
         let results = await cluster.everywhere(holders) {
-            try await sizes(ids)
-        } there: {
-            try await $0.volumeSizes(ids)
+            try await sizes(query)
+        } there: { [query] in
+            try await $0.volumeSizes(query).sizes
         }
         for result in results {
-            guard let sizes = result.value else {
+            if let sizes = result.value {
+                response.add(sizes, of: result.node.id)
+            } else if request.measure {
                 response.missing.append("\(result.node.id): \(result.failure?.message ?? result.node.standing)")
-                continue
-            }
-            for index in response.volumes.indices where response.volumes[index].node == result.node.id {
-                if let size = sizes[response.volumes[index].id] { response.volumes[index].size = size }
             }
         }
         return response
     }
 
-    /// The size in bytes of each of these volumes that this node has.
-    package func sizes(_ ids: [String]) async throws -> [String: UInt64] {
-        let wanted = Set(ids)
-        var sizes: [String: UInt64] = [:]
-        for id in try await keeper.disk.volumes(of: nil).map(\.volume) where wanted.contains("\(id)") {
-            sizes["\(id)"] = try await host.size(id)
-        }
-        return sizes
+    /// The size in bytes of each of the requested volumes and trash items that this node has.
+    package func sizes(_ request: PeerNodeVolumeSizesRequest) async throws -> [String: UInt64] {
+        try await host.sizes(of: Set(request.ids), isEstimate: request.estimate)
     }
 
     // MARK: Backup and restore
@@ -129,6 +127,17 @@ extension ArchivePart {
             guard let digest = ContentDigest(text) else { throw StellarError(.invalidArgument, "invalid digest") }
             self = .end(digest)
         case .start: throw StellarError(.invalidArgument, "only the first request may name the volume")
+        }
+    }
+}
+
+extension VolumeListResponse {
+    fileprivate mutating func add(_ sizes: [String: UInt64], of node: String) {
+        for index in volumes.indices where volumes[index].node == node {
+            if let size = sizes[volumes[index].id] { volumes[index].size = size }
+        }
+        for index in trash.indices where trash[index].node == node {
+            if let size = sizes[trash[index].id] { trash[index].size = size }
         }
     }
 }

@@ -106,6 +106,7 @@ package struct VolumesView: Sendable {
             var row = template
             row.node = claim.node ?? ""
             row.role = role
+            if let backup = report.backup { row.lastBackup = VolumeLastBackup(backup) }
             if let index = others.firstIndex(where: { $0.node == claim.node && $0.status.fulfils(claim) }) {
                 let status = others.remove(at: index).status
                 row.createdAt.seconds = status.createdAt
@@ -149,5 +150,15 @@ extension VolumeTrashItem {
         wasPrimary = item.wasPrimary
         trashedAt.seconds = item.time
         updatedAt.seconds = item.status.updatedAt ?? item.time
+    }
+}
+
+extension VolumeLastBackup {
+    fileprivate init(_ backup: VolumeBackup) {
+        self.init()
+        id = backup.id
+        time.seconds = backup.time
+        size = backup.size
+        dump = backup.isDump
     }
 }

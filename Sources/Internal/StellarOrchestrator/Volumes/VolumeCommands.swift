@@ -228,7 +228,8 @@ package struct VolumeCommands: Sendable {
         _ = try await group(named: name)
         let losses = reports.map { report in
             let copy = report.others.first.map { ", although \($0.node) has data that you could promote instead" }
-            return "volume \(report.volume) will start empty\(copy ?? "")"
+            let backup = report.backup.map { ", although you could restore \($0) instead" }
+            return "volume \(report.volume) will start empty\(copy ?? backup ?? "")"
         }
         let home = reports[0].condition == .unreachable ? nil : reports[0].primary?.node
         var chosen = node ?? home
@@ -356,6 +357,23 @@ package struct VolumeCommands: Sendable {
         guard volume.description == name else {
             throw AppError(.invalidArgument, "specify the full name of the volume to delete: \(volume)")
         }
+        let nodes = try nodes(deleting: report, on: node)
+        let lostPrimary = node == nil && report.isOnForgottenNode ? report.primary : nil
+        let remaining = nodes.filter { $0 != lostPrimary?.node }
+        for node in remaining { _ = try await availableNode(node) }
+        if let lost = lostPrimary {
+            // A node that was removed with `sctl node remove` cannot record the deletion, so this node does.
+            let tombstone = VolumeClaim(volume: volume, id: lost.id, epoch: lost.epoch &+ 1, generation: 1, node: nil)
+            do { try await context.store.write([tombstone.write]) } catch { throw AppError(of: error) }
+            context.cache.refresh(volume.app)
+        }
+        for node in remaining { try await perform(.delete, [volume], on: node) { _ in } }
+        return nodes.map { Outcome(volumes: [volume], node: $0) }
+    }
+
+    /// The nodes whose data a delete moves to the trash. Throws if the delete is not allowed.
+    func nodes(deleting report: VolumeReport, on node: String?) throws -> [String] {
+        let volume = report.volume
         if node == nil, report.condition == .conflict {
             throw AppError(.failedPrecondition, report.problem(now: context.clock.unixSeconds) ?? "")
         }
@@ -368,18 +386,7 @@ package struct VolumeCommands: Sendable {
             )
         }
         if node == nil { try checkUnused(volume) }
-        let nodes = node.map { [$0] } ?? [home].compactMap { $0 } + report.others.map(\.node).filter { $0 != home }
-        let lostPrimary = node == nil && report.isOnForgottenNode ? report.primary : nil
-        let remaining = nodes.filter { $0 != lostPrimary?.node }
-        for node in remaining { _ = try await availableNode(node) }
-        if let lost = lostPrimary {
-            // A node that was removed with `sctl node remove` cannot record the deletion, so this node does.
-            let tombstone = VolumeClaim(volume: volume, id: lost.id, epoch: lost.epoch &+ 1, generation: 1, node: nil)
-            do { try await context.store.write([tombstone.write]) } catch { throw AppError(of: error) }
-            context.cache.refresh(volume.app)
-        }
-        for node in remaining { try await perform(.delete, [volume], on: node) { _ in } }
-        return nodes.map { Outcome(volumes: [volume], node: $0) }
+        return node.map { [$0] } ?? [home].compactMap { $0 } + report.others.map(\.node).filter { $0 != home }
     }
 
     // MARK: Shared steps

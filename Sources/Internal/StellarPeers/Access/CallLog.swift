@@ -99,6 +99,7 @@ package struct CallLog: Sendable {
         StellarMethods.Secrets.delete: "deleted secret",
         StellarMethods.Volumes.create: "created volume",
         StellarMethods.Volumes.delete: "deleted volume",
+        StellarMethods.Volumes.purge: "purged data of volume",
         StellarMethods.Volumes.undelete: "undeleted volume",
         StellarMethods.Volumes.rename: "renamed volume",
         StellarMethods.Volumes.copy: "copied the data of",

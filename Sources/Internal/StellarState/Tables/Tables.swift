@@ -20,6 +20,7 @@ package enum Tables {
         nodeAddresses.layout, nodeTunnels.layout,
         replicas.layout, networkMembers.layout, jobRuns.layout, nodeLabels.layout, outOfMemoryKills.layout,
         volumeClaims.layout, volumes.layout, volumeTrash.layout, volumeDisks.layout, hostPaths.layout,
+        volumeBackups.layout,
         subnets.layout, routes.layout, dnsRecords.layout,
         proxyFiles.layout, proxyGeneration.layout, certificateErrors.layout, proxyCrashes.layout,
         admissionWindow.layout, joinTokens.layout, credentials.layout, revokedCertificates.layout,
@@ -283,6 +284,7 @@ package enum Tables {
     package static let backupSettings: Table<SingleKey, BackupSettings> = accessTable("backup-settings", codec: .json)
     /// By ``BackupOutcome/Kind``.
     package static let backupOutcomes: Table<String, BackupOutcome> = accessTable("backup-outcome/", codec: .json)
+    package static let volumeBackups: Table<VolumeID, VolumeBackup> = accessTable("backup-volume/", codec: .json)
     /// Saved before a repository is created with it, so that a setup that fails later can be repeated.
     package static let generatedBackupPassword: Table<SingleKey, String> = accessTable("backup-password", codec: .json)
 

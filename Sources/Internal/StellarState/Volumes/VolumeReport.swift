@@ -24,6 +24,7 @@ package struct VolumeReport: Sendable {
     package let condition: Condition
     /// Whether the primary's node was removed with `sctl node remove`, and has not come back.
     package let isOnForgottenNode: Bool
+    package let backup: VolumeBackup?
 
     /// Determines the condition of `volume` from its claims in `catalog` and the nodes' reports.
     ///
@@ -37,6 +38,7 @@ package struct VolumeReport: Sendable {
         store: any StoreBackend
     ) {
         self.volume = volume
+        backup = store.lastBackup(of: volume)
         claims = catalog.claims(of: volume)
         primary = catalog.primary(of: volume)
         // Mark data from an older epoch as diverged here, because a node that is down cannot update its own volume status.
@@ -90,7 +92,7 @@ package struct VolumeReport: Sendable {
                 + "\(sizeHint). Choose one (the other is kept): sctl volumes promote \(volume) --node NODE"
         case .unreachable where isOnForgottenNode:
             return "volume \(volume) is on \(node), which was removed from the cluster. "
-                + choices("If you have a backup, restore it: sctl volumes import \(volume) --node NODE", now: now)
+                + choices("If you have an exported archive: sctl volumes import \(volume) --node NODE", now: now)
         case .unreachable:
             return "volume \(volume) is on \(node), which is unreachable. " + choices("Wait for \(node)", now: now)
         case .missing:
@@ -105,13 +107,14 @@ package struct VolumeReport: Sendable {
         }
         let hint = others.contains { $0.status.role == .diverged } ? [sizeHint] : []
         // The data of an unreachable node is probably intact, so do not suggest starting without it.
-        let lastResorts =
-            condition == .unreachable && !isOnForgottenNode
-            ? ["If the data is lost for good and you have backups: sctl backups restore \(volume)"]
-            : [
-                "If you have backups: sctl backups restore \(volume)",
-                "Or start with an empty volume: sctl volumes reset \(volume)",
-            ]
+        let mayReturn = condition == .unreachable && !isOnForgottenNode
+        let restore =
+            backup.map { "Or go back to \($0)" }
+            ?? (mayReturn ? "If the data is lost for good and you have backups" : "If you have backups")
+        // A dump is restored only with its app.
+        let subject = backup?.isDump == true ? volume.app : volume.description
+        var lastResorts = ["\(restore): sctl backups restore \(subject)"]
+        if !mayReturn { lastResorts.append("Or start with an empty volume: sctl volumes reset \(volume)") }
         return ([first] + promotions + hint + lastResorts)
             .joined(separator: ". ")
     }

@@ -10,6 +10,8 @@ package struct VolumeRequest: StoredValue {
         /// Moves the node's data of the volumes to the node's trash. If that data is the primary, the volume itself is
         /// deleted.
         case delete
+        /// Permanently deletes the volumes' data in the node's trash. Nodes of version 0.4.0 reject it as invalid.
+        case purge
         case rename(to: VolumeID)
         /// Makes the node's copy or diverged data the volume's primary.
         case promote
@@ -42,7 +44,7 @@ package struct VolumeRequest: StoredValue {
         package var isInternal: Bool {
             switch self {
             case .prepare, .commit, .discard, .accept, .inspect, .findWrites: true
-            case .create, .delete, .rename, .promote, .confirm, .reset, .undelete, .copy, .move: false
+            case .create, .delete, .purge, .rename, .promote, .confirm, .reset, .undelete, .copy, .move: false
             }
         }
     }
@@ -78,7 +80,7 @@ package struct VolumeRequest: StoredValue {
             isValid =
                 isValid && VolumeTransfer.isToken(transfer.token) && transfer.copies.map(\.volume) == volumes
                 && transfer.copies.allSatisfy { $0.role == .copy && $0.handover.isEmpty }
-        case .create, .delete, .promote, .confirm, .reset, .copy, .move, .accept, .inspect, .findWrites: break
+        case .create, .delete, .purge, .promote, .confirm, .reset, .copy, .move, .accept, .inspect, .findWrites: break
         }
         guard isValid, Set(named.map(\.app)).count == 1 else {
             throw StellarError(.invalidArgument, "invalid volume request")

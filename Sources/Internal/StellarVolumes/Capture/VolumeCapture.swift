@@ -160,6 +160,7 @@ package actor VolumeCapture {
             .resourceExhausted,
             "\(folders.directory) has no room for a temporary copy of the changing files of volume \(volume). "
                 + "Free some disk space. On XFS and btrfs, only the blocks that change need room"
+                + VolumeDisk(folders: folders).trashAdvice
         )
     }
 

@@ -17,7 +17,7 @@ struct VolumeDisk: Sendable {
     let folders: VolumeFolders
 
     private var directory: String { folders.directory }
-    private var trash: String { "\(directory)/.trash" }
+    private var trash: String { folders.trash }
     /// Deleting this file makes room for a small change on a full disk.
     private var reserve: DiskReserve { DiskReserve(in: directory, size: Self.reserveSize) }
 
@@ -66,6 +66,17 @@ struct VolumeDisk: Sendable {
             // Another id means that this data was displaced by the item that had this name.
             return item.id == name || rename(path, "\(trash)/\(item.id)") == 0 ? item : nil
         }
+    }
+
+    /// A sentence to append to an error about disk space; empty if the trash is empty. Safe to call at any time.
+    var trashAdvice: String {
+        let items: [TrashedVolume] = ((try? Disk.names(in: trash)) ?? []).compactMap {
+            read("\(trash)/\($0)/trash.json")
+        }
+        let volumes = Set(items.map(\.status.volume))
+        guard let first = volumes.first else { return "" }
+        return ". The node's trash has data (see: sctl volumes list --trash). To delete it permanently: "
+            + "sctl volumes delete \(volumes.count == 1 ? first.description : "VOLUME") --purge --trash-only"
     }
 
     func isLowOnSpace() -> Bool {

@@ -13,7 +13,7 @@ extension VolumeFolders {
     /// Throws `resourceExhausted` unless the disk can take `bytes` more and keep its reserve.
     package func checkRoom(for bytes: UInt64, describedAs name: String) async throws {
         if let reason = try await blocking(evenIfCancelled: true, { room?.shortage(for: bytes) }) {
-            throw Self.noRoom(for: name, because: reason)
+            throw await noRoom(for: name, because: reason)
         }
     }
 
@@ -33,12 +33,12 @@ extension VolumeFolders {
             do {
                 return try await body()
             } catch let error as StellarError where error.errorNumber != nil && error.code == .resourceExhausted {
-                throw Self.noRoom(for: name, because: error.description)
+                throw await noRoom(for: name, because: error.description)
             } catch {
                 // Programs such as tar and rsync report no error number, and may have deleted their partial file.
                 let full = "no space left on device"
                 if (error as? StellarError)?.errorNumber == nil, "\(error)".lowercased().contains(full) {
-                    throw Self.noRoom(for: name, because: full)
+                    throw await noRoom(for: name, because: full)
                 }
                 try await checkRoom(for: 0, describedAs: name)
                 throw error
@@ -53,10 +53,11 @@ extension VolumeFolders {
         return result
     }
 
-    private static func noRoom(for name: String, because reason: String) -> StellarError {
-        StellarError(
+    private func noRoom(for name: String, because reason: String) async -> StellarError {
+        let advice = try? await blocking(evenIfCancelled: true) { VolumeDisk(folders: self).trashAdvice }
+        return StellarError(
             .resourceExhausted,
-            "not enough disk space for \(name): \(reason). Free some space, or use another node"
+            "not enough disk space for \(name): \(reason). Free some space, or use another node\(advice ?? "")"
         )
     }
 }

@@ -27,9 +27,10 @@ package struct VolumeFolders: Sendable {
     package func data(_ id: VolumeID) -> String { "\(home(id))/data" }
     func seeds(_ id: VolumeID) -> String { "\(home(id))/seeds" }
     package func replaced(_ id: VolumeID) -> String { "\(home(id))/replaced" }
-    package var staging: String { "\(directory)/.staging" }
+    var trash: String { "\(directory)/.trash" }
+    var staging: String { "\(directory)/.staging" }
     /// The counterpart of ``home(_:)`` in the staging area.
-    package func staged(_ id: VolumeID, token: String) -> String { "\(staging)/\(token)/\(id)" }
+    func staged(_ id: VolumeID, token: String) -> String { "\(staging)/\(token)/\(id)" }
 
     /// A token for a staging directory that no other node needs to know.
     package static func localToken() -> String { "local-\(UInt64.random(in: 0 ... .max))" }
@@ -37,7 +38,7 @@ package struct VolumeFolders: Sendable {
     // MARK: Blocking operations
 
     /// Creates the directory and these directories below it, if they are missing.
-    package func create(_ path: String...) throws(StellarError) {
+    func create(_ path: String...) throws(StellarError) {
         var current = directory
         for part in [""] + path {
             current += "/\(part)"
@@ -46,6 +47,9 @@ package struct VolumeFolders: Sendable {
         // Containers can create setuid files, which users of the host must not reach.
         guard chmod(directory, 0o700) == 0 else { throw Disk.failure("protect", directory) }
     }
+
+    /// The tokens that have a staging directory.
+    package func stagingTokens() throws -> [String] { try Disk.names(in: staging) }
 
     /// Creates a volume's data directory in the staging area, if it is missing, and returns its path.
     package func stage(_ id: VolumeID, token: String) throws(StellarError) -> String {
@@ -123,9 +127,6 @@ package struct VolumeFolders: Sendable {
         let end = try await Sandbox(readable: [data(id)]).run("find", [data(id), "-xdev"] + tests)
         return end.status != 0 || !end.output.isEmpty
     }
-
-    /// The disk space that a volume uses, in bytes.
-    package func size(_ id: VolumeID) async throws -> UInt64 { try await Self.size(ofDirectory: data(id)) }
 
     /// The disk space that a directory uses, in bytes.
     package static func size(ofDirectory path: String, excluding excluded: [String] = []) async throws -> UInt64 {

@@ -25,6 +25,8 @@ package final class VolumeUploader: Sendable {
         var versions: Set<Int>
         /// The staged files that may be updated in place, by ``FileList/Entry/pathHash``.
         var overwritable: Set<Int> = []
+        /// The bytes per second that the first pass sent.
+        var rate = 0.0
     }
 
     /// The coarsest resolution of file times, plus a margin.
@@ -32,13 +34,17 @@ package final class VolumeUploader: Sendable {
     private static let progressInterval = Duration.milliseconds(250)
 
     private let folders: VolumeFolders
+    private let wholeFileRate: Double
     private let unfinished = Mutex<[Route: Baseline]>([:])
     /// Lets the next update of a copy skip unchanged files. Without an entry, it compares checksums.
     private let finished = Mutex<[Route: Baseline]>([:])
     /// By the token of their transfer.
     private let captures = Mutex<[String: VolumeCapture]>([:])
 
-    package init(folders: VolumeFolders) {
+    /// - Parameter wholeFileRate: The bytes per second from which a copy sends changed files again, instead of their
+    ///   differences. rsync searches a large database file with scattered writes at about half of the default.
+    package init(folders: VolumeFolders, wholeFileRate: Double = 40e6) {
+        self.wholeFileRate = wholeFileRate
         self.folders = folders
     }
 
@@ -85,11 +91,13 @@ package final class VolumeUploader: Sendable {
         }
         guard isFinal else {
             return try await run(from: folders.home(volume)) { pass, files in
+                let start = ContinuousClock.now
                 try await firstPass(pass, files: files, since: finished.withLock { $0[route] })
+                let rate = Double(pass.sentBytes) / (start.duration(to: .now) / .seconds(1))
                 let overwritable = try await pass.list(.flush)
                 let versions = Set(files.entries.map(\.version))
                 unfinished.withLock {
-                    $0[route] = Baseline(token: token, versions: versions, overwritable: overwritable)
+                    $0[route] = Baseline(token: token, versions: versions, overwritable: overwritable, rate: rate)
                 }
             }
         }
@@ -101,14 +109,20 @@ package final class VolumeUploader: Sendable {
             size = try await capture.read(volume) { [self] tree in
                 _ = try await run(from: tree.directory) { pass, files in
                     let changed = files.entries.filter { tree.changed.contains($0.pathHash) }
-                    try await finalPass(pass, changed: changed, since: baseline)
+                    try await finalPass(
+                        pass,
+                        changed: changed,
+                        since: baseline,
+                        sendsWhole: baseline.rate >= wholeFileRate
+                    )
                 }
                 return tree.size
             }
         } else {
             size = try await run(from: folders.home(volume)) { pass, files in
                 let changed = files.entries.filter { !baseline.versions.contains($0.version) }
-                try await finalPass(pass, changed: changed, since: baseline)
+                // The service is stopped now, and differences are faster if little has changed.
+                try await finalPass(pass, changed: changed, since: baseline, sendsWhole: false)
             }
         }
         finished.withLock { $0[route] = Baseline(token: token, versions: baseline.versions) }
@@ -144,10 +158,21 @@ package final class VolumeUploader: Sendable {
         try await pass.run(earlier != nil && isComplete ? .copyRest : .copyRestByChecksum)
     }
 
-    private func finalPass(_ pass: Pass, changed: [FileList.Entry], since baseline: Baseline) async throws {
+    private func finalPass(
+        _ pass: Pass,
+        changed: [FileList.Entry],
+        since baseline: Baseline,
+        sendsWhole: Bool
+    ) async throws {
         var changed = changed
         let split = changed.partition { !$0.isRegular || !baseline.overwritable.contains($0.pathHash) }
-        try await pass.run(.overwrite, files: Array(changed[..<split]))
+        let large = Array(changed[..<split])
+        do {
+            try await pass.run(sendsWhole ? .overwriteWhole : .overwrite, files: large)
+        } catch let error as StellarError where sendsWhole && error.code != .resourceExhausted {
+            // The receiver may not know the step.
+            try await pass.run(.overwrite, files: large)
+        }
         try await pass.run(.replace, files: Array(changed[split...]))
         try await pass.run(.finish)
     }
@@ -166,7 +191,9 @@ package final class VolumeUploader: Sendable {
             self.progress = progress
         }
 
-        func reportProgress() { progress(sent.withLock { $0.bytes }) }
+        var sentBytes: UInt64 { sent.withLock { $0.bytes } }
+
+        func reportProgress() { progress(sentBytes) }
 
         private func count(_ bytes: Int) {
             let isDue = sent.withLock { sent in

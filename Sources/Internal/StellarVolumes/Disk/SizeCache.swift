@@ -1,0 +1,80 @@
+import StellarState
+import StellarSystem
+
+/// Measures directories on demand, and remembers the results. It does nothing unless someone asks for a size.
+actor SizeCache {
+    struct Tree: Sendable, Hashable {
+        var path: String
+        /// Tells the data from earlier data at the same path.
+        var claim: VolumeClaim?
+    }
+
+    private struct Measurement {
+        var size: UInt64
+        var time: ContinuousClock.Instant
+        var cost: Duration
+    }
+
+    /// How long a list may wait for sizes.
+    private static let waitLimit = Duration.seconds(1)
+    private static let pollInterval = Duration.milliseconds(10)
+    /// An older size could mislead.
+    private static let lifetime = Duration.seconds(3600)
+    /// A size is reused for this many times as long as it took to measure, so polling cannot keep a large volume busy.
+    private static let reuseFactor = 20
+    /// More than one, so that a huge volume does not hide the sizes of the others.
+    private static let maximumWorkers = 3
+
+    private let clock: HostClock
+    private let sizeOfDirectory: @Sendable (String) async throws -> UInt64
+    private var measurements: [Tree: Measurement] = [:]
+    private var queue: [Tree] = []
+    /// The trees that are queued or being measured.
+    private var pending: Set<Tree> = []
+    private var workers = 0
+
+    init(clock: HostClock, sizeOfDirectory: @escaping @Sendable (String) async throws -> UInt64) {
+        self.clock = clock
+        self.sizeOfDirectory = sizeOfDirectory
+    }
+
+    /// Returns the sizes that are known after a short wait. Slower measurements continue, for the next call.
+    func estimates(of trees: [String: Tree]) async -> [String: UInt64] {
+        let start = clock.now
+        dropExpired()
+        for tree in trees.values {
+            if let last = measurements[tree], start - last.time < last.cost * Self.reuseFactor { continue }
+            guard pending.insert(tree).inserted else { continue }
+            queue.append(tree)
+            guard workers < Self.maximumWorkers else { continue }
+            workers += 1
+            Task { await work() }
+        }
+        while !pending.isDisjoint(with: trees.values), clock.now - start < Self.waitLimit, !Task.isCancelled {
+            try? await clock.sleep(for: Self.pollInterval)
+        }
+        return trees.compactMapValues { measurements[$0]?.size }
+    }
+
+    func measure(_ tree: Tree) async throws -> UInt64 {
+        let start = clock.now
+        let size = try await sizeOfDirectory(tree.path)
+        dropExpired()
+        measurements[tree] = Measurement(size: size, time: clock.now, cost: clock.now - start)
+        return size
+    }
+
+    private func work() async {
+        while !queue.isEmpty {
+            let tree = queue.removeFirst()
+            _ = try? await measure(tree)
+            pending.remove(tree)
+        }
+        workers -= 1
+    }
+
+    private func dropExpired() {
+        let oldest = clock.now - Self.lifetime
+        measurements = measurements.filter { $0.value.time > oldest }
+    }
+}
