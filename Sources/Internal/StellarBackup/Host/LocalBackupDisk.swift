@@ -1,8 +1,8 @@
 import NIOCore
 import StellarCore
-import StellarRuntime
 import StellarState
 import StellarSystem
+import StellarVolumes
 import SystemPackage
 
 /// The volumes directory of this host.

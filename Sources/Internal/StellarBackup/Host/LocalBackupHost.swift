@@ -2,6 +2,7 @@ package import StellarCore
 package import StellarHost
 package import StellarState
 package import StellarStore
+package import StellarVolumes
 
 /// The real host: restic, the volumes directory and containerd.
 package struct LocalBackupHost: BackupHost {

@@ -1,9 +1,8 @@
 import FoundationEssentials
 import StellarAgent
 import StellarCore
-import StellarHost
-import StellarRuntime
 import StellarState
+import StellarVolumes
 import Synchronization
 
 /// Saves the directories of volumes.
