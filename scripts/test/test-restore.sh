@@ -54,6 +54,7 @@ backs_up_twice() {
 
 keeps_the_context_after_a_refused_restore() {
     refused 'still runs' with_credentials sctl cluster init root@server5 --restore $location
+    refused 'commands still go to the context node-0' with_credentials sctl cluster init root@server5 --restore $location
     has guestbook sctl apps list
 }
 

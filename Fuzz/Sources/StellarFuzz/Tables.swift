@@ -28,4 +28,9 @@
     check(Tables.credentials)
     check(Tables.bearerTokens)
     check(Tables.sentAlerts)
+    check(Tables.retirements)
+    if let record = Retirement(tag: keyText) {
+        require(Retirement(tag: record.tag) == record, "a retirement that was written can be read")
+        _ = record.summary(for: "a")
+    }
 }

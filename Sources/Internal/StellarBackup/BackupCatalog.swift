@@ -23,6 +23,8 @@ struct BackupCatalog: Sendable {
         var manifest = ""
         /// Higher than that of all backups that existed when it started. Unlike `time`, it does not depend on a clock.
         var sequence: Int64 = 0
+        /// The fingerprint of the key of the node that made it; nil without access control, and in version 0.4.0.
+        var author: String?
         /// The volumes that were saved as files, with their sizes in bytes. Version 0.4.0 did not record them.
         var volumes: [VolumeID: UInt64] = [:]
         /// The app, if only one app was backed up. Such a backup is never complete.
@@ -36,8 +38,12 @@ struct BackupCatalog: Sendable {
     /// The last backup is kept for each of the latest `count` periods that have one.
     private static let retention: [(period: Int64, count: Int)] = [(1, 5), (day, 7), (7 * day, 4), (30 * day, 12)]
 
+    /// Far more than a cluster records. It bounds the work that forged records can cause.
+    private static let maximumRetirements = 10_000
+
     /// Oldest first.
     let backups: [Backup]
+    var retirements: [Retirement]
     private let snapshots: [RepositorySnapshot]
     /// Whether a snapshot could not be read. It may be the manifest of any backup.
     private let hasDamage: Bool
@@ -45,6 +51,7 @@ struct BackupCatalog: Sendable {
     init(_ snapshots: [RepositorySnapshot], hasDamage: Bool = false) {
         self.hasDamage = hasDamage
         self.snapshots = snapshots
+        retirements = Array(snapshots.flatMap(\.tags).compactMap(Retirement.init(tag:)).prefix(Self.maximumRetirements))
         backups = snapshots.compactMap(Backup.init).sorted {
             ($0.sequence, $0.time, $0.id) < ($1.sequence, $1.time, $1.id)
         }
@@ -53,24 +60,6 @@ struct BackupCatalog: Sendable {
     /// The tag of every snapshot that belongs to a backup. They are deleted with it.
     static func tag(of id: String) -> String { "backup=\(id)" }
     static func shortID(of snapshot: String) -> String { String(snapshot.prefix(8)) }
-
-    var nextSequence: Int64 { min(backups.last?.sequence ?? 0, .max - 1) + 1 }
-
-    /// The series of a cluster that takes over the location. No existing backup makes it a duplicate.
-    func nextSeries(now: Int64) -> Int64 { backups.reduce(now) { max($0, $1.series + 1, $1.time) } }
-
-    /// Whether a cluster was restored from one that still makes backups. The location then remains the original's.
-    func isDuplicate(_ series: Int64) -> Bool {
-        backups.contains { $0.series < series && $0.time > series && $0.isComplete }
-    }
-
-    /// A cluster's own backups, and those that its predecessors made before it was restored. Oldest first.
-    func history(of series: Int64) -> [Backup] {
-        backups.filter { (backup: Backup) -> Bool in
-            guard backup.series < series else { return backup.series == series }
-            return backup.time <= series && !isDuplicate(backup.series)
-        }
-    }
 
     /// The backups that refer to a snapshot that is gone.
     var broken: [Backup] {
@@ -91,6 +80,7 @@ struct BackupCatalog: Sendable {
                 throw StellarError(.notFound, "there is no backup \(quoted(at)); \(advice)")
             }
             candidates = history(of: series ?? .max).filter { $0.time <= limit }
+            if app == nil, candidates.contains(where: { $0.scope == nil }) { candidates.removeAll { $0.scope != nil } }
             if !at.isEmpty { candidates.sort { $0.time < $1.time } }
             scope = at.isEmpty ? "at this location" : "from \(at) or earlier"
         }
@@ -120,7 +110,7 @@ struct BackupCatalog: Sendable {
     /// Returns the snapshots to delete. Never includes snapshots made by other programs or by a later cluster.
     func expired(for series: Int64, now: Int64) -> (manifests: [String], parts: [String]) {
         guard !hasDamage else { return ([], []) }
-        let own = backups.filter { $0.series <= series && !isDuplicate($0.series) }
+        let own = backups.filter { $0.series <= series && !isDuplicate($0.series) && !isAbandoned($0) }
         // Partial backups never displace complete ones, nor the newest data of an app that has been failing since.
         var kept = Self.retained(own).union(Self.retained(own.filter(\.isComplete)))
         var seen = Set<String>()
@@ -169,16 +159,20 @@ extension BackupCatalog.Backup {
             size: UInt64(clamping: number("size") ?? 0),
             parts: Set(snapshot.values(of: "part")),
             manifest: snapshot.id,
-            sequence: number("sequence") ?? 0
+            sequence: number("sequence") ?? 0,
+            author: snapshot.values(of: "author").first
         )
     }
 
+    private var authorTags: [String] { author.map { ["author=\($0)"] } ?? [] }
+
     /// The tags of the manifest's snapshot.
     var tags: [String] {
-        let basics = [
-            BackupCatalog.tag(of: id), "time=\(time)", "series=\(series)", "size=\(size)",
-            "sequence=\(sequence)", isComplete ? "complete" : "partial",
-        ]
+        let basics =
+            [
+                BackupCatalog.tag(of: id), "time=\(time)", "series=\(series)", "size=\(size)",
+                "sequence=\(sequence)", isComplete ? "complete" : "partial",
+            ] + authorTags
         return basics + apps.sorted().map { "app=\($0)" } + parts.sorted().map { "part=\($0)" }
     }
 

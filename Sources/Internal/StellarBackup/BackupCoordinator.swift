@@ -22,12 +22,16 @@ package final class BackupCoordinator: Sendable {
         """
 
     package let context: BackupContext
+    package let retirement: RetirementWatch
     private let lock = KeyedLock<SingleKey>()
     /// Ends the work that gives way to a restore or a setup.
     private let interruptible = Mutex<AsyncStream<Void>.Continuation?>(nil)
     private let lastScheduled = Mutex<ContinuousClock.Instant?>(nil)
 
-    package init(context: BackupContext) { self.context = context }
+    package init(context: BackupContext) {
+        self.context = context
+        retirement = RetirementWatch(context: context)
+    }
 
     private var store: ReplicatedStore { context.cluster.store }
     private var now: Int64 { context.cluster.clock.unixSeconds }
@@ -73,7 +77,12 @@ package final class BackupCoordinator: Sendable {
         let settings = try context.settings()
         var response = BackupListResponse()
         response.url = settings.location.url
-        response.backups = try await context.session(at: settings.location).repository.catalog().backups.map(\.info)
+        let catalog = try await context.session(at: settings.location).catalog()
+        response.backups = catalog.backups.map { backup in
+            var info = backup.info
+            info.abandoned = catalog.isAbandoned(backup)
+            return info
+        }
         let errors = [.damage, .backup, .maintenance].flatMap { store.backupOutcome($0)?.errors ?? [] }
         response.warnings = Set(errors).sorted() + context.notCovered
         if settings.isOff { response.warnings.append("nightly backups are off (see: sctl backups setup)") }
@@ -158,7 +167,10 @@ package final class BackupCoordinator: Sendable {
 
     /// Prepares to write to the repository, and returns its backups.
     private func open(_ session: BackupSession, series: Int64) async throws -> BackupCatalog {
-        let catalog = try await session.repository.catalog()
+        let stored = try await session.repository.catalog()
+        await retirement.notice(stored, settings: try context.settings())
+        if let problem = retirement.problem { session.warn(problem) }
+        let catalog = context.view(of: stored)
         guard !catalog.isDuplicate(series) else {
             let problem =
                 "the cluster that this one was restored from still backs up to \(session.repository.location.url)"
@@ -175,6 +187,8 @@ package final class BackupCoordinator: Sendable {
             let settings = try context.settings()
             let session = try context.session(at: settings.location)
             let catalog = try await open(session, series: settings.series)
+            // The old backups now belong to the nodes that took over.
+            if let problem = retirement.problem { throw StellarError(.failedPrecondition, problem) }
             try await readBack(part: done + 1, of: Self.readBackParts, catalog, in: session)
             outcome.count = done + 1
             // Old backups may be the only intact ones.

@@ -26,6 +26,7 @@ struct BackupRun {
         let id = session.context.randomText(bytes: 5)
         backup = BackupCatalog.Backup(id: id, time: time, series: series, isComplete: false, apps: [])
         backup.sequence = sequence
+        backup.author = session.context.ownKey
         manifest = BackupManifest(state: try await ClusterState(of: session.context))
     }
 

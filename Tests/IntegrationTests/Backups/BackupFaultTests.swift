@@ -34,6 +34,47 @@ struct BackupFaultTests {
         try await node.sctl("deploy", "-f", node.file("shop.json", text))
     }
 
+    /// An app with one volume on each node.
+    private func deployLedger(
+        image: String,
+        on first: StellarCluster.Node,
+        and second: StellarCluster.Node
+    ) async throws {
+        var services: [String] = []
+        for (name, node) in [("kept", first), ("lost", second)] {
+            try await first.sctl("volumes", "create", "ledger.\(name)", "--node", node.name)
+            services.append(
+                """
+                {"name": "\(name)", "image": "\(image)", "volumes": ["\(name):/db"], "stop_grace_period": "1ms",
+                 "update": {"min_healthy_time": "0s"}, "process": {"args": ["sleep", "1000"]}}
+                """
+            )
+        }
+        let text = #"{"name": "ledger", "services": [\#(services.joined(separator: ","))]}"#
+        try await first.sctl("deploy", "-f", first.file("ledger.json", text))
+        try await first.sctl("exec", "ledger.kept", "--", "sh", "-c", "echo kept > /db/row")
+    }
+
+    /// A dead node is removed, starts again, and backs up other data. Both nodes are down afterwards.
+    private func backUpAfterRemoval(
+        of dead: StellarCluster.Node,
+        by node: StellarCluster.Node,
+        to url: String
+    ) async throws {
+        let before = try await ChildProcess.check("ls", ["\(url)/snapshots"])
+        try await node.sctl("node", "remove", "--gone", dead.name)
+        try await eventually("the removal is recorded") {
+            try await ChildProcess.check("sh", ["-c", "ls $0/snapshots | grep -Ex '.{64}'", url]) != before
+        }
+        try await dead.start()
+        try await dead.refuses("stop", "shop", saying: "was removed")
+        try await dead.sctl("node", "uncordon", dead.name, "--reinstate")
+        try await dead.sctl("exec", "shop.db", "--", "sh", "-c", "echo stale > /db/row")
+        try await dead.refuses("backups", "run", saying: "is partial")
+        try await expectValue(node.sctl("backups", "list")) { $0.contains("abandoned") }
+        for node in [node, dead] { node.kill() }
+    }
+
     @Test func aKillAMoveADeployAndALostNodeLoseNothing() async throws {
         try await StellarCluster.with(3, containerd: .each) { cluster in
             let (first, second, new) = (cluster.nodes[0], cluster.nodes[1], cluster.nodes[2])
@@ -71,13 +112,21 @@ struct BackupFaultTests {
             }
             #expect(deployed.status == 0, "\(deployed)")
 
+            try await deployLedger(image: plain, on: first, and: second)
+
             // The last backup lacks the app, so the app comes from the one before.
             second.kill()
             _ = try await first.sees([(first, "alive"), (second, "dead")])
             try await first.refuses("backups", "run", saying: "is partial")
-            first.kill()
+            try await backUpAfterRemoval(of: second, by: first, to: url)
             try await new.start()
-            try await requireEqual(ClusterRestoreTests().restore(url, on: new), "")
+            try await expectValue(ClusterRestoreTests().restore(url, on: new)) {
+                $0.hasPrefix("the backups lack the data of ledger.lost")
+            }
+            try await expectEqual(new.sctl("exec", "ledger.kept", "--", "cat", "/db/row"), "kept\n")
+            try await expectValue(new.run("exec", "ledger.lost", "--", "true")) { $0.status != 0 }
+            try await new.sctl("start", "ledger")
+            try await expectEqual(new.sctl("exec", "ledger.lost", "--", "ls", "/db"), "")
             try await new.sctl("backups", "restore", "shop", "--as", "copy")
             for service in ["shop.db", "copy.db"] {
                 try await expectEqual(new.sctl("exec", service, "--", "sh", "-c", read), "2 moved\n")

@@ -20,7 +20,7 @@ struct ClusterRestoreTests {
         """
     }
 
-    /// - Returns: The error message; empty on success.
+    /// - Returns: The error message, or why apps do not run; empty on success.
     func restore(
         _ url: String,
         on node: StellarCluster.Node,
@@ -37,7 +37,9 @@ struct ClusterRestoreTests {
                     try await $0.backups.restoreCluster(request) { last = $0 }
                 }
             } catch { return "\(error)" }
-            guard last.needsRestart else { return last.hasBackup ? "" : "no result" }
+            guard last.needsRestart else {
+                return last.hasBackup ? last.notRunning.joined(separator: "\n") : "no result"
+            }
             node.kill()
             try await node.start()
             let health = try await node.run("cluster", "health")
@@ -56,6 +58,52 @@ struct ClusterRestoreTests {
             try await node.sctl("exec", "shop.web", "--", "md5sum", "/data", "/run/secrets/pw"),
             try String(contentsOfFile: root, encoding: .utf8),
         ]
+    }
+
+    private func notes(image: String) -> String {
+        """
+        {"name": "notes", "services": [
+          {"name": "db", "image": "\(image)", "secrets": ["key"], "volumes": ["data:/db"], "stop_grace_period": "1ms",
+           "update": {"min_healthy_time": "0s"}, "process": {"args": ["sleep", "1000"]}}]}
+        """
+    }
+
+    private func deployNotes(on node: StellarCluster.Node, image: String) async throws {
+        _ = try node.file("notes.json", notes(image: image))
+        let script = """
+            export STELLAR_ADDR=\(node.socket)
+            printf first | sctl secrets set notes.key; sctl deploy -f notes.json; printf second | sctl secrets set notes.key
+            sctl exec notes.db -- sh -c 'echo saved > /db/row'
+            """
+        try await expectStatus(node.asUser(script), 0)
+    }
+
+    /// The old server starts again, and CI deploys at once with a login that lists it first.
+    private func checkOldServerIsPassedOver(
+        _ old: StellarCluster.Node,
+        for new: StellarCluster.Node,
+        login: String,
+        in cluster: StellarCluster
+    ) async throws {
+        let runner = cluster.nodes[1]
+        let file = try runner.file("notes.json", notes(image: await cluster.push("busybox", .busybox())))
+        _ = try runner.file("ci", login + "\naddress: \(new.address):9000\n")
+        try await old.start()
+        async let deployed = runner.asUser("sctl login ci; sctl deploy -f notes.json")
+        try await old.refuses("deploy", "-f", file, saying: "was replaced")
+        let result = try await deployed
+        try #require(result.status == 0, "\(result)")
+        try await expectEqual(new.sctl("exec", "notes.db", "--", "cat", "/db/row", "/run/secrets/key"), "saved\nsecond")
+        try await eventually("the old server still serves") {
+            try await old.request("https://shop.test/row") == "saved"
+        }
+
+        try await old.sctl("node", "uncordon", old.name, "--reinstate")
+        try await old.sctl("exec", "notes.db", "--", "sh", "-c", "echo stale > /db/row")
+        try await old.sctl("backups", "run", "notes")
+        old.kill()
+        try await new.sctl("backups", "restore", "notes", "--yes")
+        try await expectEqual(new.sctl("exec", "notes.db", "--", "cat", "/db/row"), "saved\n")
     }
 
     @Test func lostClusterComesBackOnANewNode() async throws {
@@ -86,9 +134,15 @@ struct ClusterRestoreTests {
             try await expectValue(copy.run("backups", "run").errors) { $0.contains("rehearsal") }
             try await expectEqual(old.inside(listing).output, files)
             try await expectEqual(old.listed().count, 1)
+            try await deployNotes(on: old, image: cluster.push("dropped", .busybox()))
+            let login = try await old.sctl("cluster", "access", "grant", "ci", "--role", "deploy")
+            try await old.sctl("backups", "run")
+            let registry = try #require(cluster.registry).storage
+            try await ChildProcess.check("rm", ["-r", "\(registry)/docker/registry/v2/repositories/dropped"])
 
             for node in [old, copy] { node.kill() }
-            try await requireEqual(restore(url, on: new), "")
+            try await expectValue(restore(url, on: new)) { $0.hasPrefix("notes: ") && $0.contains("deploy") }
+            try await checkOldServerIsPassedOver(old, for: new, login: login, in: cluster)
             try await expectEqual(contents(of: new), original)
             try await expectStatus(laptop.asUser("sctl login --addr \(new.address) alice"), 0)
             try await expectStatus(laptop.asUser("sctl login --addr \(new.address) eve"), 8)

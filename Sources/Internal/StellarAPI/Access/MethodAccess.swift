@@ -89,7 +89,7 @@ public enum MethodAccess: Sendable, Hashable {
             Methods.Datastore.backup, Methods.Datastore.restore, Methods.Datastore.sync, Methods.Datastore.peerSync,
             Methods.Images.delete, Methods.Images.prune, Methods.Images.login, Methods.Images.logout,
             Methods.Monitor.addReceiver, Methods.Monitor.deleteReceiver, Methods.Monitor.testReceiver,
-            Methods.Dashboard.publish, Methods.Backups.restoreCluster,
+            Methods.Dashboard.publish, Methods.Backups.restoreCluster, Methods.Backups.reinstate,
             Methods.Nameserver.create, Methods.Nameserver.delete,
             Methods.Network.allocateSubnet, Methods.Network.deallocateSubnet, Methods.Network.configure,
             Methods.Network.allocateIP, Methods.Network.releaseIP, Methods.Network.addRoute,

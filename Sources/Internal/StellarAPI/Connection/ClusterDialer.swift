@@ -32,6 +32,7 @@ struct NodeConnection: Sendable {
         guard let response, let name, let context = try? SavedContext.named(name),
             context.cluster.isEmpty || context.cluster == response.cluster
         else { return response }
+        guard !response.retired else { return response }
         var learned = context.learned
         // A rehearsal accepts the original cluster's logins. Inspecting one must not redirect later commands.
         if isChosenNode, response.rehearsal || learned.isRehearsal { return response }
@@ -105,16 +106,38 @@ struct ClusterDialer: Sendable {
         }
         let addresses = endpoint.addresses
         do {
-            return try await StaggeredRace<NodeConnection>(headStart: Self.tlsHeadStart).run(count: addresses.count) {
+            return try await race(count: addresses.count, headStart: Self.tlsHeadStart) {
                 // The handshake proves that the node belongs to the cluster. A client that is dropped closes itself.
-                let node = connection(to: addresses[$0], tls: endpoint.tls)
+                var node = connection(to: addresses[$0], tls: endpoint.tls)
                 try await node.rpc.connect()
+                if addresses.count > 1 { node.listing = try? await node.access.addresses() }
                 return node
+            }
+        } catch let lost as StaggeredRace<NodeConnection>.Lost {
+            throw Self.loginFailure(lost.errors)
+        }
+    }
+
+    /// Returns the first node that responds. A node that was replaced or removed is the last resort, and explains itself
+    /// when it is asked for a change.
+    private func race(
+        count: Int,
+        headStart: Duration,
+        attempt: @escaping @Sendable (Int) async throws -> NodeConnection
+    ) async throws -> NodeConnection {
+        struct Retired: Error {}
+        do {
+            return try await StaggeredRace<NodeConnection>(headStart: headStart).run(count: count) {
+                let node = try await attempt($0)
+                guard count > 1, node.listing?.retired == true else { return node }
+                await node.close()
+                throw Retired()
             } discard: {
                 await $0.close()
             }
         } catch let lost as StaggeredRace<NodeConnection>.Lost {
-            throw Self.loginFailure(lost.errors)
+            guard let index = lost.errors.firstIndex(where: { $0 is Retired }) else { throw lost }
+            return try await attempt(index)
         }
     }
 
@@ -130,10 +153,8 @@ struct ClusterDialer: Sendable {
 
     private func connect(through hosts: [SSHHost], to endpoint: StellarEndpoint) async throws -> NodeConnection {
         do {
-            return try await StaggeredRace<NodeConnection>(headStart: Self.sshHeadStart).run(count: hosts.count) {
+            return try await race(count: hosts.count, headStart: Self.sshHeadStart) {
                 try await tunnel(to: hosts[$0], of: endpoint, mayPrompt: $0 == 0)
-            } discard: {
-                await $0.close()
             }
         } catch let lost as StaggeredRace<NodeConnection>.Lost {
             // Only one ssh at a time can ask for a password or about a host key.

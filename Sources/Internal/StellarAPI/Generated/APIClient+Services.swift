@@ -226,6 +226,11 @@ extension APIClient {
         public func restoreCluster(_ request: BackupRestoreClusterRequest, _ body: (BackupEvent) async throws -> Void) async throws {
             try await client.stream(StellarMethods.Backups.restoreCluster, request, body)
         }
+
+        /// Makes the called node accept changes again, although the backup location says that it was replaced or removed.
+        public func reinstate(_ request: BackupReinstateRequest) async throws {
+            try await client.send(StellarMethods.Backups.reinstate, request)
+        }
     }
 
     /// The methods of `stellar.services.cluster.v1.Cluster`.

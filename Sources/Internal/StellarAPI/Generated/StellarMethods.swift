@@ -60,6 +60,7 @@ public enum StellarMethods {
         public static let verify = RPCMethod(serviceName, "Verify")
         public static let restore = RPCMethod(serviceName, "Restore")
         public static let restoreCluster = RPCMethod(serviceName, "RestoreCluster")
+        public static let reinstate = RPCMethod(serviceName, "Reinstate")
     }
 
     /// `stellar.services.cluster.v1.Cluster`.

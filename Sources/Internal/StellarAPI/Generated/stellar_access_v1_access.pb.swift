@@ -93,6 +93,9 @@ public nonisolated struct AccessAddressesResponse: Sendable {
   /// Whether this is a rehearsal of a restore, which has the same ID and CA as the original cluster.
   public var rehearsal: Bool = false
 
+  /// Whether this node refuses changes, because it was replaced or removed. A client should try its other addresses.
+  public var retired: Bool = false
+
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
   public init() {}
@@ -833,7 +836,7 @@ nonisolated extension AccessAuthorityResponse: SwiftProtobuf.Message, SwiftProto
 
 nonisolated extension AccessAddressesResponse: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".AddressesResponse"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}cluster\0\u{1}addresses\0\u{1}domains\0\u{1}nodes\0\u{1}rehearsal\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}cluster\0\u{1}addresses\0\u{1}domains\0\u{1}nodes\0\u{1}rehearsal\0\u{1}retired\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -846,6 +849,7 @@ nonisolated extension AccessAddressesResponse: SwiftProtobuf.Message, SwiftProto
       case 3: try { try decoder.decodeRepeatedStringField(value: &self.domains) }()
       case 4: try { try decoder.decodeRepeatedMessageField(value: &self.nodes) }()
       case 5: try { try decoder.decodeSingularBoolField(value: &self.rehearsal) }()
+      case 6: try { try decoder.decodeSingularBoolField(value: &self.retired) }()
       default: break
       }
     }
@@ -867,6 +871,9 @@ nonisolated extension AccessAddressesResponse: SwiftProtobuf.Message, SwiftProto
     if self.rehearsal != false {
       try visitor.visitSingularBoolField(value: self.rehearsal, fieldNumber: 5)
     }
+    if self.retired != false {
+      try visitor.visitSingularBoolField(value: self.retired, fieldNumber: 6)
+    }
     try unknownFields.traverse(visitor: &visitor)
   }
 
@@ -876,6 +883,7 @@ nonisolated extension AccessAddressesResponse: SwiftProtobuf.Message, SwiftProto
     if lhs.domains != rhs.domains {return false}
     if lhs.nodes != rhs.nodes {return false}
     if lhs.rehearsal != rhs.rehearsal {return false}
+    if lhs.retired != rhs.retired {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }

@@ -127,6 +127,9 @@ public nonisolated struct BackupEvent: Sendable {
   /// Ends a RestoreCluster call that changed the node's identity. Restart the daemon, and repeat the call.
   public var needsRestart: Bool = false
 
+  /// In the last event of RestoreCluster, one explanation for each app that has its data but does not run.
+  public var notRunning: [String] = []
+
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
   public init() {}
@@ -161,6 +164,9 @@ public nonisolated struct BackupInfo: Sendable {
 
   /// The size of its data in bytes, before compression and deduplication.
   public var size: UInt64 = 0
+
+  /// Whether a node made it after being replaced or removed. Only its id selects it for a restore. Set by Backups.List.
+  public var abandoned: Bool = false
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
@@ -231,11 +237,28 @@ public nonisolated struct BackupRestoreClusterRequest: Sendable {
   /// Restores a copy that makes no backups, sends no alerts, orders no certificates and runs no schedules.
   public var rehearsal: Bool = false
 
+  /// The client's name for the new cluster, for the commands that errors suggest. Only 255 characters are used.
+  public var context: String = String()
+
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
   public init() {}
 
   fileprivate var _storage: BackupStorage? = nil
+}
+
+/// The request for Backups.Reinstate.
+public nonisolated struct BackupReinstateRequest: Sendable {
+  // SwiftProtobuf.Message conformance is added in an extension below. See the
+  // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
+  // methods supported on all messages.
+
+  /// The name of the called node. The call fails if it reaches another one.
+  public var node: String = String()
+
+  public var unknownFields = SwiftProtobuf.UnknownStorage()
+
+  public init() {}
 }
 
 // MARK: - Code below here is support for the SwiftProtobuf runtime.
@@ -383,7 +406,7 @@ nonisolated extension BackupRunRequest: SwiftProtobuf.Message, SwiftProtobuf._Me
 
 nonisolated extension BackupEvent: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".Event"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}step\0\u{1}bytes\0\u{1}total\0\u{1}warning\0\u{1}backup\0\u{3}needs_restart\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}step\0\u{1}bytes\0\u{1}total\0\u{1}warning\0\u{1}backup\0\u{3}needs_restart\0\u{4}\u{9}not_running\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -397,6 +420,7 @@ nonisolated extension BackupEvent: SwiftProtobuf.Message, SwiftProtobuf._Message
       case 4: try { try decoder.decodeSingularStringField(value: &self.warning) }()
       case 5: try { try decoder.decodeSingularMessageField(value: &self._backup) }()
       case 6: try { try decoder.decodeSingularBoolField(value: &self.needsRestart) }()
+      case 15: try { try decoder.decodeRepeatedStringField(value: &self.notRunning) }()
       default: break
       }
     }
@@ -425,6 +449,9 @@ nonisolated extension BackupEvent: SwiftProtobuf.Message, SwiftProtobuf._Message
     if self.needsRestart != false {
       try visitor.visitSingularBoolField(value: self.needsRestart, fieldNumber: 6)
     }
+    if !self.notRunning.isEmpty {
+      try visitor.visitRepeatedStringField(value: self.notRunning, fieldNumber: 15)
+    }
     try unknownFields.traverse(visitor: &visitor)
   }
 
@@ -435,6 +462,7 @@ nonisolated extension BackupEvent: SwiftProtobuf.Message, SwiftProtobuf._Message
     if lhs.warning != rhs.warning {return false}
     if lhs._backup != rhs._backup {return false}
     if lhs.needsRestart != rhs.needsRestart {return false}
+    if lhs.notRunning != rhs.notRunning {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }
@@ -442,7 +470,7 @@ nonisolated extension BackupEvent: SwiftProtobuf.Message, SwiftProtobuf._Message
 
 nonisolated extension BackupInfo: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".Info"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}id\0\u{1}time\0\u{1}complete\0\u{1}apps\0\u{1}size\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}id\0\u{1}time\0\u{1}complete\0\u{1}apps\0\u{1}size\0\u{2}\u{a}abandoned\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -455,6 +483,7 @@ nonisolated extension BackupInfo: SwiftProtobuf.Message, SwiftProtobuf._MessageI
       case 3: try { try decoder.decodeSingularBoolField(value: &self.complete) }()
       case 4: try { try decoder.decodeRepeatedStringField(value: &self.apps) }()
       case 5: try { try decoder.decodeSingularUInt64Field(value: &self.size) }()
+      case 15: try { try decoder.decodeSingularBoolField(value: &self.abandoned) }()
       default: break
       }
     }
@@ -480,6 +509,9 @@ nonisolated extension BackupInfo: SwiftProtobuf.Message, SwiftProtobuf._MessageI
     if self.size != 0 {
       try visitor.visitSingularUInt64Field(value: self.size, fieldNumber: 5)
     }
+    if self.abandoned != false {
+      try visitor.visitSingularBoolField(value: self.abandoned, fieldNumber: 15)
+    }
     try unknownFields.traverse(visitor: &visitor)
   }
 
@@ -489,6 +521,7 @@ nonisolated extension BackupInfo: SwiftProtobuf.Message, SwiftProtobuf._MessageI
     if lhs.complete != rhs.complete {return false}
     if lhs.apps != rhs.apps {return false}
     if lhs.size != rhs.size {return false}
+    if lhs.abandoned != rhs.abandoned {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }
@@ -576,7 +609,7 @@ nonisolated extension BackupRestoreRequest: SwiftProtobuf.Message, SwiftProtobuf
 
 nonisolated extension BackupRestoreClusterRequest: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".RestoreClusterRequest"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}storage\0\u{1}at\0\u{1}rehearsal\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}storage\0\u{1}at\0\u{1}rehearsal\0\u{1}context\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -587,6 +620,7 @@ nonisolated extension BackupRestoreClusterRequest: SwiftProtobuf.Message, SwiftP
       case 1: try { try decoder.decodeSingularMessageField(value: &self._storage) }()
       case 2: try { try decoder.decodeSingularStringField(value: &self.at) }()
       case 3: try { try decoder.decodeSingularBoolField(value: &self.rehearsal) }()
+      case 4: try { try decoder.decodeSingularStringField(value: &self.context) }()
       default: break
       }
     }
@@ -606,6 +640,9 @@ nonisolated extension BackupRestoreClusterRequest: SwiftProtobuf.Message, SwiftP
     if self.rehearsal != false {
       try visitor.visitSingularBoolField(value: self.rehearsal, fieldNumber: 3)
     }
+    if !self.context.isEmpty {
+      try visitor.visitSingularStringField(value: self.context, fieldNumber: 4)
+    }
     try unknownFields.traverse(visitor: &visitor)
   }
 
@@ -613,6 +650,37 @@ nonisolated extension BackupRestoreClusterRequest: SwiftProtobuf.Message, SwiftP
     if lhs._storage != rhs._storage {return false}
     if lhs.at != rhs.at {return false}
     if lhs.rehearsal != rhs.rehearsal {return false}
+    if lhs.context != rhs.context {return false}
+    if lhs.unknownFields != rhs.unknownFields {return false}
+    return true
+  }
+}
+
+nonisolated extension BackupReinstateRequest: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
+  public static let protoMessageName: String = _protobuf_package + ".ReinstateRequest"
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}node\0")
+
+  public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
+    while let fieldNumber = try decoder.nextFieldNumber() {
+      // The use of inline closures is to circumvent an issue where the compiler
+      // allocates stack space for every case branch when no optimizations are
+      // enabled. https://github.com/apple/swift-protobuf/issues/1034
+      switch fieldNumber {
+      case 1: try { try decoder.decodeSingularStringField(value: &self.node) }()
+      default: break
+      }
+    }
+  }
+
+  public func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
+    if !self.node.isEmpty {
+      try visitor.visitSingularStringField(value: self.node, fieldNumber: 1)
+    }
+    try unknownFields.traverse(visitor: &visitor)
+  }
+
+  public static func ==(lhs: BackupReinstateRequest, rhs: BackupReinstateRequest) -> Bool {
+    if lhs.node != rhs.node {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }

@@ -2,7 +2,7 @@
 
 extension BackupInfo: JSONMessage {
     package var members: KeyValuePairs<String, any JSONValue> {
-        ["id": id, "time": time, "complete": complete, "apps": apps, "size": size]
+        ["id": id, "time": time, "complete": complete, "abandoned": abandoned, "apps": apps, "size": size]
     }
 }
 

@@ -71,6 +71,20 @@ struct ClusterState: Sendable, Codable {
         return entries.compactMap { try? AppRecords(revision: $0, others: entries)?.merged() }
     }
 
+    /// Replaces all records that make up an app's desired state.
+    mutating func replace(_ desired: DesiredApp) {
+        let app = desired.app.name
+        let change = Tables.apps.put(desired, at: app)
+        stored.removeAll {
+            let entry = Self.decoded($0)
+            return Tables.rollouts.key(of: entry)?.app == app || Tables.confirmed.key(of: entry) == app
+                || Tables.placements.key(of: entry)?.app == app
+        }
+        for index in stored.indices where StoreKey(stored[index].bucket, stored[index].key) == change.key {
+            stored[index].value = Data(change.value ?? [])
+        }
+    }
+
     private static func decoded(_ entry: Entry) -> StoreEntry {
         StoreEntry(StoreKey(entry.bucket, entry.key), Array(entry.value), stamp: entry.stamp, origin: entry.origin)
     }

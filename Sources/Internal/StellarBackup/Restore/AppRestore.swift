@@ -27,7 +27,7 @@ extension BackupSession {
         step("Reading the backup")
         let settings = try context.settings()
         let series: Int64? = settings.isRehearsal ? nil : settings.series
-        let backup = try await repository.catalog().backup(at: request.at, of: app, for: series)
+        let backup = try await catalog().backup(at: request.at, of: app, for: series)
         let manifest = try await repository.manifest(of: backup)
         if let volume, let target {
             try await restoreVolume(volume, as: target, from: manifest)

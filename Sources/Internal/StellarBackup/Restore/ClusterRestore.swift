@@ -27,10 +27,14 @@ extension BackupContext {
 /// 1. One transaction writes the cluster-wide records and a ``ClusterRestoreStatus``.
 /// 2. The node adopts the old CA, and the client restarts the daemon. The node keeps its own gossip key.
 /// 3. The images and the apps are restored.
-/// 4. Nightly backups are turned on.
+/// 4. Once all data is back, the old cluster is recorded as replaced, and backups are turned on. An app that has its data but
+///    does not run, for example because its image is gone, does not hold this up.
 private struct ClusterRestore {
     /// How long an app that failed to start gets to recover, now that the apps it needs may be back.
     private static let startLimit = Duration.seconds(90)
+
+    /// The longest file name, which a context's name is.
+    private static let maximumContextName = 255
 
     let session: BackupSession
     let request: BackupRestoreClusterRequest
@@ -54,18 +58,21 @@ private struct ClusterRestore {
                 throw occupied("is already a restored cluster")
             }
             session.warn("an earlier run finished this restore, so this run changed nothing")
-            return .with { $0.backup = backup.info }
-        }
-        if earlier == nil, request.at.isEmpty, let other = catalog.backups.last(where: { $0.series > backup.series }) {
-            session.warn(
-                "two clusters have used this location, and backup \(backup.id) is of the original. To get the one that was "
-                    + "restored from it, use --at \(other.id) (\(WallClock.rfc3339(other.time)))"
-            )
+            let idle = try store.keys(in: Tables.apps).filter { try !earlier.restored.contains($0) && !isRunning($0) }
+            return result(backup, notRunning: idle.map { "\($0): \(Self.notRunning($0).message)" })
         }
         let manifest = try await session.repository.manifest(of: backup)
         var status = earlier ?? ClusterRestoreStatus(backup: backup.id, cluster: manifest.state.cluster)
         guard status.cluster == manifest.state.cluster else { throw occupied("has a part of another cluster") }
         status.backup = backup.id
+        if begun == nil { status.selection = request.at }
+        let sequence = max(status.sequence ?? catalog.nextSequence, backup.sequence &+ 1)
+        status.sequence = sequence
+        let candidates = catalog.sources(for: backup, selection: status.selection ?? backup.id, before: sequence)
+        let sources = try await sources(among: candidates, chosen: backup, manifest: manifest)
+        if earlier == nil || earlier?.backup != backup.id {
+            announce(sources.filter { !status.restored.contains($0.app) }, from: backup, in: catalog)
+        }
 
         let needsIdentity = status.cluster != nil && status.cluster != context.access?.identity.own.cluster
         if earlier == nil || needsIdentity {
@@ -76,10 +83,90 @@ private struct ClusterRestore {
                 return .with { $0.needsRestart = true }
             }
         }
-        try await restoreData(of: backup, manifest: manifest, catalog: catalog, status: &status)
+        let notRunning = try await restoreData(sources, images: manifest, status: &status)
+        let settings = settings(after: catalog)
+        if !request.rehearsal { try await recordReplacement(by: settings.series, from: sequence) }
         status.isFinished = true
-        try await store.write([Tables.clusterRestore.put(status, at: .only), settings(after: catalog)])
-        return .with { $0.backup = backup.info }
+        try await store.write([
+            Tables.clusterRestore.put(status, at: .only), Tables.backupSettings.put(settings, at: .only),
+        ])
+        return result(backup, notRunning: notRunning)
+    }
+
+    private func result(_ backup: BackupCatalog.Backup, notRunning: [String]) -> BackupEvent {
+        var event = BackupEvent()
+        event.backup = backup.info
+        event.notRunning = notRunning
+        return event
+    }
+
+    /// If this fails, ``RetirementWatch`` keeps trying.
+    private func recordReplacement(by series: Int64, from sequence: Int64) async throws {
+        session.step("Recording that the old servers are replaced")
+        let record = Retirement(.clusters(before: series), sequence: sequence, time: context.clock.unixSeconds)
+        do {
+            try await context.clock.withTimeout(RetirementWatch.storageLimit, throwing: RetirementWatch.tooSlow) {
+                try await session.record([record])
+            }
+        } catch  where !Task.isCancelled {
+            session.warn(
+                "cannot write to the backup location: \(StellarError(of: error).message). Stellar keeps trying. Until it "
+                    + "succeeds, an old server that starts again accepts deploys"
+            )
+        }
+    }
+
+    // MARK: The plan
+
+    /// The source of each app, in the order in which to restore them.
+    ///
+    /// - Parameter candidates: newest first. Those before `chosen` are backups of single apps.
+    private func sources(
+        among candidates: [BackupCatalog.Backup],
+        chosen: BackupCatalog.Backup,
+        manifest: BackupManifest
+    ) async throws -> [AppSource] {
+        let newer = candidates.prefix { $0.id != chosen.id }
+        let apps = (manifest.state.appsToRestore(adding: chosen.apps) + newer.compactMap(\.scope)).firstDistinct(.max)
+        var sources: [String: AppSource] = [:]
+        for backup in candidates {
+            let wanting = apps.filter { sources[$0]?.wants(backup) ?? (backup.id == chosen.id || backup.scope == $0) }
+            guard !wanting.isEmpty else { continue }
+            do {
+                let content = backup.id == chosen.id ? manifest : try await session.repository.manifest(of: backup)
+                for app in wanting {
+                    sources[app]?.add(backup, manifest: content)
+                    if sources[app] == nil { sources[app] = AppSource(of: app, in: backup, manifest: content) }
+                }
+            } catch let error as StellarError where !error.isOutage {
+                session.warn("skipping \(backup.title), which cannot be read: \(error.message)")
+            }
+        }
+        return apps.compactMap { sources[$0] }
+    }
+
+    private func announce(_ sources: [AppSource], from backup: BackupCatalog.Backup, in catalog: BackupCatalog) {
+        session.step("Plan: restore the cluster on \(context.own) from \(backup.title)")
+        for source in sources {
+            session.step("  \(source.summary)")
+            for part in source.olderParts { session.warn("\(part), because the later backups lack it") }
+            if let loss = source.loss { session.warn(loss) }
+        }
+        if !request.rehearsal { session.step("  Once all data is back, the old servers are told to refuse changes") }
+        guard request.at.isEmpty else { return }
+        let later = catalog.backups.drop { $0.id != backup.id }
+        if let other = later.last(where: { $0.scope == nil && catalog.isAbandoned($0) }) {
+            session.warn(
+                "skipping the newer \(other.title), because its server had been replaced or removed. To restore it instead, "
+                    + "use --at \(other.id) on a new server"
+            )
+        }
+        if let other = catalog.backups.last(where: { $0.series > backup.series && catalog.isDuplicate($0.series) }) {
+            session.warn(
+                "two clusters have used this location, and backup \(backup.id) is of the original. To get the one that was "
+                    + "restored from it, use --at \(other.id) (\(WallClock.rfc3339(other.time)))"
+            )
+        }
     }
 
     // MARK: Checks
@@ -147,8 +234,11 @@ private struct ClusterRestore {
         of cluster: String?
     ) async throws -> ClusterState? {
         var otherSeries: Set<Int64> = []
-        let candidates = catalog.backups.drop(while: { $0.id != backup.id }).dropFirst().filter {
-            $0.series == backup.series || !catalog.isDuplicate($0.series)
+        // A node that was given up has missed the revocations since, even those in earlier backups.
+        let others =
+            catalog.isAbandoned(backup) ? catalog.backups[...] : catalog.backups.drop { $0.id != backup.id }.dropFirst()
+        let candidates = others.filter {
+            !catalog.isAbandoned($0) && ($0.series == backup.series || !catalog.isDuplicate($0.series))
         }
         for later in candidates.reversed() where !otherSeries.contains(later.series) {
             do {
@@ -180,6 +270,12 @@ private struct ClusterRestore {
         if !request.rehearsal { try await checkIsGone(latest) }
         session.step("Restoring logins, secrets and certificates")
         var changes = Tables.changes(rebuildingFrom: chosen.entries.filter(suitsThisNetwork), latest: latest.entries)
+        // The table of secrets lags behind the versions that the apps use, and an app may be deployed instead of restored.
+        let current = chosen.desiredApps.map(\.app).flatMap { app in
+            app.secretVersions.sorted(by: <).map { Tables.secrets.put($0.value, at: NestedKey(app.name, $0.key)) }
+        }
+        let keys = Set(current.map(\.key))
+        changes = changes.filter { !keys.contains($0.key) } + current
         if let key = await context.cluster.gossipKeys().first {
             changes += try SharedCertificates.changes(
                 importing: latest.entries,
@@ -187,7 +283,7 @@ private struct ClusterRestore {
                 newKey: key
             )
         }
-        if request.rehearsal { changes.append(settings(after: catalog)) }
+        if request.rehearsal { changes.append(Tables.backupSettings.put(settings(after: catalog), at: .only)) }
         try await store.write(changes + [Tables.clusterRestore.put(status, at: .only)])
     }
 
@@ -200,43 +296,39 @@ private struct ClusterRestore {
         return false
     }
 
-    private func settings(after catalog: BackupCatalog) -> StoreChange {
+    private func settings(after catalog: BackupCatalog) -> BackupSettings {
         var settings = BackupSettings(
             location: session.repository.location,
             series: catalog.nextSeries(now: context.cluster.clock.unixSeconds)
         )
         settings.isRehearsal = request.rehearsal
-        return Tables.backupSettings.put(settings, at: .only)
+        return settings
     }
 
     // MARK: Images and apps
 
+    /// Throws unless all saved data is back.
+    ///
+    /// - Returns: An explanation for each app that does not run as it did.
     private func restoreData(
-        of backup: BackupCatalog.Backup,
-        manifest: BackupManifest,
-        catalog: BackupCatalog,
+        _ sources: [AppSource],
+        images manifest: BackupManifest,
         status: inout ClusterRestoreStatus
-    ) async throws {
+    ) async throws -> [String] {
         var failures: [String] = []
         do {
             try await session.restoreImages(of: nil, from: manifest)
         } catch {
             failures.append("pushed images: \(StellarError(of: error).message)")
         }
-        var queue = RestoreQueue(
-            manifest.state.appsToRestore(adding: backup.apps).filter { !status.restored.contains($0) }
-        )
-        while let app = queue.next() {
+        var queue = RestoreQueue(sources.map(\.app).filter { !status.restored.contains($0) })
+        while let app = queue.next(), let source = sources.first(where: { $0.app == app }) {
             try Task.checkCancellation()
             do {
-                // Without a hold, the app has its data and may have taken writes since.
-                if let current = try store.records(of: app)?.merged(), current.restore == nil {
+                if hasData(app) {
                     try await waitUntilRunning(app)
                 } else {
-                    let source =
-                        backup.apps.contains(app)
-                        ? manifest : try await olderManifest(of: app, before: backup, in: catalog)
-                    try await session.restoreApp(app, as: app, from: source)
+                    try await session.restoreApp(app, as: app, from: source.manifest)
                 }
                 status.restored.insert(app)
                 try await store.update(.only, in: Tables.clusterRestore, to: status)
@@ -245,45 +337,50 @@ private struct ClusterRestore {
                 queue.failed(app, reason: StellarError(of: error).message)
             }
         }
-        failures += queue.failures.map { "\($0.app): \($0.reason)" }
-        guard !failures.isEmpty else { return }
+        try Task.checkCancellation()
+        let reasons = queue.failures.map { "\($0.app): \($0.reason)" }
+        if failures.isEmpty, queue.failures.map(\.app).allSatisfy(hasData) {
+            return reasons + sources.compactMap(\.loss)
+        }
         let advice =
-            request.rehearsal ? "" : " To go on without these parts, turn backups on with: sctl backups setup URL"
+            request.rehearsal
+            ? ""
+            : " To go on without these parts, turn backups on with the same password and credentials: "
+                + "sctl --context \(request.context.nonEmpty?.prefix(Self.maximumContextName) ?? "NAME") backups setup \(session.repository.location.url)"
         throw StellarError(
             .failedPrecondition,
-            "cannot restore \(failures.joined(separator: "; ")). Everything else is back. Run this command again to retry.\(advice)"
+            "cannot restore \((failures + reasons).joined(separator: "; ")). Everything else is back. Run this command again to retry.\(advice)"
         )
+    }
+
+    /// An app without a hold has its data, and may have taken writes since.
+    private func hasData(_ app: String) -> Bool {
+        (try? store.records(of: app)?.merged()).map { $0.restore == nil } ?? false
+    }
+
+    private func isRunning(_ app: String) throws -> Bool {
+        guard let desired = try store.records(of: app)?.merged(), desired.rollout == nil else { return false }
+        return desired.assignment.entries.allSatisfy { id, node in
+            guard desired.app.service(named: id.service)?.job == nil else { return true }
+            guard let status = store.status(of: id, on: node) else { return false }
+            return status.hasCompleted || status.state == .known(.running) && status.isServing
+        }
     }
 
     private func waitUntilRunning(_ app: String) async throws {
         session.step("Waiting for \(app), which already has its data")
-        let clock = context.cluster.clock
-        let end = clock.now + Self.startLimit
-        while clock.now < end, let desired = try store.records(of: app)?.merged() {
-            let runs = desired.assignment.entries.allSatisfy { id, node in
-                guard desired.app.service(named: id.service)?.job == nil else { return true }
-                guard let status = store.status(of: id, on: node) else { return false }
-                return status.hasCompleted || status.state == .known(.running) && status.isServing
-            }
-            if runs, desired.rollout == nil { return }
-            try await clock.sleep(for: .milliseconds(500))
+        let end = context.clock.now + Self.startLimit
+        while try !isRunning(app) {
+            guard context.clock.now < end else { throw Self.notRunning(app) }
+            try await context.clock.sleep(for: .milliseconds(500))
         }
-        throw StellarError(.failedPrecondition, "its data is back, but it does not run (see: sctl why \(app))")
     }
 
-    private func olderManifest(
-        of app: String,
-        before backup: BackupCatalog.Backup,
-        in catalog: BackupCatalog
-    ) async throws -> BackupManifest {
-        let earlier = catalog.history(of: backup.series).prefix(while: { $0.id != backup.id })
-        guard let older = earlier.last(where: { $0.apps.contains(app) }) else {
-            throw StellarError(.notFound, "neither backup \(backup.id) nor an earlier one has all of its data")
-        }
-        session.warn(
-            "backup \(backup.id) does not have all of \(app), so it comes from backup \(older.id) of \(WallClock.rfc3339(older.time))"
+    private static func notRunning(_ app: String) -> StellarError {
+        StellarError(
+            .failedPrecondition,
+            "its data is restored, but it does not run. Find the cause with 'sctl why \(app)', and deploy a version that works"
         )
-        return try await session.repository.manifest(of: older)
     }
 }
 
@@ -293,8 +390,7 @@ extension ClusterState {
         let deployed = rows(in: Tables.apps).sorted { ($0.value.createdAt, $0.key) < ($1.value.createdAt, $1.key) }.map(
             \.key
         )
-        let claims = VolumeCatalog(rows(in: Tables.volumeClaims).map(\.value)).claims
-        return deployed + saved.union(claims.filter(\.hasData).map(\.volume.app)).subtracting(deployed).sorted()
+        return deployed + saved.union(volumesWithData.map(\.app)).subtracting(deployed).sorted()
     }
 }
 

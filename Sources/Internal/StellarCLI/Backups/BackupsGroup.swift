@@ -100,7 +100,7 @@ struct BackupsList: Verb {
                 backup.id,
                 backup.time.text,
                 backup.time.age(now: Int64(time(nil))),
-                backup.complete ? "complete" : "partial",
+                backup.abandoned ? "abandoned" : backup.complete ? "complete" : "partial",
                 HumanSize.format(backup.size),
                 backup.apps.joined(separator: ", ")
             )

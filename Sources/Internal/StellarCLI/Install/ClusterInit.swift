@@ -1,5 +1,6 @@
 import ArgumentParser
 import StellarAPI
+import StellarPlatform
 
 struct ClusterInit: Verb {
     static let configuration = CommandConfiguration.verb(
@@ -17,7 +18,8 @@ struct ClusterInit: Verb {
             in.
 
             With --restore, the server gets the apps, data, certificates and logins of a lost cluster from its \
-            backups. If the restore is interrupted, run the same command again to continue.
+            backups. If the restore is interrupted, run the same command again to continue. Once all data is back, \
+            the server becomes your current context, and old servers that start again refuse changes.
 
             EXAMPLES:
               sctl cluster init root@203.0.113.7
@@ -81,14 +83,9 @@ struct ClusterInit: Verb {
         try SavedContext.named(name).setHost(target, of: node)
         // The next deploy must not go to a rehearsal, or to a server whose restore failed.
         try SavedContext.use(previous ?? name)
-        let backup =
-            if let storage { try await restore(from: storage, on: installer.host, context: name) } else {
-                BackupInfo?.none
-            }
-        if !rehearsal { try SavedContext.use(name) }
-        let health = try await withClient(.context(name)) { try await $0.health.health() }
-        for problem in health.problems { console.note("Warning: \(problem)".singleLine) }
-        if let backup { return reportRestore(of: backup, on: installer, context: name) }
+        if let storage { return try await restore(from: storage, with: installer, context: name) }
+        try SavedContext.use(name)
+        try await noteProblems(in: name)
         let outcome = installer.isNew ? "Created a cluster on \(node)" : "\(node) is already part of a cluster"
         report(
             node,
@@ -100,11 +97,66 @@ struct ClusterInit: Verb {
         console.note("To add another server: \(sctl) node add USER@HOST".singleLine)
     }
 
-    private func restore(from storage: BackupStorage, on host: RemoteHost, context: String) async throws -> BackupInfo {
+    private func noteProblems(in context: String) async throws {
+        let health = try await withClient(.context(context)) { try await $0.health.health() }
+        for problem in health.problems { console.note("Warning: \(problem)".singleLine) }
+    }
+
+    private func restore(from storage: BackupStorage, with installer: NodeInstaller, context: String) async throws {
+        // The user may interrupt the restore, and never see its last lines.
+        console.note(Self.destination(restored: context).singleLine)
+        let result: BackupEvent
+        do {
+            result = try await restore(from: storage, on: installer.host, context: context)
+        } catch {
+            var failure = Failure(error, endpoint: try? .context(context))
+            failure.notes.append(Self.destination(restored: context))
+            throw failure
+        }
+        if !rehearsal { try SavedContext.use(context) }
+        try? await noteProblems(in: context)
+        let notes = nextSteps(address: installer.address) + [Self.destination(restored: context)]
+        guard result.notRunning.isEmpty else {
+            throw Failure(
+                result.notRunning,
+                status: .notRunning,
+                notes: ["The rest of the cluster is restored."] + notes
+            )
+        }
+        let outcome = "Restored backup \(result.backup.id) on \(installer.name) (context \(context))."
+        report(installer.name, "restored", outcome.singleLine)
+        for note in notes { console.note(note.singleLine) }
+    }
+
+    /// Says which cluster a command without options reaches. It follows the order of `StellarEndpoint.standard()`.
+    static func destination(
+        restored: String,
+        current: String? = SavedContext.currentName,
+        socket: String? = StellarEndpoint.socket,
+        variable: (String) -> String? = { environmentVariable($0) }
+    ) -> String {
+        let other: String? =
+            if let name = variable("STELLAR_CONTEXT") {
+                name == restored ? nil : "the context \(name) (from STELLAR_CONTEXT)"
+            } else if let address = variable("STELLAR_ADDR") {
+                "\(address) (from STELLAR_ADDR)"
+            } else if socket != nil || current == nil {
+                "the daemon on this machine"
+            } else {
+                current.flatMap { $0 == restored ? nil : "the context \($0)" }
+            }
+        guard let other else { return "Your commands go to the new server (context \(restored))." }
+        return "Your commands still go to \(other). To reach the new server, use: sctl --context \(restored) COMMAND"
+    }
+
+    /// Returns the last event.
+    private func restore(from storage: BackupStorage, on host: RemoteHost, context: String) async throws -> BackupEvent
+    {
         var request = BackupRestoreClusterRequest()
         request.storage = storage
         request.at = at ?? ""
         request.rehearsal = rehearsal
+        request.context = context
         func call() async throws -> BackupEvent {
             // A restore changes the ID of the server's cluster.
             SavedContext.forgetCluster(of: context)
@@ -126,21 +178,17 @@ struct ClusterInit: Verb {
             result = try await call()
         }
         guard result.hasBackup else { throw Failure("the restore did not finish; run this command again to continue") }
-        return result.backup
+        return result
     }
 
-    private func reportRestore(of backup: BackupInfo, on installer: NodeInstaller, context: String) {
-        let outcome = "Restored backup \(backup.id) on \(installer.name) (context \(context))."
-        report(installer.name, "restored", outcome.singleLine)
+    private func nextSteps(address: String) -> [String] {
         guard !rehearsal else {
-            console.note(
-                "This rehearsal makes no backups, sends no alerts, orders no certificates and runs no schedules."
-            )
-            return console.note("To inspect it: sctl --context \(context) apps list".singleLine)
+            return ["This rehearsal makes no backups, sends no alerts, orders no certificates and runs no schedules."]
         }
-        console.note("Nightly backups are on. Next, point your DNS records at this server.")
-        let command = "sctl login --addr \(installer.address) ~/.config/stellar/login"
-        console.note("On each other machine that was logged in to the old cluster, run: \(command)")
-        console.note("To add another server: sctl node add USER@HOST")
+        return [
+            "Scheduled backups are on. Next, point your DNS records at this server.",
+            "On each other machine that was logged in to the old cluster, run: sctl login --addr \(address) ~/.config/stellar/login",
+            "To add another server: sctl node add USER@HOST",
+        ]
     }
 }

@@ -1,5 +1,6 @@
 import ArgumentParser
 import StellarAPI
+import SwiftProtobuf
 
 /// The argument that names a node.
 struct NodeArgument: ParsableArguments {
@@ -47,7 +48,7 @@ struct NodeUncordon: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "uncordon",
         abstract: "Allow new replicas on a cordoned or drained node.",
-        usage: "sctl [global options] node uncordon <node>",
+        usage: "sctl [global options] node uncordon [--reinstate] <node>",
         discussion: """
             Replicas do not move back automatically. To spread them again, use 'sctl apps rebalance'.
 
@@ -59,8 +60,23 @@ struct NodeUncordon: Verb {
     @OptionGroup(title: "Global options") var globals: GlobalOptions
     @OptionGroup var argument: NodeArgument
 
+    @Flag(
+        help: ArgumentHelp(
+            "Also make the node accept changes again after it was removed, or replaced by a restored cluster. Run this "
+                + "on the node, or choose it with --addr. It does not rejoin the other cluster."
+        )
+    )
+    var reinstate = false
+
     func run() async throws {
         let node = try argument.name
+        if reinstate {
+            try await withClient { try await $0.backups.reinstate(.with { $0.node = node }) }
+            console.note(
+                "\(node) accepts changes. If you keep it, choose a new backup location: sctl backups setup URL"
+                    .singleLine
+            )
+        }
         _ = try await withClient { try await $0.cluster.schedule(node, .uncordon) }
         report(node, "uncordoned")
         console.note("replicas do not move back automatically; to spread them, run: sctl apps rebalance")

@@ -1,4 +1,5 @@
 import StellarAPI
+import StellarBackup
 import StellarCore
 import StellarPeers
 import StellarProxy
@@ -14,6 +15,7 @@ struct AccessService: Sendable {
     var cluster: ClusterOperations
     var cache: LiveAppCache
     var publicAddress: String
+    var retirement: RetirementWatch?
 
     var service: RPCService {
         RPCService(
@@ -121,7 +123,9 @@ struct AccessService: Sendable {
     private var addressMethods: [RPCMethodHandler] {
         [
             .unary(StellarMethods.Access.addresses) { (_: Google_Protobuf_Empty, caller) in
-                await listing(includesSSH: caller.identity?.role.includes(.admin) ?? true)
+                var response = await listing(includesSSH: caller.identity?.role.includes(.admin) ?? true)
+                response.retired = await retirement?.turnsClientsAway() ?? false
+                return response
             },
             .unary(StellarMethods.Access.setSSHAddress) { (request: AccessSetSSHAddressRequest, _) in
                 try await ClientAddresses(store: cache.store, nodes: cluster.nodes())

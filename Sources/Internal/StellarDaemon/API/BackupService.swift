@@ -30,6 +30,9 @@ struct BackupService: Sendable {
                     try await backups.verify(report: report)
                 },
                 coordinated(StellarMethods.Backups.restore, backups.restore),
+                .unary(StellarMethods.Backups.reinstate) { (request: BackupReinstateRequest, _) in
+                    try await backups.retirement.reinstate(request.node)
+                },
                 .serverStreaming(StellarMethods.Backups.restoreCluster) {
                     (request: BackupRestoreClusterRequest, writer: RPCResponseWriter<BackupEvent>, call) in
                     try await permissions.acting(for: call) {

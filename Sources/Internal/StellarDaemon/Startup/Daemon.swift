@@ -2,6 +2,7 @@ import Glibc
 package import Logging
 import ServiceLifecycle
 import StellarAgent
+import StellarBackup
 import StellarCore
 import StellarHost
 import StellarPeers
@@ -94,7 +95,9 @@ package struct Daemon: Sendable {
     ///
     /// - Returns: The services, in the order in which they start.
     private func start(_ parts: DaemonParts, _ context: DaemonContext) async throws -> [any ServiceLifecycle.Service] {
-        let services = parts.services.map { $0.freeingSpace(with: context.reserve) }
+        let services = parts.services.map { [retirement = parts.backups?.retirement] in
+            $0.freeingSpace(with: context.reserve).checkingChanges { try await retirement?.checkAcceptsChanges() }
+        }
         let api = try await APIArea.bind(services, rule: parts.control.authorizer, context)
         await parts.runtime.guards.sockets.serve(
             with: APIArea.forApps(services, events: parts.runtime.reconciler.events, context)

@@ -81,6 +81,7 @@ extension DaemonParts {
             runtime.guards,
             loop { [runtime] in await runtime.images.run() },
             loop { [backups] in await backups?.run() },
+            loop { [backups] in await backups?.retirement.run() },
             loop { await ProcessMemory.returnFreed(every: .seconds(10)) },
             MonitorKeeper(monitor: monitor, images: runtime.images, context: context),
             ReloadService(server: api.servers[0], logger: context.logger("rpc")), GossipService(gossip: gossip),

@@ -63,7 +63,8 @@ extension DaemonParts {
                 parts: control.access,
                 cluster: operations,
                 cache: traffic.cache,
-                publicAddress: context.configuration.publicAddress
+                publicAddress: context.configuration.publicAddress,
+                retirement: backups?.retirement
             ).service,
             NetworkService(addresses: disk.addresses, network: network.nodeNetwork, ports: traffic.ports).service,
             NameserverService(

@@ -63,7 +63,9 @@ struct DaemonParts: Sendable {
             bearerTokens: BearerTokens(store: disk.store, cluster: context.identity?.own.cluster, clock: context.clock)
         )
         parts.backups = BackupCoordinator(context: parts.backupContext)
-        context.problems.register(.node) { disk.store.restoreProblems }
+        context.problems.register(.node) { [retirement = parts.backups?.retirement] in
+            disk.store.restoreProblems + [retirement?.problem].compactMap(\.self)
+        }
         return parts
     }
 

@@ -72,6 +72,7 @@ package struct CallLog: Sendable {
         StellarMethods.Access.changeAuthority: "rotated the certificate authority",
         StellarMethods.Backups.setup: "changed the backup settings",
         StellarMethods.Backups.run: "made a backup",
+        StellarMethods.Backups.reinstate: "reinstated a replaced or removed node",
         StellarMethods.Backups.verify: "verified the backups",
         StellarMethods.Backups.restore: "restored a backup of",
         StellarMethods.Cluster.evict: "evicted node",
@@ -111,7 +112,7 @@ package struct CallLog: Sendable {
     private static let reporting = [StellarMethods.Application.serviceName, StellarMethods.Replicas.serviceName]
     /// Read-only methods that emit no events. They are still logged, because they reveal more than the `view` role may
     /// see.
-    private static let reading: Set<RPCMethod> = [
+    package static let reading: Set<RPCMethod> = [
         StellarMethods.Datastore.get, StellarMethods.Datastore.search, StellarMethods.Datastore.backup,
         StellarMethods.Datastore.sync, StellarMethods.Access.status, StellarMethods.Proxy.config,
         StellarMethods.Volumes.backup, StellarMethods.Scheduler.schedule, StellarMethods.Backups.list,

@@ -63,6 +63,31 @@ public struct RPCMethodHandler: Sendable {
         return handler
     }
 
+    /// Returns a copy of the handler that runs `check` first, and fails if that throws.
+    package func preceded(by check: @escaping @Sendable (RPCServerCall) async throws -> Void) -> RPCMethodHandler {
+        let checked: Body =
+            switch body {
+            case .unary(let body):
+                .unary { request, call in
+                    try await check(call)
+                    return try await body(request, call)
+                }
+            case .serverStreaming(let body):
+                .serverStreaming { request, call in
+                    try await check(call)
+                    try await body(request, call)
+                }
+            case .streaming(let body):
+                .streaming { call in
+                    try await check(call)
+                    try await body(call)
+                }
+            }
+        var handler = RPCMethodHandler(name: name, body: checked)
+        handler.maxRequestSize = maxRequestSize
+        return handler
+    }
+
     /// Creates a handler that takes one encoded request and returns one encoded response.
     public static func unary(
         bytes name: String,

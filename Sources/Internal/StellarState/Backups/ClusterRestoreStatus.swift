@@ -6,7 +6,12 @@ package struct ClusterRestoreStatus: Sendable, Hashable, Codable {
     package var cluster: String?
     /// The apps that are back.
     package var restored: Set<String> = []
+    /// Whether all data is back. An app may still need a deploy to run.
     package var isFinished = false
+    /// The sequence number of the first backup that did not exist when the restore began; nil in version 0.4.0.
+    package var sequence: Int64?
+    /// The id or time that selected the backup; empty for the latest, and nil in version 0.4.0.
+    package var selection: String?
 
     package init(backup: String, cluster: String?) {
         self.backup = backup

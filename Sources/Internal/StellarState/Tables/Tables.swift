@@ -29,6 +29,7 @@ package enum Tables {
         imageUpdates.layout, alertReceivers.layout, sentAlerts.layout, deliveryErrors.layout, lowDiskSpace.layout,
         crashLoops.layout,
         backupKeys.layout, backupSettings.layout, backupOutcomes.layout, generatedBackupPassword.layout,
+        retirements.layout, reinstatements.layout,
     ]
 
     // MARK: Apps
@@ -300,6 +301,11 @@ package enum Tables {
         "backup-rebuild",
         codec: .json
     )
+
+    /// By the node that found the record. Other nodes that it applies to need not reach the storage themselves.
+    package static let retirements: Table<String, FoundRetirement> = accessTable("backup-retired/", codec: .json)
+    /// The backup location whose ``retirements`` an admin has overruled, by node.
+    package static let reinstatements: Table<String, String> = accessTable("backup-reinstated/", codec: .json)
 
     // MARK: Access
 

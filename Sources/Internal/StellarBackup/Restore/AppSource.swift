@@ -1,0 +1,127 @@
+import StellarCore
+import StellarState
+
+/// Collects the newest data of one app for a cluster restore. Add backups from the newest to the oldest, while it wants them.
+///
+/// The app's settings come from the newest backup that has any of its data. Older backups supply what that one lacks.
+struct AppSource: Sendable {
+    let app: String
+    private var base: (backup: BackupCatalog.Backup, manifest: BackupManifest)
+    private var hasData = false
+    /// Whether a backup had all of the app, so that older ones have nothing to add.
+    private var isDone = false
+    /// Describes each part that comes from an older backup than the settings.
+    private(set) var olderParts: [String] = []
+
+    init(of app: String, in backup: BackupCatalog.Backup, manifest: BackupManifest) {
+        self.app = app
+        base = (backup, manifest)
+        add(backup, manifest: manifest)
+    }
+
+    var backup: BackupCatalog.Backup { base.backup }
+
+    func wants(_ backup: BackupCatalog.Backup) -> Bool { !isDone && backup.scope ?? app == app }
+
+    mutating func add(_ backup: BackupCatalog.Backup, manifest: BackupManifest) {
+        isDone = backup.apps.contains(app)
+        let volumes = manifest.volumes.filter { $0.status.volume.app == app }
+        let dumps = manifest.dumps.filter { $0.replica.app == app }
+        guard hasData else {
+            hasData = isDone || !volumes.isEmpty || !dumps.isEmpty
+            if hasData { base = (backup, manifest) }
+            return
+        }
+        let (missing, desired) = (missingVolumes, desired)
+        for volume in volumes where missing.contains(volume.status.volume) {
+            base.manifest.volumes.append(volume)
+            olderParts.append("volume \(volume.status.volume) comes from \(backup.title)")
+        }
+        for dump in dumps where !base.manifest.dumps.contains(where: { $0.replica == dump.replica }) {
+            // A dump must not be loaded on top of newer files.
+            guard !missing.isDisjoint(with: Self.volumes(replacedBy: dump, in: desired)) else { continue }
+            base.manifest.dumps.append(dump)
+            olderParts.append("the dump of \(dump.replica) comes from \(backup.title)")
+        }
+        for var saved in manifest.images {
+            saved.images = saved.images.filter { name, _ in !base.manifest.images.contains { $0.images[name] != nil } }
+            if !saved.images.isEmpty { base.manifest.images.append(saved) }
+        }
+    }
+
+    private var desired: DesiredApp? { base.manifest.state.desiredApps.first { $0.app.name == app } }
+
+    private static func volumes(replacedBy dump: SavedDump, in desired: DesiredApp?) -> [VolumeID] {
+        dump.replaces ?? desired?.app.service(named: dump.replica.service)?.writtenVolumes(of: dump.replica) ?? []
+    }
+
+    /// The volumes that had data and should have been saved, but are in none of the backups so far.
+    var missingVolumes: Set<VolumeID> {
+        guard !backup.apps.contains(app) else { return [] }
+        let desired = desired
+        let expected = base.manifest.state.volumesWithData.filter { volume in
+            let users = desired?.app.services(using: volume) ?? []
+            return volume.app == app && (users.isEmpty || users.contains { $0.backup != .disabled })
+        }
+        return expected.subtracting(base.manifest.volumes.map(\.status.volume))
+            .subtracting(base.manifest.dumps.flatMap { Self.volumes(replacedBy: $0, in: desired) })
+    }
+
+    /// The services that need a missing volume, and so must wait for the operator. Those that load a dump have to run.
+    var stoppedServices: [String] {
+        guard case let missing = missingVolumes, !missing.isEmpty, let spec = desired?.app else { return [] }
+        let users = missing.flatMap { spec.services(using: $0) }.map(\.name)
+        let loading = base.manifest.dumps.filter { $0.replica.app == app }.flatMap {
+            spec.requirements(of: $0.replica.service)
+        }
+        return spec.services.filter { $0.replicas > 0 && !$0.isGlobal }.map(\.name).filter {
+            !loading.contains($0) && !spec.requirements(of: $0).isDisjoint(with: users)
+        }
+    }
+
+    /// The manifest to restore the app from.
+    var manifest: BackupManifest {
+        guard case let stopped = stoppedServices, !stopped.isEmpty, var desired else { return base.manifest }
+        for service in stopped {
+            desired.stopped[service] = desired.app.service(named: service)?.replicas
+            desired.app.setReplicas(of: service, to: 0)
+            for index in desired.rollout?.former.indices ?? 0..<0 {
+                desired.rollout?.former[index].app.setReplicas(of: service, to: 0)
+            }
+        }
+        for (id, _) in desired.assignment.entries where stopped.contains(id.service) { desired.assignment[id] = nil }
+        var manifest = base.manifest
+        manifest.state.replace(desired)
+        return manifest
+    }
+
+    /// Names the backup and the data, for the plan.
+    var summary: String {
+        let volumes = base.manifest.volumes.map(\.status.volume).filter { $0.app == app }.sorted().map {
+            "volume \($0)"
+        }
+        let dumps = base.manifest.dumps.map(\.replica).filter { $0.app == app }.map { "the dump of \($0)" }
+        let parts = (volumes + dumps).joined(separator: ", ")
+        return "\(app) from \(backup.title)" + (parts.isEmpty ? "" : ", with \(parts)")
+    }
+
+    /// Explains the missing volumes; nil if there are none.
+    var loss: String? {
+        guard case let missing = missingVolumes, !missing.isEmpty else { return nil }
+        let problem = "the backups lack the data of \(missing.sorted().map(\.description).joined(separator: ", "))"
+        guard case let stopped = stoppedServices.map({ "\(app).\($0)" }), !stopped.isEmpty else { return problem }
+        return
+            "\(problem), so these services stay stopped: \(stopped.joined(separator: ", ")). To run them without that "
+            + "data: sctl start \(app)"
+    }
+}
+
+extension BackupCatalog.Backup {
+    var title: String { "backup \(id) of \(WallClock.rfc3339(time))" }
+}
+
+extension ClusterState {
+    var volumesWithData: Set<VolumeID> {
+        Set(VolumeCatalog(rows(in: Tables.volumeClaims).map(\.value)).claims.filter(\.hasData).map(\.volume))
+    }
+}

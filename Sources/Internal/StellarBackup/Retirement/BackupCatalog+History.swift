@@ -1,0 +1,60 @@
+import StellarState
+
+/// Decides which backups belong to a cluster, if several clusters or removed nodes have written to one location.
+extension BackupCatalog {
+    var nextSequence: Int64 {
+        retirements.reduce(min(backups.last?.sequence ?? 0, .max - 1) + 1) { max($0, $1.sequence) }
+    }
+
+    /// The series of a cluster that takes over the location. No existing backup or record is newer.
+    func nextSeries(now: Int64) -> Int64 {
+        var series = backups.reduce(now) { max($0, $1.series + 1, $1.time) }
+        for case .clusters(let successor) in retirements.map(\.subject) { series = max(series, successor + 1) }
+        return series
+    }
+
+    /// Whether a node made the backup after it was replaced or removed.
+    ///
+    /// - Parameter series: the cluster that asks. Its own replacement does not count.
+    func isAbandoned(_ backup: Backup, for series: Int64 = .max) -> Bool {
+        retirements.contains { record in
+            guard record.applies(toSeries: backup.series, key: backup.author) else { return false }
+            switch record.subject {
+            case .clusters(let successor): return successor <= series && backup.sequence >= record.sequence
+            // The removal may have been recorded late, because the storage was down.
+            case .node: return backup.sequence >= record.sequence || backup.time > record.time
+            }
+        }
+    }
+
+    /// Whether a cluster was restored from one that still makes backups, without recording that it replaces that one, as in
+    /// version 0.4.0. The location then remains the original's.
+    func isDuplicate(_ series: Int64) -> Bool {
+        !retirements.contains { $0.subject == .clusters(before: series) }
+            && backups.contains { $0.series < series && $0.time > series && $0.isComplete && !isAbandoned($0) }
+    }
+
+    /// A cluster's own backups, and those that its predecessors made before it was restored. Oldest first.
+    func history(of series: Int64) -> [Backup] {
+        backups.filter { (backup: Backup) -> Bool in
+            guard !isAbandoned(backup, for: series) else { return false }
+            guard backup.series < series else { return backup.series == series }
+            return backup.time <= series && !isDuplicate(backup.series)
+        }
+    }
+
+    /// The backups that a cluster restore may take data from, newest first.
+    ///
+    /// - Parameters:
+    ///   - chosen: the backup that `selection` selected.
+    ///   - sequence: the first sequence number that did not exist when the restore began.
+    func sources(for chosen: Backup, selection: String, before sequence: Int64) -> [Backup] {
+        let limit = selection.isEmpty ? .max : Self.endOfPeriod(selection) ?? .min
+        let (own, current) = (Set(history(of: chosen.series).map(\.id)), Set(history(of: .max).map(\.id)))
+        let earlier = backups.prefix { $0.id != chosen.id }
+        let later = backups.dropFirst(earlier.count + 1).filter {
+            $0.scope != nil && $0.time <= limit && $0.sequence < sequence && current.contains($0.id)
+        }
+        return (earlier.filter { own.contains($0.id) } + [chosen] + later).reversed()
+    }
+}
