@@ -161,7 +161,7 @@ let executables = [
     executable("sctl", ["StellarCLI"]),
     executable("stellar-log", in: internals, ["StellarLogs"]),
     executable("stellar-simulator", in: tools, ["StellarSimulator", argumentParser]),
-    executable("stellar-lab", in: tools, ["StellarTestKit", argumentParser]),
+    executable("stellar-lab", in: tools, ["StellarSystem", "StellarTestKit", argumentParser]),
     executable("gossip-node", in: tools, ["StellarGossip", logging, nioCore, nioPosix]),
     executable("gossip-sim", in: tools, ["SimulatedGossip", "StellarGossip", argumentParser, swiftSystem]),
 ]

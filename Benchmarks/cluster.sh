@@ -31,7 +31,8 @@ clean_up() {
 
 # Starts the lab as a background job, because a signal interrupts `wait` but not a foreground command.
 lab_up() {
-    STELLAR_PROGRAMS=$bin "$lab" up --directory "$directory" --prefix "$prefix" "$@" > "$work/lab.log" 2>&1 &
+    progress "starting a cluster: $*"
+    STELLAR_PROGRAMS=$bin "$lab" up --directory "$directory" --prefix "$prefix" "$@" > "$work/lab.log" &
     loops=($!)
     wait "${loops[0]}" ||
         { cat "$work/lab.log" >&2; fail "cannot start the cluster"; }
@@ -126,7 +127,7 @@ size() {
     t0=$(now_ms)
     lab_up --nodes "$1" --containerd none
     t1=$(now_ms)
-    printf '%-52s %9s ms   (of it the namespaces)\n' "$1 nodes: until all respond" "$((t1 - t0))"
+    printf '%-52s %9s ms   (with the namespaces, and any pauses between batches)\n' "$1 nodes: until all respond" "$((t1 - t0))"
     measure lists "$directory" "$bin/sctl"
     measure rest "$directory" "${prefix}hub" "${SECONDS_AT_REST:-60}"
     measure writes "$directory" "$root/Protos" 9

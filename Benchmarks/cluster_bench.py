@@ -44,12 +44,16 @@ def show(what, value, limit=""):
     print("%-52s %12s   %s" % (what, value, limit), flush=True)
 
 
-def wait(what, condition):
+def progress(text):
+    print("bench: " + text, file=sys.stderr, flush=True)
+
+
+def wait(what, condition, pause=0.02):
     end = time.monotonic() + LIMIT
     while not (result := condition()):
         if time.monotonic() > end:
             sys.exit("bench: not within %d s: %s" % (LIMIT, what))
-        time.sleep(0.02)
+        time.sleep(pause)
     return result
 
 
@@ -65,11 +69,21 @@ def run(sctl, node, *arguments):
     return took, done.stdout
 
 
+def wait_for_rows(sctl, node, verb, state, count):
+    """Polls rarely, because sctl competes with the daemons for the CPUs."""
+    def is_complete():
+        found = run(sctl, node, *verb.split())[1].count(" %s " % state)
+        progress("sctl %s: %d of %d %s" % (verb, found, count, state))
+        return found == count
+
+    wait("%d are %s" % (count, state), is_complete, pause=2)
+
+
 def lists(directory, sctl):
     all_nodes = nodes(directory)
     first, last = all_nodes[0], all_nodes[-1]
     alive = lambda: run(sctl, first, "cluster", "nodes")[1].count(" alive ")
-    wait("all are alive", lambda: alive() == len(all_nodes))
+    wait_for_rows(sctl, first, "cluster nodes", "alive", len(all_nodes))
     verbs = [("cluster", "nodes"), ("apps", "list")]
 
     def measure(state):
@@ -263,7 +277,7 @@ def rest(directory, hub, seconds):
 def load(directory, hub, sctl, apps, replicas):
     all_nodes = nodes(directory)
     first = all_nodes[0]
-    wait("all are alive", lambda: run(sctl, first, "cluster", "nodes")[1].count(" alive ") == len(all_nodes))
+    wait_for_rows(sctl, first, "cluster nodes", "alive", len(all_nodes))
     formed = time.monotonic()
 
     def deploy(name, count):
@@ -273,11 +287,13 @@ def load(directory, hub, sctl, apps, replicas):
         with tempfile.NamedTemporaryFile("w", suffix=".json") as file:
             json.dump({"name": name, "services": [service]}, file)
             file.flush()
-            return run(sctl, first, "deploy", "-f", file.name)[0]
+            took = run(sctl, first, "deploy", "-f", file.name)[0]
+        progress("deployed %s in %.0f ms" % (name, took))
+        return took
 
     for number in range(len(run(sctl, first, "ls", "-o", "name")[1].split()), apps):
         deploy("app%d" % number, replicas)
-    wait("all replicas run", lambda: run(sctl, first, "ps")[1].count(" running ") == apps * replicas)
+    wait_for_rows(sctl, first, "ps", "running", apps * replicas)
     print("%d nodes, %d apps, %d replicas" % (len(all_nodes), apps, apps * replicas))
     for verb in "ls", "ps":
         show("sctl " + verb, "%.0f ms" % statistics.median(run(sctl, first, verb)[0] for _ in range(11)))
@@ -293,6 +309,7 @@ def load(directory, hub, sctl, apps, replicas):
     with sqlite3.connect("file:%s/data/stellar.db?mode=ro" % first, uri=True) as database:
         size = database.execute("SELECT page_count * page_size FROM pragma_page_count, pragma_page_size").fetchone()[0]
     show("store on one node", "%.1f MB" % (size / 1e6))
+    progress("measuring the idle cost, which takes 100 s")
     # Idle connections between nodes close after a minute.
     time.sleep(70)
     rest(directory, hub, 30)

@@ -49,6 +49,8 @@ public final class ContainerNetwork: Sendable {
         var installedRules: NodeFirewall?
         /// The ``Firewall/epoch()`` in which ``installedRules`` were confirmed; nil if the rules must be read again.
         var checkedEpoch: Int?
+        /// Whether an optional rule could not be installed. The next repair tries again.
+        var lacksOptionalRule = false
 
         /// The claimed subnets that lead to other nodes. A node may have claimed a range that this host uses for something else.
         func remote(among claimed: [IPv4Subnet]) -> [IPv4Subnet] {
@@ -317,7 +319,8 @@ public final class ContainerNetwork: Sendable {
         let outcome = isCurrent ? Firewall.Outcome() : try await firewall.ensure()
         place.withLock { place in
             place.installedRules = firewall.rules
-            place.checkedEpoch = outcome.isComplete ? epoch : nil
+            place.checkedEpoch = epoch
+            if !isCurrent { place.lacksOptionalRule = !outcome.isComplete }
         }
         if hasForwards == true { try await routeLoopback(true, firewall) }
         return outcome.hasChanged && previous == firewall.rules
@@ -436,6 +439,7 @@ public final class ContainerNetwork: Sendable {
             try await self.prepareHost()
             try await self.bridge(subnet).ensure()
             let wasOpen = try await self.policy.repair()
+            self.place.withLock { if $0.lacksOptionalRule { $0.checkedEpoch = nil } }
             let wasMissing = try await self.turn.withLock { try await self.ensureFirewall(subnet) } || wasOpen
             if wasMissing { self.logger.warning("restored missing firewall rules") }
             try await self.repairIPv6Attachments()

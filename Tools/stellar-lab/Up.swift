@@ -1,6 +1,7 @@
 import ArgumentParser
 import FoundationEssentials
 import Glibc
+import StellarSystem
 import StellarTestKit
 
 struct Up: AsyncParsableCommand {
@@ -68,13 +69,42 @@ struct Up: AsyncParsableCommand {
         }
         // The user may put "--" before the server flags.
         let flags = flags.filter { $0 != "--" }
-        for node in cluster.nodes {
-            node.flags = (node === cluster.nodes[0] ? [] : ["--peer", cluster.nodes[0].address]) + flags
-            try node.launch()
-            try remember(node)
-            // Nodes that join together claim the same subnet. On one machine, a hundred of them take minutes to sort that out.
-            try await node.responds()
+        let size = nodes > Self.maximumAtOnce ? Self.batchSize : nodes
+        for first in stride(from: 0, to: nodes, by: size) {
+            let batch = cluster.nodes.dropFirst(first).prefix(size)
+            for node in batch {
+                node.flags = (node === cluster.nodes[0] ? [] : ["--peer", cluster.nodes[0].address]) + flags
+                try node.launch()
+                try remember(node)
+            }
+            for node in batch { try await node.responds() }
+            if size < nodes { try await waitUntilIdle(cluster.nodes.compactMap { $0.daemon?.pid }) }
         }
+    }
+
+    /// Larger clusters start in batches, because all daemons share this machine's CPUs. If they all start at once, joins time
+    /// out. If they start one by one, every node updates its firewall for each of the others.
+    private static let maximumAtOnce = 30
+    private static let batchSize = 20
+
+    /// Waits up to a minute until the daemons use less than 1% of a core each, and reports their load on stderr.
+    private func waitUntilIdle(_ daemons: [Int32]) async throws {
+        // Longer than a daemon's pause between firewall updates.
+        let seconds = 4
+        for _ in 0..<60 / seconds {
+            let before = daemons.map(Self.ticks).reduce(0, +)
+            try await Task.sleep(for: .seconds(seconds))
+            let percent = (daemons.map(Self.ticks).reduce(0, +) - before) / seconds
+            let line = "lab: \(daemons.count) of \(nodes) nodes respond, and use \(percent)% of a core\n"
+            _ = write(STDERR_FILENO, line, line.utf8.count)
+            if percent < daemons.count { return }
+        }
+    }
+
+    /// The CPU time of a process and its exited children, in hundredths of a second (proc_pid_stat(5), fields 14 to 17).
+    private static func ticks(of pid: Int32) -> Int {
+        let fields = (ProcFile.read("/proc/\(pid)/stat") ?? "").split(separator: " ")
+        return fields.dropFirst(13).prefix(4).compactMap { Int($0) }.reduce(0, +)
     }
 
     /// Writes the daemon's PID file and a script that restarts it.

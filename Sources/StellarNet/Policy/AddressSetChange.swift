@@ -3,7 +3,8 @@ import StellarCore
 
 /// Adds an IPv4 address to an nftables set, or removes it, without starting nft(8).
 ///
-/// Every node with containers does this whenever a container starts or stops anywhere in the cluster.
+/// Every node with containers does this whenever a container starts or stops anywhere in the cluster, and every node
+/// does it when another one joins.
 struct AddressSetChange: Sendable, Hashable {
     /// A batch is one datagram, which must fit in the socket's default send buffer of about 200 KB.
     private static let maximumBatch = 500

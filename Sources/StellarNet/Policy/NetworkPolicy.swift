@@ -90,6 +90,14 @@ struct NetworkPolicy: Sendable, Hashable {
         table.sets["nodes"] = set(containers.filter(\.value.isOnHost).keys + otherSubnets.compactMap(\.gateway))
         table.sets["internal-only"] = set(local.filter(\.value.isInternal).keys)
 
+        // Subnets are in sets, one per prefix length, so that a new node changes no rule and needs no nft process.
+        var toOtherNodes: [String] = []
+        for mask in Set((otherSubnets + [subnet]).map(\.netmask)).sorted() {
+            let name = "subnets-\(mask.rawValue.nonzeroBitCount)"
+            table.sets[name] = set(otherSubnets.filter { $0.netmask == mask }.map(\.network))
+            toOtherNodes.append("ip daddr & \(mask) == @\(name)")
+        }
+
         var members: [String: [IPv4Address]] = [:]
         for (address, access) in containers {
             for name in access.networks { members[name, default: []].append(address) }
@@ -105,11 +113,14 @@ struct NetworkPolicy: Sendable, Hashable {
         table.sets["peers"] = .init(type: "ipv4_addr : verdict", elements: jumps)
 
         // After iptables, which refuses connections to dead nodes and holds those to services that are starting.
-        table.chains[Self.mainChain] = .init(hook: "forward priority 10", rules: forwardRules(tunnel: tunnel))
+        table.chains[Self.mainChain] = .init(
+            hook: "forward priority 10",
+            rules: forwardRules(tunnel: tunnel, toOtherNodes: toOtherNodes)
+        )
         // A relay may see only part of a connection, so it cannot track it. The nodes at both ends enforce the policy.
         table.chains["relayed"] = .init(
             hook: "prerouting priority -300",
-            rules: IPv4Subnet.merged(otherSubnets).map { "iifname \"\(tunnel)\" ip daddr \($0) notrack" }
+            rules: toOtherNodes.map { "iifname \"\(tunnel)\" \($0) notrack" }
         )
         table.chains["to-node"] = .init(
             hook: "input priority 10",
@@ -125,23 +136,24 @@ struct NetworkPolicy: Sendable, Hashable {
 
     /// Packets between containers are dropped instead of rejected, so that a retransmission succeeds if a node was merely late
     /// to learn about a container.
-    private func forwardRules(tunnel: String) -> [String] {
-        let others = IPv4Subnet.merged(otherSubnets).map(\.description)
-        let cluster = "{ \(IPv4Subnet.merged(otherSubnets + [subnet]).map(\.description).joined(separator: ", ")) }"
-        let rules = [
+    private func forwardRules(tunnel: String, toOtherNodes: [String]) -> [String] {
+        var rules = [
             "ct state untracked iifname \"\(tunnel)\" ip daddr != \(subnet) accept",
             "ip saddr vmap @peers",
             "ip daddr vmap @peers",
             "ip saddr @internal-only ct state invalid,untracked drop",
-            "ip saddr @internal-only ct direction original ip daddr \(cluster) drop",
+        ]
+        for match in toOtherNodes + ["ip daddr \(subnet)"] {
+            rules.append("ip saddr @internal-only ct direction original \(match) drop")
+        }
+        rules += [
             "ip saddr @internal-only ct direction original reject with icmp type net-unreachable",
             // A published port. Service addresses are in the subnet.
             "ct status dnat ct original ip daddr != \(subnet) accept",
             "ip saddr @containers ip daddr @containers drop",
             "ct state established,related accept",
         ]
-        guard !others.isEmpty else { return rules }
-        return rules + ["ip saddr @containers ip daddr != @nodes ip daddr { \(others.joined(separator: ", ")) } drop"]
+        return rules + toOtherNodes.map { "ip saddr @containers ip daddr != @nodes \($0) drop" }
     }
 }
 
