@@ -78,7 +78,7 @@ extension RPCMethodHandler {
 }
 
 /// Runs `body` and converts any error to a gRPC status.
-private func withStatus<Result>(_ body: () async throws -> Result) async throws -> Result {
+func withStatus<Result>(_ body: () async throws -> Result) async throws -> Result {
     do {
         return try await body()
     } catch {
