@@ -71,23 +71,30 @@ struct BackupCatalog: Sendable {
     ///
     /// - Parameter series: the cluster that asks. Only an id selects a backup from outside its history.
     func backup(at: String, of app: String? = nil, for series: Int64? = nil) throws -> Backup {
-        var candidates = backups.filter { $0.id == at }
-        var scope = "with the id \(at)"
-        if candidates.isEmpty {
-            guard let limit = at.isEmpty ? .max : Self.endOfPeriod(at) else {
-                let advice =
-                    "use an id from sctl backups list, or a time in UTC such as 2027-01-31 or \"2027-01-31 14:30\""
-                throw StellarError(.notFound, "there is no backup \(quoted(at)); \(advice)")
-            }
-            candidates = history(of: series ?? .max).filter { $0.time <= limit }
-            if app == nil, candidates.contains(where: { $0.scope == nil }) { candidates.removeAll { $0.scope != nil } }
-            if !at.isEmpty { candidates.sort { $0.time < $1.time } }
-            scope = at.isEmpty ? "at this location" : "from \(at) or earlier"
-        }
+        var candidates = try candidates(at: at, for: series)
+        if app == nil, candidates.contains(where: { $0.scope == nil }) { candidates.removeAll { $0.scope != nil } }
+        let scope = at.isEmpty ? "at this location" : candidates.first?.id == at ? "with the id \(at)" : "from \(at) or earlier"
         guard let backup = candidates.last(where: { app.map($0.apps.contains) ?? true }) else {
             let subject = app.map { " of \($0)" } ?? ""
             throw StellarError(.notFound, "there is no backup\(subject) \(scope) (see: sctl backups list)")
         }
+        try checkNoneIsHidden(after: backup, at: at)
+        return backup
+    }
+
+    /// The backup with the id `at`, or those in a cluster's history up to the time `at` (empty: now). Oldest first.
+    func candidates(at: String, for series: Int64?) throws -> [Backup] {
+        if let named = backups.filter({ $0.id == at }).nonEmpty { return named }
+        guard let limit = at.isEmpty ? .max : Self.endOfPeriod(at) else {
+            let advice = "use an id from sctl backups list, or a time in UTC such as 2027-01-31 or \"2027-01-31 14:30\""
+            throw StellarError(.notFound, "there is no backup \(quoted(at)); \(advice)")
+        }
+        let earlier = history(of: series ?? .max).filter { $0.time <= limit }
+        return at.isEmpty ? earlier : earlier.sorted { $0.time < $1.time }
+    }
+
+    /// Throws if a damaged snapshot may be a later backup than the chosen one, unless the user chose it by its id.
+    func checkNoneIsHidden(after backup: Backup, at: String) throws {
         guard !hasDamage || backup.id == at else {
             throw StellarError(
                 .dataLoss,
@@ -95,7 +102,6 @@ struct BackupCatalog: Sendable {
                     + "\(WallClock.rfc3339(backup.time)), run this command with --at \(backup.id)"
             )
         }
-        return backup
     }
 
     /// The last second of a day, a minute or a time in the format of RFC 3339. The default time zone is UTC.

@@ -90,11 +90,17 @@ package final class BackupCoordinator: Sendable {
         return response
     }
 
+    /// Reports what a restore would do. Unlike the restore itself, this interrupts no backup.
+    package func planRestore(_ request: BackupRestoreRequest, report: @escaping BackupReporter) async throws {
+        _ = try await context.session(at: context.settings().location, report: report).prepare(request)
+    }
+
     package func restore(_ request: BackupRestoreRequest, report: @escaping BackupReporter) async throws {
-        let backup = try await urgently(report) {
-            try await context.session(at: context.settings().location, report: report).restore(request)
+        try await urgently(report) {
+            let restore = try await context.session(at: context.settings().location, report: report).prepare(request)
+            try await restore.run()
+            if let backup = restore.backup { report(.with { $0.backup = backup.info }) }
         }
-        report(.with { $0.backup = backup.info })
     }
 
     package func verify(report: @escaping BackupReporter) async throws {

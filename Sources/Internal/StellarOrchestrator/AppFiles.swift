@@ -71,7 +71,7 @@ struct AppFiles {
             .filter { used.remove($0.value.digest) == nil }.map(\.entry)
     }
 
-    /// The digests in the app's revision, rollouts, history and pending commands; nil if a record cannot be decoded.
+    /// The digests in the app's revision, rollouts, history, restore points and pending commands; nil if a record cannot be decoded.
     private var usedDigests: Set<String>? {
         var digests: Set<String>? = []
         func add<Key, Value>(_ table: Table<Key, Value>, where isOwn: (Key) -> Bool, specs: (Value) -> [App]) {
@@ -84,6 +84,7 @@ struct AppFiles {
         add(Tables.confirmed, where: { $0 == app }, specs: \.specs)
         add(Tables.rollouts, where: { $0.app == app }, specs: \.specs)
         add(Tables.history, where: { $0.parent == app }, specs: { [$0.app] })
+        add(Tables.restorePoints, where: { $0.parent == app }, specs: { $0.definition?.specs ?? [] })
         add(PendingCommand.table, where: { $0.child == app }, specs: { $0.command.newSpec.map { [$0] } ?? [] })
         return digests
     }

@@ -1,3 +1,4 @@
+import Synchronization
 package import Logging
 package import StellarCore
 package import StellarState
@@ -104,6 +105,8 @@ package final class OrchestratorContext: Sendable {
     let events: EventLog
     let clock: HostClock
     let logger: Logger
+    /// See ``backUpApps(with:)``.
+    let appBackup = Mutex<(@Sendable (String) async throws -> String)?>(nil)
     /// Per-app lock, so that this node runs only one command at a time for each app.
     private let locks = KeyedLock<String>()
 

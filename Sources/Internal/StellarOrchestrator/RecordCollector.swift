@@ -34,12 +34,20 @@ struct RecordCollector {
         await controller.run(on: feeds) {
             try await context.clock.sleep(for: Self.delay)
             try await correctHistory()
-            let expired = files.expired(in: store, now: context.clock.now)
+            let expired = files.expired(in: store, now: context.clock.now) + expiredRestorePoints
             if !expired.isEmpty { try await store.write(expired.map { StoreChange($0, nil) }, durability: .lazy) }
             if files.isWaiting { controller.wake(after: FileCollector.checkInterval) }
             let hasSynced = store.hasSynced
             if try await !collect() || !hasSynced { controller.wake() }
         }
+    }
+
+    private var expiredRestorePoints: [StoreKey] {
+        // A node that is cut off may have missed another attempt.
+        guard context.store.hasSynced, context.store.absentMembers.isEmpty else { return [] }
+        return context.store.rows(in: Tables.restorePoints).filter {
+            $0.value.hasExpired(for: context.cache.current.apps[$0.value.app], now: context.clock.unixSeconds)
+        }.map(\.entry.key)
     }
 
     /// Deletes the obsolete records that this node is responsible for.

@@ -25,6 +25,9 @@ public struct DeployOptions: Sendable {
     public var acceptedRisks: Set<DeployRisk.Kind> = []
     /// Lets a replica start on a new volume although an existing one would no longer be used.
     public var allowsEmptyVolumes = false
+    /// Whether to back up the app first, and to refuse the deploy if that fails. With nil, the app is backed up if the
+    /// cluster makes backups and a service with a volume gets a new image from a registry.
+    public var backsUp: Bool?
     /// What to do if a mounted file has changed on both sides; nil asks.
     public var onConflict: ConflictResolution?
     /// Whether to send the files that Git does not track, by the path of their writable mount. The cluster remembers the choice.

@@ -86,10 +86,14 @@ public struct Deployment: Sendable {
         if findImports != nil { dockerImport = (volumes: [], isFinished: false) }
         let hasContent = project.map(ProjectContent.isNeeded) == true
         let isCompared =
-            !options.isOriginalCreate || hasContent || !spec.app.seededVolumes.isEmpty || options.expectedVersion != nil
+            !options.isOriginalCreate || hasContent || !spec.app.seededVolumes.isEmpty || options.expectedVersion != nil || options.backsUp == true
         let current = isCompared ? try await client.existingApp(name) : nil
         let deployed = current?.definition.decodedSpec
         try checkVersion(of: current)
+        guard options.backsUp != true || current?.version != 0 else {
+            let advice = "run sctl cluster upgrade, or make the backup yourself: sctl backups run"
+            throw StellarError(.failedPrecondition, "this node cannot back up an app before a deploy; \(advice)")
+        }
         if let deployed, !options.isOriginalCreate { try await confirmChanges(since: deployed) }
         if var project, hasContent {
             project.app = spec.app
@@ -225,6 +229,7 @@ public struct Deployment: Sendable {
         request.allowEmptyVolumes = options.allowsEmptyVolumes || dockerImport != nil
         request.watchStartup = !options.isOriginalCreate
         if let version = options.expectedVersion { request.expectedVersion = UInt32(version) }
+        if let backsUp = options.backsUp { request.backup = backsUp }
         return request
     }
 

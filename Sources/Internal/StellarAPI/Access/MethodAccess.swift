@@ -81,7 +81,7 @@ public enum MethodAccess: Sendable, Hashable {
             Methods.Access.removeNode, Methods.Access.changeGossipKey, Methods.Access.changeAuthority,
             Methods.Application.rebalance,
             Methods.Backups.setup, Methods.Backups.run, Methods.Backups.list, Methods.Backups.verify,
-            Methods.Backups.restore,
+            Methods.Backups.restore, Methods.Backups.planRestore, Methods.Backups.applyRestore,
             Methods.Cluster.evict, Methods.Cluster.forget, Methods.Cluster.changeQuarantine,
             Methods.Cluster.schedule, Methods.Cluster.label, Methods.Cluster.checkRemoval,
             Methods.Datastore.acquireLock, Methods.Datastore.releaseLock, Methods.Datastore.createBucket,

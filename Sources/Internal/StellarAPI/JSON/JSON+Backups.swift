@@ -9,3 +9,18 @@ extension BackupInfo: JSONMessage {
 extension BackupSetupResponse: JSONMessage {
     package var members: KeyValuePairs<String, any JSONValue> { ["password": password, "warnings": warnings] }
 }
+
+extension BackupRestoreSummary: JSONMessage {
+    package var members: KeyValuePairs<String, any JSONValue> {
+        [
+            "backup": backup, "time": time, "volumes": volumes, "stopping": stopping, "changes": changes,
+            "warnings": warnings, "discards_writes": discardsWrites, "irreversible": irreversible,
+        ]
+    }
+}
+
+extension BackupRestoreSummary.Volume: JSONMessage {
+    package var members: KeyValuePairs<String, any JSONValue> {
+        ["name": name, "node": node, "source": source, "size": size]
+    }
+}

@@ -139,19 +139,75 @@ extension VolumeKeeper {
             try await changing(volume.app) { local in
                 if isNew { try checkAbsent(volume, local) }
                 try await checkUnused([volume], local)
-                var status =
-                    local.primary(volume).map { $0.asPrimary($0.claim.next(on: node)) } ?? newPrimary(volume, local)
-                if local.primary(volume) == nil, let lost = local.catalog.primary(of: volume) {
-                    // The copies of the lost primary may go to the trash, so that standby copies resume.
-                    status.claim = status.claim.continuing(VolumeStatus(claim: lost, role: .copy, createdAt: 0))
-                }
-                status.needsAdmin = status.needsAdmin || needsAdmin
+                var status = replacement(of: volume, local)
+status.needsAdmin = status.needsAdmin || needsAdmin
                 try await install(source, as: status, &local)
                 return status.claim
             }
         }
         try? await publishTrash()
         return claim
+    }
+
+    /// Permanently deletes this node's data of volumes, and their trash, to make room for a restore. Their claims stay, so
+    /// they count as missing, and no replica starts on them.
+    package func erase(_ volumes: [VolumeID], of app: String) async throws {
+        try await operations.withLock(app) {
+            try await changing(app) { local in
+                try await checkUnused(volumes, local)
+                for status in volumes.compactMap({ local.statuses[$0] }) { try await moveToTrash(status, .replaced, &local) }
+                for item in try await disk.trashed() where volumes.contains(item.status.volume) {
+                    try await disk.purge(item.id)
+                }
+            }
+        }
+        try? await publishTrash()
+    }
+
+    /// Whether this node still has the data that was the primary under a claim.
+    package func hasData(of claim: VolumeClaim) async throws -> Bool {
+        let trash = try await disk.trashed().map(\.status)
+        return try await (disk.volumes(of: claim.volume.app) + trash).contains { $0.isData(of: claim) }
+    }
+
+    /// Makes the data that a restore replaced the primary again, unless it already is, and returns its new claim.
+    ///
+    /// - Parameter known: the volume's claims, which may not have reached this node yet.
+    package func recover(_ original: VolumeClaim, known: [VolumeClaim]) async throws -> VolumeClaim {
+        let volume = original.volume
+        try await record(known, of: volume.app)
+        let claim = try await operations.withLock(volume.app) {
+            try await changing(volume.app) { local in
+                if let primary = local.primary(volume), primary.isData(of: original) { return primary.claim }
+                try await checkUnused([volume], local)
+                var status = replacement(of: volume, local)
+                status.recovered = original
+                if let diverged = local.statuses[volume], diverged.isData(of: original) {
+                    status.needsAdmin = diverged.needsAdmin
+                    try await write(status, &local)
+                } else {
+                    guard let item = try await disk.trashed().first(where: { $0.status.isData(of: original) }) else {
+                        throw noData(volume)
+                    }
+                    status.needsAdmin = status.needsAdmin || item.status.needsAdmin
+                    try await install(.trash(item: item.id), as: status, &local)
+                }
+                return status.claim
+            }
+        }
+        try? await publishTrash()
+        return claim
+    }
+
+    /// The status for data that takes the place of a volume's primary, such that standby copies resume.
+    private func replacement(of volume: VolumeID, _ local: LocalVolumes) -> VolumeStatus {
+        if let primary = local.primary(volume) { return primary.asPrimary(primary.claim.next(on: node)) }
+        var status = newPrimary(volume, local)
+        if let other = local.catalog.primary(of: volume) {
+            // This lets the copies of that primary go to the trash.
+            status.claim = status.claim.continuing(VolumeStatus(claim: other, role: .copy, createdAt: 0))
+        }
+        return status
     }
 
     private func install(_ source: VolumeSource, as status: VolumeStatus, _ local: inout LocalVolumes) async throws {

@@ -27,7 +27,7 @@ extension VolumeKeeper {
 
     /// Merges the seed that the app's current revision names into a volume.
     ///
-    /// During a deploy, this waits for the first container of the new version. Until then the old one keeps its files.
+    /// During a deploy or restore, this waits for the first container of the new version. Until then the old one keeps its files.
     ///
     /// - Parameter starting: the service of the container that is about to start.
     func applySeed(to volume: VolumeID, _ local: LocalVolumes, starting: Service? = nil) async throws {
@@ -36,7 +36,7 @@ extension VolumeKeeper {
         else { return }
         let policy: SeedMergePolicy = !desired.rollbackReason.isEmpty ? .undo : desired.rollout == nil ? .keep : .deploy
         guard
-            desired.rollout == nil
+            desired.rollout == nil && desired.restore == nil
                 || starting?.volumes.contains(where: { $0.name == volume.name && $0.seed == seed }) == true,
             let skipped = try await disk.apply(seed: seed, to: volume, policy).nonEmpty
         else { return }

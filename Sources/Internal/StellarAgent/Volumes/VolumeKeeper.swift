@@ -307,9 +307,16 @@ package actor VolumeKeeper {
         }
         let expiry = clock.unixSeconds - TrashedVolume.retention.components.seconds
         let trash = try await disk.trashed().filter { $0.status.volume.app == app && isSafe($0.status.volume) }
-        for item in trash.sorted(by: { ($0.time, $0.id) < ($1.time, $1.id) }) {
+        let point = trash.isEmpty ? nil : cache.restorePoint(of: app, now: clock.unixSeconds)
+        let oldestFirst = trash.sorted { ($0.time, $0.id) < ($1.time, $1.id) }
+        for item in oldestFirst where point?.needs(item.status) != true {
             let isLow = await disk.isLowOnSpace()
             if item.time <= expiry || isLow { try await disk.purge(item.id) }
+        }
+        // Until a restore has succeeded, the data that it replaced may be the only one that works.
+        guard let point, !point.isUnfinished(for: cache.current.apps[app]) else { return }
+        for item in oldestFirst where point.needs(item.status) {
+            if await disk.isLowOnSpace() { try await disk.purge(item.id) }
         }
     }
 

@@ -9,7 +9,9 @@ import SystemPackage
 struct LocalBackupDisk: BackupDisk {
     private static let chunkSize = 256 << 10
 
-    var folders: VolumeFolders
+    var host: HostVolumes
+
+    private var folders: VolumeFolders { host.folders }
 
     func save(
         _ statuses: [VolumeStatus],
@@ -19,6 +21,14 @@ struct LocalBackupDisk: BackupDisk {
         try await VolumeCapture.with(task.volumes, in: folders, isForBackup: true) {
             try await VolumeSaver(task: task, folders: folders, session: session).save(statuses, with: $0)
         }
+    }
+
+    func shortage(for bytes: UInt64, without volumes: [VolumeID]) async throws -> String? {
+        let trash = try await host.trashed().filter { volumes.contains($0.status.volume) }
+        let sizes = try await host.sizes(of: Set(volumes.map(\.description) + trash.map(\.id)), isEstimate: false)
+        var room = try await blocking { folders.room }
+        room?.freeBytes += sizes.values.reduce(0, +)
+        return room?.shortage(for: bytes)
     }
 
     func withRoom(

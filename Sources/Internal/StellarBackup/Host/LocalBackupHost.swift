@@ -21,7 +21,7 @@ package struct LocalBackupHost: BackupHost {
         commands: ReplicaCommands,
         dataDirectory: String
     ) {
-        disk = LocalBackupDisk(folders: volumes.folders)
+        disk = LocalBackupDisk(host: volumes)
         self.images = LocalBackupImages(keeper: images, dataDirectory: dataDirectory)
         self.node = node
         self.store = store

@@ -1,141 +1,142 @@
-import StellarAPI
 import StellarCore
-import StellarHost
 import StellarOrchestrator
 import StellarState
 import StellarStore
+import StellarSystem
 
-extension BackupSession {
-    /// Implements `Backups.Restore`.
-    func restore(_ request: BackupRestoreRequest) async throws -> BackupCatalog.Backup {
-        let volume = VolumeID(request.name)
-        let app = volume?.app ?? request.name
-        let name = request.newName.nonEmpty ?? request.name
-        let target = volume == nil ? nil : VolumeID(name) ?? VolumeID("\(app).\(name)")
-        guard Name.problem(with: app) == nil, volume == nil ? Name.problem(with: name) == nil : target != nil else {
-            throw StellarError(
-                .invalidArgument,
-                "invalid name: write an app as APP and a volume as APP.VOLUME, with letters, digits and hyphens"
-            )
-        }
-        guard request.newName.isEmpty || target?.description ?? name != request.name else {
-            throw StellarError(
-                .invalidArgument,
-                "a copy needs another name; to restore \(request.name) in place, leave out --as"
-            )
-        }
-        step("Reading the backup")
-        let settings = try context.settings()
-        let series: Int64? = settings.isRehearsal ? nil : settings.series
-        let backup = try await catalog().backup(at: request.at, of: app, for: series)
-        let manifest = try await repository.manifest(of: backup)
-        if let volume, let target {
-            try await restoreVolume(volume, as: target, from: manifest)
-        } else {
-            try await restoreApp(app, as: name, from: manifest)
-        }
-        return backup
-    }
-
-    /// Restores an app's secrets, files, images, volumes, dumps and definition, and starts it once its data has arrived. Also
-    /// works in a cluster that has none of the old nodes and no trace of the app, and for a removed app that only has volumes.
-    func restoreApp(_ app: String, as name: String, from manifest: BackupManifest) async throws {
-        let saved = try SavedApp(app, in: manifest)
-        let apps = context.apps
-        let current = await apps.commands.latest(name)
-        let input = await apps.placementInput(restoring: saved.desired?.app.renamed(to: name) ?? App(name: name))
-        let reports = apps.context.cache.volumeReports(of: name, nodes: await apps.context.nodes())
-        var plan = RestorePlan(for: name, attempt: context.randomNumber(), input: input)
-        try plan.add(
-            saved,
-            replacing: current,
-            intact: Set(reports.filter { $0.condition == .ready && input.homes[$0.volume] != nil }.map(\.volume)),
-            isRehearsal: apps.context.store.isRehearsal
-        )
-        let restore = AppRestore(session: self, plan: plan, source: app, isCopy: name != app, saved: saved)
-        try await restore.checkTarget()
-        // The volumes may take long to download, and until then the cleanup sees only the images of an old version.
-        try await context.images.protecting(manifest.state.neededImages.pushed) {
-            if let definition = plan.definition {
-                try await restoreImages(of: app, from: manifest)
-                step("Pulling the images of \(name)")
-                try await apps.prepareRestore(of: definition)
-            }
-            try await restore.run()
-        }
-    }
-
-    private func restoreVolume(_ volume: VolumeID, as target: VolumeID, from manifest: BackupManifest) async throws {
-        let advice = "restore the whole app: sctl backups restore \(volume.app)"
-        guard let saved = manifest.volumes.first(where: { $0.status.volume == volume }) else {
-            let hasDump = manifest.dumps.contains { $0.replica.app == volume.app }
-            let hint = hasDump ? ". If its service is backed up as a dump, \(advice)" : " (see: sctl backups list)"
-            throw StellarError(.notFound, "the backup has no volume \(volume)\(hint)")
-        }
-        let current = await context.apps.commands.latest(target.app)
-        let input = await context.apps.placementInput(restoring: App(name: target.app))
-        if let lost = current?.volumes(tiedTo: target).first(where: { $0 != target && input.homes[$0] == nil }) {
-            throw StellarError(
-                .failedPrecondition,
-                "volume \(target) must share a node with \(lost), which is unavailable; \(advice)"
-            )
-        }
-        var plan = RestorePlan(for: target.app, attempt: context.randomNumber(), input: input)
-        try plan.add(saved, as: target, in: current)
-        let restore = AppRestore(session: self, plan: plan, source: "\(volume)", isCopy: target != volume, saved: nil)
-        try await restore.checkTarget()
-        try await restore.run()
-    }
-}
-
-/// Carries out a ``RestorePlan``.
+/// Checks and carries out a ``RestorePlan``. An undo takes the same steps, with data from the trash.
 ///
-///     download ─▶ hold the services ─▶ replace the volumes ─▶ load the dumps ─▶ release the services
+///     download ─▶ save a restore point ─▶ hold the services ─▶ replace the volumes ─▶ load the dumps ─▶ start and watch
 ///
 /// Nothing changes before the hold. The hold is stored with the app, so no crash lets a service start on partial data.
-private struct AppRestore: Sendable {
-    var session: BackupSession
+struct AppRestore: Sendable {
+    let session: BackupSession
     var plan: RestorePlan
     /// The app or volume in the backup.
-    var source: String
-    var isCopy: Bool
-    /// nil if one volume is restored.
+    let source: String
+    /// The app when the plan was made.
+    let current: DesiredApp?
+    var isCopy = false
+    /// Whether a ``RestorePoint`` is saved.
+    var keepsPoint = true
+    var backup: BackupCatalog.Backup?
+    /// nil for an undo.
+    var manifest: BackupManifest?
+    /// The records to restore; nil if the app keeps its settings and secrets.
     var saved: SavedApp?
+    /// For an undo: the point to return to.
+    var undone: RestorePoint?
+    /// The nodes that lack the room for both versions, and delete the current one first.
+    var erasing: Set<String> = []
 
-    private var apps: Orchestrator { session.context.apps }
-    private var store: any StoreBackend { apps.context.store }
-    private var catalog: VolumeCatalog { apps.context.cache.volumeCatalog(of: plan.name) }
+    var apps: Orchestrator { session.context.apps }
+    var store: any StoreBackend { apps.context.store }
+    var catalog: VolumeCatalog { apps.context.cache.volumeCatalog(of: plan.name) }
+    /// Whether this undoes the restore that created the app.
+    var removesApp: Bool { undone.map { $0.includesSettings && $0.definition == nil } ?? false }
 
-    /// Throws if the restore would overwrite something that it must not. Returns the app's current state.
-    @discardableResult
-    func checkTarget() async throws -> DesiredApp? {
-        let current = await apps.commands.latest(plan.name)
-        if let hold = current?.restore, plan.definition == nil, hold.source != source {
-            throw StellarError(.failedPrecondition, hold.explanation)
+    // MARK: Checks
+
+    /// Makes the checks that need no download.
+    mutating func check(mayDiscard: Bool) async throws {
+        try await checkTarget()
+        if let definition = plan.definition { try await apps.checkRestore(of: definition) }
+        guard undone == nil else {
+            try await unchanged { try await perform(.findOriginals) }
+            return
         }
-        guard isCopy, plan.definition == nil || current?.restore?.source != source else { return current }
-        guard saved == nil || current == nil else {
-            throw StellarError(.alreadyExists, "app \(plan.name) already exists; choose another name")
+        for node in plan.parts.keys.sorted() {
+            do {
+                try await perform(.checkRoom(discarding: false), on: [node])
+            } catch  where StellarError(of: error).code == .resourceExhausted {
+                let wouldFit = (try? await perform(.checkRoom(discarding: true), on: [node])) != nil
+                guard wouldFit, mayDiscard else {
+                    let advice = ", or add --discard-current to verify the backup and then delete the current data for good"
+                    let problem = StellarError(of: error).message
+                    throw StellarError(.resourceExhausted, "\(problem). Free some space\(wouldFit ? advice : "")")
+                }
+                erasing.insert(node)
+            } catch  where StellarError(of: error).code == .invalidArgument {
+                plan.warnings.append("an undo needs a newer version of Stellar on \(node) (see: sctl cluster upgrade)")
+            }
         }
-        if let volume = (saved == nil ? plan.volumes : catalog.volumes).first(where: catalog.exists) {
-            throw StellarError(
-                .alreadyExists,
-                "volume \(volume) already exists; choose another name, or delete the volume"
-            )
-        }
-        return current
     }
 
-    func run() async throws {
-        do {
-            try await perform(.download)
-            try await perform(.check)
-        } catch {
-            await discard()
-            let cause = StellarError(of: error)
-            throw StellarError(cause.code, "cannot restore \(source), so nothing was changed: \(cause.message)")
+    /// Throws if the restore would overwrite something that it must not.
+    private func checkTarget() async throws {
+        let latest = await apps.commands.latest(plan.name)
+        let isVolumeCopy = isCopy && saved == nil
+        guard isVolumeCopy || latest?.pinned == current?.pinned else {
+            throw StellarError(.aborted, "\(plan.name) was changed by another command, so nothing was restored; try again")
         }
+        if let hold = latest?.restore, saved == nil, hold.source != source {
+            throw StellarError(.failedPrecondition, hold.explanation)
+        }
+        if saved == nil, !isCopy { try latest?.checkNoUpdate() }
+        guard isCopy, plan.definition == nil || latest?.restore?.source != source else { return }
+        guard isVolumeCopy && VolumeID(source) != nil || latest == nil else {
+            throw StellarError(.alreadyExists, "app \(plan.name) already exists; choose another name")
+        }
+        if let volume = (isVolumeCopy ? plan.volumes : catalog.volumes).first(where: catalog.exists) {
+            throw StellarError(.alreadyExists, "volume \(volume) already exists; choose another name, or delete the volume")
+        }
+    }
+
+    // MARK: Running
+
+    func run() async throws {
+        // The volumes may take long to download, and until then the cleanup sees only the images of an old version.
+        try await session.context.images.protecting(manifest?.state.neededImages.pushed ?? []) {
+            let failures = try await unchanged { try await pullImages() }
+            guard let (service, reason) = failures.min(by: <) else { return try await downloadAndReplace() }
+            let loaders = plan.dumpedServices.flatMap { plan.definition?.app.requirements(of: $0) ?? [] }
+            try await run(without: service, because: reason, canLoadDumps: !loaders.contains { failures[$0] != nil })
+        }
+    }
+
+    private func pullImages() async throws -> [String: String] {
+        guard let definition = plan.definition else { return [:] }
+        if let manifest, saved != nil { try await session.restoreImages(of: source, from: manifest) }
+        session.step("Pulling the images of \(plan.name)")
+        return try await apps.pullImages(of: definition)
+    }
+
+    /// Goes as far as it can without a service's image, unless that would take down an app that has its data.
+    private func run(without service: String, because reason: String, canLoadDumps: Bool) async throws {
+        let problem = "\(plan.name).\(service) cannot get its image: \(reason)"
+        let restoreVolume = "sctl backups restore VOLUME --at \(backup?.id ?? "ID")"
+        let reports = apps.context.cache.volumeReports(of: plan.name, nodes: await apps.context.nodes())
+        let isIntact = current?.restore == nil && reports.allSatisfy { [.ready, .deleted].contains($0.condition) }
+        guard current == nil || undone != nil || !isIntact && canLoadDumps else {
+            let advice =
+                isIntact
+                ? "To restore only the data, for each of \(plan.volumes.names): \(restoreVolume)"
+                : "To get the data back without that image, run sctl rm \(plan.name), and then this command again"
+            throw StellarError(.failedPrecondition, "nothing was changed, because \(problem). \(advice)")
+        }
+        var reduced = self
+        if !canLoadDumps { reduced.plan.keepOnlyFiles() }
         do {
+            try await reduced.downloadAndReplace()
+            if canLoadDumps { return }
+        } catch is StartFailure {}
+        let dumped = Set(plan.volumes).subtracting(reduced.plan.volumes + plan.missing).sorted()
+        throw StellarError(
+            .failedPrecondition,
+            "the \(canLoadDumps ? "data" : "files") and secrets of \(plan.name) are restored, but \(problem). "
+                + "To finish, deploy it with an image that exists: sctl deploy --pull \(service)"
+                + (canLoadDumps ? "" : ". Then load the dump of \(dumped.names): \(restoreVolume)")
+        )
+    }
+
+    private func downloadAndReplace() async throws {
+        do {
+            let roomy = undone == nil ? Set(plan.parts.keys).subtracting(erasing) : []
+            try await unchanged {
+                try await perform(.download, on: roomy)
+                try await perform(.verify, on: erasing)
+                try await perform(.check, on: roomy)
+            }
             try Task.checkCancellation()
             try await apps.withoutInterruption { try await replace() }
         } catch {
@@ -146,51 +147,54 @@ private struct AppRestore: Sendable {
     }
 
     private func replace() async throws {
-        let current = try await checkTarget()
-        plan.warnings.forEach(session.warn)
-        let hold = RestoreHold(id: plan.attempt, source: source, services: affectedServices(of: current))
+        try await checkTarget()
+        var point = await restorePoint()
+        let hold = RestoreHold(id: plan.attempt, source: source, services: affectedServices)
+        let holdsApp = plan.definition != nil || current != nil && !isCopy
+        let canUndo = undone == nil && point != nil && point?.obstacle == nil
+        let undo = canUndo ? ". To go back to the state before the restore: sctl backups restore \(plan.name) --undo" : ""
+        try await save(&point, at: point?.stage)
         try await write(saved?.missingRecords(as: plan.name, withHistory: current == nil && !isCopy, in: store) ?? [])
-        guard !hold.services.isEmpty else { return try await install() }
-        if current != nil { session.step("Stopping \(plan.name)") }
-        try await apply(RestoreStep(definition: plan.definition, hold: hold, continuing: nil))
         do {
+            if current != nil, !hold.services.isEmpty { session.step("Stopping \(plan.name)") }
+            if holdsApp { try await apply(RestoreStep(definition: plan.definition, hold: hold, continuing: nil)) }
+            try await save(&point, at: .replacing)
             try await write(saved?.currentSecrets(as: plan.name) ?? [])
             try await install()
             try await loadDumps(hold)
+            try await save(&point, at: .starting)
         } catch {
             try? await apply(RestoreStep(definition: plan.definition, hold: hold, continuing: plan.attempt))
             let cause = StellarError(of: error)
-            throw StellarError(
-                cause.code,
-                "cannot finish the restore of \(plan.name): \(cause.message). Its services stay stopped until you run the "
-                    + "restore again. Any replaced data is in the trash (see: sctl volumes list --trash)"
-            )
+            let isHeld = apps.context.cache.current.apps[plan.name]?.restore != nil
+            let next = isHeld ? "Its services stay stopped until you run this command again" : "Run this command again"
+            throw StellarError(cause.code, "cannot finish the restore of \(plan.name): \(cause.message). \(next)\(undo)")
         }
-        session.step("Starting \(plan.name)")
-        do {
-            try await apply(
-                RestoreStep(definition: plan.definition, hold: nil, continuing: plan.attempt, reruns: plan.reruns)
-            )
-        } catch {
-            let cause = StellarError(of: error)
-            throw StellarError(
-                cause.code,
-                "the data of \(plan.name) is restored, but the app did not start: \(cause.message)"
-            )
+        var failure: StellarError?
+        do { if holdsApp { try await start() } } catch { failure = StellarError(of: error) }
+        if let undone, apps.context.cache.current.apps[plan.name]?.restore == nil { try await finishUndo(to: undone) }
+        if let failure {
+            let problem = "the data of \(plan.name) is restored, but the app does not work: \(failure.message)"
+            throw StartFailure(code: failure.code, message: problem + undo)
         }
+        if undone == nil { try await save(&point, at: .finished) }
     }
 
-    private func affectedServices(of current: DesiredApp?) -> Set<String> {
-        if let definition = plan.definition { return Set(definition.app.services.map(\.name)) }
+    /// The services that must not run while the data is replaced.
+    var affectedServices: Set<String> {
+        if let whole = removesApp ? current : plan.definition { return Set(whole.app.services.map(\.name)) }
         guard let current, !isCopy else { return [] }
         let users = Set(plan.volumes.flatMap(current.replicas).map(\.service)).subtracting(
             current.finishedServices(status: store.status)
         )
         let sidecars = current.app.services.filter { $0.networkOwner.map(users.contains) == true }
         return users.union(sidecars.map(\.name)).union(current.restore?.services ?? [])
+            .union(current.rollout?.stages.map(\.key) ?? [])
     }
 
     private func install() async throws {
+        try await perform(.erase, on: erasing)
+        try await perform(.download, on: erasing)
         let claims = try await perform(.install(known: catalog, isNew: isCopy && plan.definition == nil))
         // The claims decide where the replicas start, so this node cannot wait for them to arrive by gossip.
         try await store.writeAndReplicate(claims.filter(store.volumeCatalog(of: plan.name).isNew).map(\.write))
@@ -212,8 +216,92 @@ private struct AppRestore: Sendable {
         }
     }
 
-    private func apply(_ step: RestoreStep) async throws {
-        try await apps.commands.run(.restore(plan.name, step), allowsEmptyVolumes: true) { progress in
+    /// Ends the hold, and watches the app as a deploy does.
+    private func start() async throws {
+        guard !removesApp else {
+            try await apps.commands.run(.delete(plan.name)) { _ in }
+            return
+        }
+        session.step("Starting \(plan.name)")
+        let definition = plan.definition?.stoppingLoaders
+        let step = RestoreStep(definition: definition, hold: nil, continuing: plan.attempt, reruns: plan.reruns)
+        try await apply(step, isWatched: true)
+    }
+
+    // MARK: Restore points
+
+    /// The point that an undo would return to.
+    func restorePoint() async -> RestorePoint? {
+        guard keepsPoint, undone == nil else { return undone }
+        let now = session.context.clock.unixSeconds
+        var point = RestorePoint(app: plan.name, id: plan.attempt, definition: current, now: now)
+        point.finished = current?.finishedServices(status: store.status) ?? []
+        point.secrets = apps.secrets.secrets(of: plan.name).versions
+        if var earlier = apps.context.cache.restorePoint(of: plan.name, now: now), earlier.isUnfinished(for: current) {
+            earlier.expiry = point.expiry
+            point = earlier
+        } else if current?.restore != nil {
+            point.obstacle = "the state before an earlier, unfinished restore is unknown"
+        }
+        // While a dump loads, the stored settings lack the host names and ports.
+        if saved != nil || plan.definition != nil { point.includesSettings = true }
+        let reports = apps.context.cache.volumeReports(of: plan.name, nodes: await apps.context.nodes())
+        for volume in plan.volumes where !point.volumes.contains(where: { $0.id == volume }) {
+            let claim = catalog.claims(of: volume).first(where: \.hasData)
+            point.volumes.append(.init(id: volume, claim: claim))
+            guard claim != nil, let report = reports.first(where: { $0.volume == volume }) else { continue }
+            if report.condition == .conflict { point.obstacle = "volume \(volume) has no single primary to go back to" }
+            if report.condition == .missing || report.isOnForgottenNode {
+                point.obstacle = "the earlier data of volume \(volume) is lost"
+            }
+        }
+        let erased = erasing.flatMap { plan.parts[$0]?.volumes ?? [] }.map(\.id).sorted()
+        if !erased.isEmpty { point.obstacle = "the data and trash of \(erased.names) are deleted to make room" }
+        return point
+    }
+
+    private func save(_ point: inout RestorePoint?, at stage: RestorePoint.Stage?) async throws {
+        guard let stage, let key = point?.key else { return }
+        point?.stage = stage
+        point?.result = apps.context.cache.current.apps[plan.name].map { latest in
+            (latest.restore?.id == plan.attempt ? plan.definition ?? latest : latest).revisionHash
+        }
+        // The point of the last restore stays valid until this one changes something.
+        let older = stage == .planned ? [] : pointKeys.filter { $0 != key }
+        try await store.writeAndReplicate(older.map(Tables.restorePoints.delete) + [Tables.restorePoints.put(point, at: key)])
+    }
+
+    private var pointKeys: [NestedKey<String>] { store.rows(in: Tables.restorePoints, under: plan.name).map(\.key) }
+
+    /// Moves the restored data that no volume has displaced to the trash, and deletes the point.
+    private func finishUndo(to point: RestorePoint) async throws {
+        for volume in point.volumes where catalog.exists(volume.id) {
+            let isNew = !plan.volumes.contains(volume.id)
+            let former = current?.volumes.primary(of: volume.id)?.node
+            guard isNew || former != nil && former != catalog.primary(of: volume.id)?.node else { continue }
+            do {
+                _ = try await apps.volumes.delete("\(volume.id)", on: isNew ? nil : former)
+            } catch {
+                session.warn("the restored data of \(volume.id) was not moved to the trash: \(StellarError(of: error).message)")
+            }
+        }
+        try await store.writeAndReplicate(pointKeys.map(Tables.restorePoints.delete))
+    }
+
+    // MARK: Steps
+
+    /// Runs a step that comes before any change, and says so if it fails.
+    @discardableResult
+    private func unchanged<Result>(_ body: () async throws -> Result) async throws -> Result {
+        do { return try await body() } catch {
+            let cause = StellarError(of: error)
+            let action = undone == nil ? "restore" : "undo the restore of"
+            throw StellarError(cause.code, "cannot \(action) \(source), so nothing was changed: \(cause.message)")
+        }
+    }
+
+    private func apply(_ step: RestoreStep, isWatched: Bool = false) async throws {
+        try await apps.commands.run(.restore(plan.name, step), watchesStartup: isWatched) { progress in
             if case .warning(let text)? = progress.finding { session.warn(text) }
         }
     }
@@ -224,10 +312,11 @@ private struct AppRestore: Sendable {
         try await store.writeAndReplicate(changes.suffix(1))
     }
 
+    /// - Parameter nodes: nil for all that get data.
     @discardableResult
-    private func perform(_ action: RestoreData.Action) async throws -> [VolumeClaim] {
+    private func perform(_ action: RestoreData.Action, on nodes: Set<String>? = nil) async throws -> [VolumeClaim] {
         var claims: [VolumeClaim] = []
-        for (node, var part) in plan.parts.sorted(by: { $0.key < $1.key }) {
+        for (node, var part) in plan.parts.sorted(by: { $0.key < $1.key }) where nodes?.contains(node) ?? true {
             part.action = action
             claims += try await session.perform(part, on: node)
         }
@@ -237,7 +326,13 @@ private struct AppRestore: Sendable {
     private func discard() async {
         let task = RestoreData(app: plan.name, attempt: plan.attempt, action: .discard)
         try? await apps.withoutInterruption {
-            for node in plan.parts.keys { _ = try? await session.perform(task, on: node) }
+            for node in plan.parts.keys.sorted() { _ = try? await session.perform(task, on: node) }
         }
     }
+}
+
+/// The data is in place and the hold has ended, but the app does not serve.
+private struct StartFailure: DaemonError {
+    var code: StellarError.Code
+    var message: String
 }

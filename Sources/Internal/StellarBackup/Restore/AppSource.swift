@@ -51,7 +51,7 @@ struct AppSource: Sendable {
 
     private var desired: DesiredApp? { base.manifest.state.desiredApps.first { $0.app.name == app } }
 
-    private static func volumes(replacedBy dump: SavedDump, in desired: DesiredApp?) -> [VolumeID] {
+    static func volumes(replacedBy dump: SavedDump, in desired: DesiredApp?) -> [VolumeID] {
         dump.replaces ?? desired?.app.service(named: dump.replica.service)?.writtenVolumes(of: dump.replica) ?? []
     }
 

@@ -9,6 +9,14 @@ struct RestoreData: BackupTask {
     static let kind = "RestoreData"
 
     enum Action: Sendable, Codable {
+        /// Checks that the data fits, or with `discarding` that it would without the volumes' current data and trash.
+        case checkRoom(discarding: Bool)
+        /// Reads the data from the repository, which checks it, without storing it.
+        case verify
+        /// Permanently deletes the volumes' data.
+        case erase
+        /// Checks that the node still has each ``Volume/original``.
+        case findOriginals
         case download
         /// Checks that `install` can start as soon as the replicas have stopped.
         case check
@@ -21,8 +29,10 @@ struct RestoreData: BackupTask {
 
     struct Volume: Sendable, Codable {
         var id: VolumeID
-        /// nil for an empty volume.
+        /// The files to restore. Without them and without ``original``, the volume starts empty.
         var saved: SavedVolume?
+        /// For an undo: the claim of the data to bring back.
+        var original: VolumeClaim?
     }
 
     private static let pollInterval = Duration.milliseconds(250)
@@ -44,11 +54,17 @@ struct RestoreData: BackupTask {
 
     /// - Returns: the new claims.
     func run(in session: BackupSession) async throws -> [VolumeClaim] {
-        guard Name.problem(with: app) == nil, volumes.allSatisfy({ $0.id.app == app }) else {
+        guard Name.problem(with: app) == nil, volumes.allSatisfy({ $0.id.app == app && $0.original?.volume ?? $0.id == $0.id }) else {
             throw StellarError(.invalidArgument, "invalid restore request")
         }
         let context = session.context
         switch action {
+        case .checkRoom(let discarding): try await checkRoom(context, discarding: discarding)
+        case .verify: try await verify(in: session)
+        case .erase:
+try await waitUntilUnused(context)
+try await context.reconciler.volumes.erase(volumes.map(\.id), of: app)
+        case .findOriginals: try await findOriginals(context)
         case .download: try await context.stagingLock.withLock(app) { try await download(in: session) }
         case .check: try await check(context)
         case .install(let known, let isNew):
@@ -62,6 +78,26 @@ struct RestoreData: BackupTask {
         return []
     }
 
+    // MARK: Making room
+
+    /// The bytes that the download needs. A dump needs room twice: as a file, and in the database.
+    private var size: UInt64 { Self.sum(volumes.compactMap(\.saved?.size) + (dumps + dumps).map(\.size)) }
+
+    private func checkRoom(_ context: BackupContext, discarding: Bool) async throws {
+        let deleted = discarding ? volumes.map(\.id) : []
+        guard let reason = try await context.host.disk.shortage(for: size, without: deleted) else { return }
+        throw StellarError(.resourceExhausted, "not enough disk space for the restore of \(app) on \(context.own): \(reason)")
+    }
+
+    private func verify(in session: BackupSession) async throws {
+        let files = volumes.compactMap(\.saved).map { (name: "/", snapshot: $0.snapshot) }
+        try await checkNoRuns(session.context)
+        session.step("Verifying the backup of \(app)")
+        for (name, snapshot) in files + dumps.map({ (name: $0.file, snapshot: $0.snapshot) }) {
+            try await session.repository.read(file: name, of: snapshot) { _ in }
+        }
+    }
+
     // MARK: Downloading
 
     private func download(in session: BackupSession) async throws {
@@ -71,8 +107,6 @@ struct RestoreData: BackupTask {
             await context.volumes.discardStaging(token: name)
         }
         let saved: [VolumeID: SavedVolume] = volumes.reduce(into: [:]) { $0[$1.id] = $1.saved }
-        // A dump needs room twice: as a file, and in the database.
-        let size = Self.sum(saved.values.map(\.size) + (dumps + dumps).map(\.size))
         do {
             try await disk.withRoom(for: size, describedAs: "the restore of \(app) on \(context.own)") {
                 try await disk.stage(saved, dumps: dumps, token: token, in: session)
@@ -89,11 +123,26 @@ struct RestoreData: BackupTask {
 
     // MARK: Replacing volumes
 
+    private func findOriginals(_ context: BackupContext) async throws {
+        for claim in volumes.compactMap(\.original) {
+            guard try await !context.reconciler.volumes.hasData(of: claim) else { continue }
+            throw StellarError(
+                .notFound,
+                "\(context.own) no longer has the earlier data of volume \(claim.volume). To restore another backup, see: sctl backups list"
+            )
+        }
+        try await checkNoRuns(context)
+    }
+
     private func check(_ context: BackupContext) async throws {
-        try await context.reconciler.volumes.waitForOperations(of: app)
+        try await checkNoRuns(context)
         guard try await context.host.disk.stagingTokens().contains(token) else {
             throw StellarError(.aborted, "\(context.own) no longer has the downloaded data; try again")
         }
+    }
+
+    private func checkNoRuns(_ context: BackupContext) async throws {
+        try await context.reconciler.volumes.waitForOperations(of: app)
         let runs = context.apps.context.store.jobRuns(of: app).map(\.container)
         for user in try await context.volumes.users(of: volumes.map(\.id))
         where user.isTemporary && !runs.contains(user) {
@@ -104,13 +153,21 @@ struct RestoreData: BackupTask {
         }
     }
 
-    private func install(_ context: BackupContext, known: VolumeCatalog, isNew: Bool) async throws -> [VolumeClaim] {
+    private func waitUntilUnused(_ context: BackupContext) async throws {
         let deadline = context.clock.now + Self.stopLimit
         while context.clock.now < deadline, try await !context.volumes.users(of: volumes.map(\.id)).isEmpty {
             try await context.clock.sleep(for: Self.pollInterval)
         }
+    }
+
+    private func install(_ context: BackupContext, known: VolumeCatalog, isNew: Bool) async throws -> [VolumeClaim] {
+        try await waitUntilUnused(context)
         var claims: [VolumeClaim] = []
         for volume in volumes {
+            if let original = volume.original {
+                claims.append(try await context.reconciler.volumes.recover(original, known: known.claims(of: volume.id)))
+                continue
+            }
             let claim = try await context.reconciler.volumes.restore(
                 volume.id,
                 from: volume.saved == nil ? .empty : .staged(token: token),

@@ -14,8 +14,10 @@ struct RestorePlan: Sendable {
     private(set) var parts: [String: RestoreData] = [:]
     /// The services whose jobs and `pre_start` steps must run.
     private(set) var reruns: Set<String> = []
+    /// The volumes that the app uses, but that the backup does not have.
+    private(set) var missing: [VolumeID] = []
     /// The differences from the backup.
-    private(set) var warnings: [String] = []
+    var warnings: [String] = []
 
     /// - Parameter input: has only the nodes that respond, and the volumes that are on them.
     init(for name: String, attempt: UInt64, input: PlacementInput) {
@@ -75,7 +77,69 @@ struct RestorePlan: Sendable {
         }
     }
 
+    /// Loads a dump into the app as it is deployed now.
+    mutating func add(_ dump: SavedDump, to settings: DesiredApp, replacing current: DesiredApp, finished: Set<String>) throws {
+        try keep(settings, replacing: current, finished: finished, loading: [dump.replica.service])
+        if let definition { add(dump, in: definition) }
+    }
+
+    /// Returns to the state before a restore.
+    mutating func undo(to point: RestorePoint, replacing current: DesiredApp?, volumes: VolumeCatalog) throws {
+        let app = (point.includesSettings ? point.definition : current)?.app
+        for volume in point.volumes {
+            let now = volumes.primary(of: volume.id)
+            if let node = volume.claim?.node {
+                input.homes[volume.id] = node
+                self[node].volumes.append(.init(id: volume.id, original: volume.claim))
+            } else if let node = now?.node, app?.services(using: volume.id).isEmpty == false {
+                self[node].volumes.append(.init(id: volume.id))
+            }
+        }
+        guard point.includesSettings, let old = point.definition else { return }
+        try keep(old, replacing: current, finished: point.finished, loading: [])
+    }
+
+    /// Gives the app other versions of its secrets.
+    mutating func pinSecrets(to versions: [String: String]) { definition?.app.pinSecrets(to: versions) }
+
+    /// Leaves out everything that needs an image.
+    mutating func keepOnlyFiles() {
+        definition = nil
+        for node in parts.keys {
+            self[node].dumps = []
+            self[node].volumes.removeAll { $0.saved == nil }
+        }
+    }
+
     // MARK: The app
+
+    /// Uses settings that this cluster has run, so that the replicas need new nodes only if their numbers change.
+    private mutating func keep(
+        _ old: DesiredApp,
+        replacing current: DesiredApp?,
+        finished: Set<String>,
+        loading dumped: [String]
+    ) throws {
+        var desired = copy(of: old, replacing: current)
+        desired.keepReplicaCounts(of: current, loading: dumped)
+        for service in finished.sorted() { skipFinished(service, in: &desired) }
+        desired.removeIdleReplicas()
+        let slots = desired.assignment.entries.map(\.slot.service)
+        let isPlaced = desired.app.services.allSatisfy { service in
+            slots.count { $0 == service.name } == service.replicas
+        }
+        let nodes = Set((input.nodes + input.unavailable).map(\.id))
+        let canLoad = desired.assignment.entries.allSatisfy { !dumped.contains($0.slot.service) || nodes.contains($0.node) }
+        if !isPlaced || !canLoad { try place(&desired) }
+        definition = desired
+    }
+
+    private mutating func skipFinished(_ service: String, in desired: inout DesiredApp) {
+        guard desired.app.service(named: service)?.isGlobal == false else { return }
+        desired.setReplicas(of: service, to: 0)
+        desired.scaled.remove(service)
+        warnings.append("\(name).\(service) had finished, so it does not run until the next deploy")
+    }
 
     /// Restores a whole app.
     ///
@@ -93,6 +157,7 @@ struct RestorePlan: Sendable {
         var desired = copy(of: old, replacing: current)
         let covered = Set(saved.volumes.map { $0.status.volume.moved(to: name) }).union(intact)
         let dumped = saved.dumps.map(\.replica.service)
+        desired.keepReplicaCounts(of: current, loading: dumped)
         for (index, service) in desired.app.services.enumerated() {
             if name != old.app.name {
                 drop(DroppedSetting.shared, from: &desired.app.services[index], because: "it is a copy")
@@ -108,10 +173,8 @@ struct RestorePlan: Sendable {
                 || old.rollout?.isFirstDeploy == true && old.rollout?.stages[service.name]?.steps.isEmpty == false
             {
                 reruns.insert(service.name)
-            } else if saved.finished.contains(service.name), !service.isGlobal {
-                desired.app.services[index].replicas = 0
-                desired.scaled.remove(service.name)
-                warnings.append("\(name).\(service.name) had finished, so it does not run until the next deploy")
+            } else if saved.finished.contains(service.name) {
+                skipFinished(service.name, in: &desired)
             }
         }
         try place(&desired)
@@ -123,7 +186,8 @@ struct RestorePlan: Sendable {
         for dump in saved.dumps { add(dump, in: desired) }
         for (replica, ids) in desired.volumeUsers {
             guard let node = desired.assignment[replica] else { continue }
-            for id in Set(ids).subtracting(volumes).sorted() {
+            for id in Set(ids).subtracting(volumes + missing).sorted() {
+                missing.append(id)
                 warnings.append(
                     "volume \(id) is not in the backup, so it \(intact.contains(id) ? "keeps its current data" : "starts empty")"
                 )
@@ -261,6 +325,46 @@ struct RestorePlan: Sendable {
 }
 
 extension DesiredApp {
+    /// Whether the operator has stopped a service, or scaled it to zero.
+    func isTurnedOff(_ service: String) -> Bool {
+        stopped[service] != nil || scaled.contains(service) && app.service(named: service)?.replicas == 0
+    }
+
+    /// Keeps what the operator has started, stopped and scaled since this state was saved.
+    ///
+    /// - Parameter dumped: the services that must run to load a dump. ``stoppingLoaders`` stops them afterwards.
+    fileprivate mutating func keepReplicaCounts(of current: DesiredApp?, loading dumped: [String]) {
+        let loaders = dumped + dumped.compactMap { app.service(named: $0)?.networkOwner }
+        for service in app.services where !service.isGlobal {
+            let name = service.name
+            guard let current, current.app.service(named: name)?.isGlobal == false,
+                let wanted = current.wantedReplicas(of: name), var count = wantedReplicas(of: name)
+            else { continue }
+            // Replicas that have their own data come back in the number that was saved.
+            let hasOwnData = loaders.contains(name) || wanted > 0 && service.volumes.contains { $0.scope == .replica }
+            if count == 0 && scaled.contains(name) || current.scaled.contains(name) && !hasOwnData {
+                count = wanted
+                scaled.insert(name)
+            }
+            stopped[name] = current.isTurnedOff(name) && count > 0 ? count : nil
+            setReplicas(of: name, to: current.isTurnedOff(name) && !loaders.contains(name) ? 0 : count)
+        }
+    }
+
+    /// The state without the stopped services that ran only to load their dumps.
+    var stoppingLoaders: DesiredApp {
+        var final = self
+        for service in stopped.keys { final.setReplicas(of: service, to: 0) }
+        final.removeIdleReplicas()
+        return final
+    }
+
+    fileprivate mutating func removeIdleReplicas() {
+        for (id, _) in assignment.entries where app.service(named: id.service)?.replicas ?? 0 == 0 {
+            assignment[id] = nil
+        }
+    }
+
     /// Whether the app has settings that keep the deploy role from changing it.
     fileprivate var isAdminOnly: Bool {
         let policy = Requester.current.policy

@@ -59,6 +59,8 @@ extension SavedApp {
         history = rows(Tables.history)
         secretValues = rows(Tables.secretValues)
         for row in rows(Tables.secrets) { secretVersions[row.key.child] = row.value }
+        // The table catches up with the versions in use only at the app's next command.
+        secretVersions.merge(desired?.app.secretVersions ?? [:]) { _, pinned in pinned }
         secretSalt = entry(app, in: Tables.secretSalts).flatMap(Tables.secretSalts.row)?.value
     }
 }

@@ -69,6 +69,9 @@ struct ApplicationsRollback: AppVerb {
 
             During a rolling update, a rollback without a version cancels the update and restores the previous settings.
 
+            Data stays as it is, unless you add --with-data. That restores the backup made for the last deploy (see \
+            'sctl deploy --backup'), and discards the writes since then.
+
             EXAMPLES:
               sctl rollback shop    # Roll back to the previous version
               sctl rollback shop 3  # Roll back to version 3
@@ -92,10 +95,25 @@ struct ApplicationsRollback: AppVerb {
     )
     var version: String?
 
-    func validate() throws { _ = try ApplicationName.required(name) }
+    @Flag(help: "Also return the data and secrets to their state before the last deploy. Needs the admin role.")
+    var withData = false
+    @Flag(name: .shortAndLong, help: "With --with-data, do not ask.") var yes = false
+
+    func validate() throws {
+        _ = try ApplicationName.required(name)
+        guard !withData || version == nil else {
+            throw ValidationError("--with-data undoes only the last deploy; to go further back, use sctl backups restore --at")
+        }
+    }
 
     func run(with client: ClusterClient) async throws {
         let name = try await wholeApp(named: name)
+        guard !withData else {
+            var request = BackupRestoreRequest()
+            (request.name, request.beforeDeploy) = (name, true)
+            try await restore(request, isConfirmed: yes, isDryRun: false)
+            return try await wait(waiting)
+        }
         try await follow(progress.progress, verb: "Rolled back", printsResult: true) {
             try await client.rollBack(name, to: version, allowingEmptyVolumes: volumes.allowEmptyVolumes, progress: $0)
         }

@@ -115,6 +115,15 @@ struct Deploy: Verb {
     )
     var ifVersion: Int?
 
+    @Flag(
+        inversion: .prefixedNo,
+        help: ArgumentHelp(
+            "Back up the app first, for 'sctl rollback --with-data'. (default: if backups are on and a service with "
+                + "a volume gets a new image from a registry)"
+        )
+    )
+    var backup: Bool?
+
     func run() async throws { try await deploy(likeOriginal: false) }
 
     /// - Parameter likeOriginal: whether to behave like the original `apps create`, which asks no questions and does not watch the
@@ -187,6 +196,7 @@ struct Deploy: Verb {
     private func options(for app: String, client: ClusterClient, tags: TemporaryTags) -> DeployOptions {
         var options = DeployOptions()
         options.expectedVersion = ifVersion
+        options.backsUp = backup
         let pusher = ImagePusher(
             client: client,
             app: app,

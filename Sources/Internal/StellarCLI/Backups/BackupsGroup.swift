@@ -117,16 +117,19 @@ struct BackupsRestore: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "restore",
         abstract: "Restore an app or a volume from a backup.",
-        usage: "sctl [global options] backups restore <name> [--at <backup>] [--as <name>] [--yes]",
+        usage: "sctl [global options] backups restore <name> [--at <backup>] [--as <name>] [options]",
         discussion: """
-            The app keeps running while its data is downloaded, and restarts with that data. The replaced data goes \
-            to the trash. A copy under another name has no host names, published ports or schedules. To restore a \
+            Shows a plan, and asks first. The app keeps running while its data is downloaded, and restarts with that \
+            data. Stopped services stay stopped. The command exits with 0 only if the app then works.
+
+            A copy under another name has no host names, published ports or schedules. To restore a \
             whole cluster, see 'sctl cluster init'.
 
             EXAMPLES:
               sctl backups restore shop
               sctl backups restore shop.data --at 2027-01-31
               sctl backups restore shop --as shop-copy
+              sctl backups restore shop --undo
             """
     )
 
@@ -140,6 +143,10 @@ struct BackupsRestore: Verb {
     var at: String?
     @Option(name: .customLong("as"), help: ArgumentHelp("Restore a copy under this name.", valueName: "name"))
     var newName: String?
+    @Flag(help: "Return the app's data, settings and secrets to their state before its last restore.") var undo = false
+    @Flag(help: "If the disk has no room for both, verify the backup and delete the current data. This has no undo.")
+    var discardCurrent = false
+    @Flag(help: "Only show the plan.") var dryRun = false
     @Flag(name: .shortAndLong, help: "Replace the current data without asking.") var yes = false
     @OptionGroup(title: "Global options") var globals: GlobalOptions
 
@@ -148,20 +155,9 @@ struct BackupsRestore: Verb {
     }
 
     func run() async throws {
-        let question = "Replace \(name.singleLine) with its backup? Its current data goes to the trash."
-        guard newName ?? name != name || yes || console.isInteractive && console.confirm(question) else {
-            throw Failure(
-                "nothing was restored; add --yes to replace \(name.singleLine), or --as NAME to restore a copy",
-                status: .conflict
-            )
-        }
-        let request = BackupRestoreRequest.with { ($0.name, $0.at, $0.newName) = (name, at ?? "", newName ?? "") }
-        let backup = try await followBackup { try await $0.restore(request, $1) }
-        report(
-            newName ?? name,
-            "restored",
-            "Restored \(newName ?? name) from backup \(backup.id) of \(backup.time.text).".singleLine
-        )
+        var request = BackupRestoreRequest.with { ($0.name, $0.at, $0.newName) = (name, at ?? "", newName ?? "") }
+        (request.undo, request.discardCurrent) = (undo, discardCurrent)
+        try await restore(request, isConfirmed: yes, isDryRun: dryRun)
     }
 }
 

@@ -15,12 +15,16 @@ extension Orchestrator {
             pulls: request.create.imagePulls,
             allowsEmptyVolumes: request.create.allowEmptyVolumes,
             expectedVersion: request.create.requiredVersion,
+backsUp: request.create.backsUp,
             isBeforeImport: request.beforeImport
         )
         let app = (preview.after ?? preview.before)?.app.name ?? ""
         var response = ApplicationPlanResponse()
         response.steps =
             preview.preStartSteps + preview.replicaSteps(on: nodes, volumes: context.cache.volumeCatalog(of: app))
+        if let reason = preview.backupReason {
+            response.steps.insert(.with { ($0.slot, $0.action, $0.note) = (app, "run", "a backup, \(reason)") }, at: 0)
+        }
         response.warnings = preview.warnings
         response.changes = preview.changes
         if let before = preview.before, let after = preview.after {
@@ -131,6 +135,8 @@ extension ApplicationFieldChange {
 
 extension ApplicationCreateRequest {
     var requiredVersion: Int? { hasExpectedVersion ? Int(expectedVersion) : nil }
+
+    var backsUp: Bool? { hasBackup ? backup : nil }
 
     var imagePulls: ImagePulls {
         ImagePulls(keepsDigests: keepDigests, services: Set(pull.filter { Name.problem(with: $0) == nil }))

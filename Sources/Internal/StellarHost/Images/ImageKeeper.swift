@@ -85,14 +85,14 @@ package final class ImageKeeper: PullSettings {
         await copied
     }
 
-    /// The images of the apps' current revisions, and of the deploys in progress.
+    /// The images of the apps' current revisions, of the deploys in progress, and of the restore points.
     private func activeUsage() -> ImageUsage {
         var usage = ImageUsage()
         let cache = exchange.cache.current
         var specs = store.pendingCommands(on: store.machines, cache).compactMap {
             $1.command.spec(given: cache.apps[$0])
         }
-        for desired in cache.apps.values {
+        for desired in Array(cache.apps.values) + store.rows(in: Tables.restorePoints).compactMap(\.value.definition) {
             specs += [desired.pinned] + (desired.rollout?.former ?? []).map { $0.app.pinned(to: $0.images) }
         }
         for app in specs { usage.add(app) }

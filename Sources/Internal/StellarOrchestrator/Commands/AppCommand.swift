@@ -61,6 +61,9 @@ package indirect enum AppCommand: Sendable, Hashable, Codable {
 
     var isRollback: Bool { if case .rollback = self { true } else { false } }
 
+    /// Whether this is the last step of a restore, which starts the app.
+    var endsRestore: Bool { if case .restore(_, let step) = self { step.hold == nil } else { false } }
+
     /// Tells the agents whether this command should also restart replicas that have exited (`requested`) or not (`noticed`).
     var occasion: Occasion {
         switch self {
@@ -175,6 +178,9 @@ package indirect enum AppCommand: Sendable, Hashable, Codable {
         }
         next?.addImageVolumes(inputs.placement.imageVolumes)
         next?.startSchedules(after: current, now: inputs.now)
+        let hasNewCode = isDeploy && current?.deployBackup != nil && next?.revisionHash != current?.revisionHash
+        // A deploy that corrects an unfinished one has the same version to go back to.
+        next?.deployBackup = hasNewCode && current?.canRollBack != true ? nil : current?.deployBackup
         next?.command = summary(given: current)
         // Returning to an earlier state would undo this command.
         next?.rollout?.fallback = nil
@@ -232,7 +238,7 @@ package indirect enum AppCommand: Sendable, Hashable, Codable {
     private func checkAllowed(during hold: RestoreHold?) throws {
         if case .restore = self { return }
         guard let hold, self != .delete(app) else { return }
-        throw AppError(.failedPrecondition, "\(hold.explanation). To give up instead: sctl rm \(app)")
+        throw AppError(.failedPrecondition, hold.explanation)
     }
 
     private func resize(_ current: DesiredApp, with inputs: Inputs) throws -> DesiredApp {

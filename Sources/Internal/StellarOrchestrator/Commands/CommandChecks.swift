@@ -78,6 +78,15 @@ struct CommandChecks {
         let catalog = context.cache.volumeCatalog(of: next.app.name)
         try next.checkVolumesAreTogether(catalog, previous: previous)
         guard !allowsEmpty else { return }
+        if previous == nil, let point = context.cache.restorePoint(of: next.app.name, now: context.clock.unixSeconds),
+            point.stage == .replacing, point.volumes.contains(where: { catalog.exists($0.id) })
+        {
+            throw AppError(
+                .failedPrecondition,
+                "a restore of \(point.app) did not finish, so its volumes may be empty. Run it again, or undo it: "
+                    + "sctl backups restore \(point.app) --undo. To use the volumes as they are, add --allow-empty-volumes"
+            )
+        }
         try next.checkKeepsData(
             of: previous,
             catalog: catalog,

@@ -12,6 +12,8 @@ package struct CommandPreview: Sendable {
     /// The services that would have no running replica for a time, each with the reason.
     package private(set) var downtime: [String: String] = [:]
     package var warnings: [String] = []
+    /// Why the deploy backs up the app first; nil if it does not.
+    package internal(set) var backupReason: String?
 
     /// - Parameter running: `before` without the replicas that a deploy removes because they have finished.
     /// - Parameter isDeploy: whether the command replaces the app's spec, and therefore updates replicas in batches.

@@ -39,6 +39,7 @@ package struct CommandRunner: Sendable {
     ///   - pulls: which image tags a deploy looks up again.
     ///   - allowsEmptyVolumes: lets a replica start on a new volume although an existing one is no longer used.
     ///   - expectedVersion: refuses the command unless the app is at this version; 0 if it must not exist.
+    ///   - backsUp: whether a deploy backs up the app first; nil does so if a new image may migrate its data.
     ///   - waitsUntilReady: if false, a command that starts no rollout returns as soon as its processes run.
     ///   - watchesStartup: whether new replicas must keep running for a while, as in a rollout.
     /// - Returns: the write of the revision; nil for a delete that only cancelled a pending deploy.
@@ -51,6 +52,7 @@ package struct CommandRunner: Sendable {
         pulls: ImagePulls = ImagePulls(),
         allowsEmptyVolumes: Bool = false,
         expectedVersion: Int? = nil,
+        backsUp: Bool? = nil,
         waitsUntilReady: Bool = true,
         watchesStartup: Bool = false,
         _ progress: @escaping ProgressHandler
@@ -67,7 +69,8 @@ package struct CommandRunner: Sendable {
             isRestricted: !requester.isAdmin,
             allowsEmptyVolumes: allowsEmptyVolumes,
             pulls: pulls,
-            expectedVersion: expectedVersion
+            expectedVersion: expectedVersion,
+ backsUp: backsUp
         )
         return try await context.witnesses.publishing(command.app) {
             var started: Started?
@@ -120,6 +123,7 @@ package struct CommandRunner: Sendable {
         pulls: ImagePulls = ImagePulls(),
         allowsEmptyVolumes: Bool = false,
         expectedVersion: Int? = nil,
+        backsUp: Bool? = nil,
         isBeforeImport: Bool = false
     ) async throws -> CommandPreview {
         let current = await latest(command.app)
@@ -150,6 +154,9 @@ package struct CommandRunner: Sendable {
             pulls: pulls,
             isDryRun: true
         )
+        if let next, command.isDeploy {
+            preview.backupReason = try context.reasonToBackUp(current, before: next, choice: backsUp)
+        }
         return preview
     }
 
@@ -297,13 +304,14 @@ package struct CommandRunner: Sendable {
                 record.command.occasion,
                 progress
             )
-            // A deploy answers for all of the app's replicas, and a scale or start only for the ones that it adds.
-            let ids = plan.steps.filter { hasSpec ? $0.action != .remove : $0.action == .create }.map(\.slot.id)
+            // A deploy or restore answers for all of the app's replicas, and a scale or start only for the ones that it adds.
+            let isWholeApp = hasSpec || record.command.endsRestore
+let ids = plan.steps.filter { isWholeApp ? $0.action != .remove : $0.action == .create }.map(\.slot.id)
                 .filter { desired.rollout?.isChanging($0.service) != true }
             // A replica whose node is away starts later. That matters only if its service has no other.
             let reached = Set(ids.filter { !unreachable.contains($0) }.map(\.service))
             let replicas = ids.filter { !unreachable.contains($0) || !reached.contains($0.service) }
-            let deploys = record.command.isDeploy || record.command.isRollback
+            let deploys = record.command.isDeploy || record.command.isRollback || record.command.endsRestore
             let addsReplicas = !hasSpec && !ids.isEmpty && desired.rollout == nil
             return (records.version.command, (replicas, deploys ? .serving : addsReplicas ? .routed : .ready))
         }
@@ -314,6 +322,12 @@ package struct CommandRunner: Sendable {
         _ progress: @escaping ProgressHandler
     ) async throws -> (previous: DesiredApp?, desired: DesiredApp, records: AppRecords) {
         let (command, name) = (record.command, record.command.app)
+        if case .restore = command {
+            // A restore has placed its replicas, and must be able to end even if an image cannot be pulled.
+            let (previous, desired, records) = try await commitWithoutScheduling(command)
+            guard let desired else { throw AppError.notFound(name) }
+            return (previous, desired, records)
+        }
         let start = cache.versions[name]?.command
         let digests = try await pending.unlessSuperseded(name, since: start) {
             try await images.digests(
@@ -323,12 +337,23 @@ package struct CommandRunner: Sendable {
                 progress
             )
         }
+        var backup: (id: String, of: String?)?
         for _ in 0..<AppWriter.maximumAttempts {
             let (previous, basis) = try cache.basis(name)
             try checks.checkVersion(of: name, in: previous, is: record.expectedVersion)
             try pending.checkNotSuperseded(name, since: start)
             var desired = try await pending.unlessSuperseded(name, since: start) {
                 try await schedule(record, from: previous, digests: digests, progress)
+            }
+            // This comes after the checks and pulls, so that the backup lacks as few writes as possible.
+            if command.isDeploy, let reason = try context.reasonToBackUp(previous, before: desired, choice: record.backsUp) {
+                if backup?.of != previous?.revisionHash {
+                    let id = try await pending.unlessSuperseded(name, since: start) {
+                        try await context.backUp(name, reason: reason, progress)
+                    }
+                    backup = (id, previous?.revisionHash)
+                }
+                desired.deployBackup = backup?.id
             }
             if let previous, desired.rollout != nil {
                 let services = previous.longRunningServices(

@@ -18,6 +18,7 @@ package struct PendingCommand: Sendable, Hashable {
         var allowsEmptyVolumes = false
         var pulls: ImagePulls?
         var expectedVersion: Int?
+        var backsUp: Bool?
     }
 
     var record: Record

@@ -23,7 +23,7 @@ package struct RestoreStep: Sendable, Hashable, Codable {
         guard attempt == nil || attempt == current?.restore?.id, var next = definition ?? current else {
             throw AppError(.aborted, "app \(name) was removed, or a newer restore has taken over")
         }
-        if definition == nil, attempt == nil { try next.checkNoRollout() }
+        if definition == nil, attempt == nil { try next.checkNoUpdate() }
         next.createdAt = current?.createdAt ?? (hold?.source == name ? next.createdAt : now)
         next.restore = hold
         next.rollout = nil
@@ -45,6 +45,14 @@ package struct RestoreStep: Sendable, Hashable, Codable {
     }
 }
 
+extension DesiredApp {
+    /// Throws if a rollout is in the way of restoring a volume. A first deploy that has failed is not, because it may have
+    /// failed for lack of that data.
+    package func checkNoUpdate() throws {
+        if restore == nil, rollout?.isFirstDeploy != true || rollout?.state != .paused { try checkNoRollout() }
+    }
+}
+
 extension Orchestrator {
     /// The nodes that respond, with their volumes of an app.
     package func placementInput(restoring app: App) async -> PlacementInput {
@@ -58,18 +66,28 @@ extension Orchestrator {
         return input
     }
 
-    /// Checks an app's host names and ports, and pulls its images. Nothing is written.
-    package func prepareRestore(of desired: DesiredApp) async throws {
-        let name = desired.app.name
+    /// Checks an app's host names and ports against the other apps and the nodes.
+    package func checkRestore(of desired: DesiredApp) async throws {
         try await CommandChecks(context: context).checkConflicts(of: desired.app)
-        _ = try await context.scheduler.schedule(name, from: context.cache.current.apps[name], to: desired.app) { _ in
-        } place: { input in
-            let usable = input.cordoned.union(input.nodes.map(\.id))
-            if let lost = desired.assignment.entries.first(where: { !usable.contains($0.node) })?.node {
-                throw AppError(.unavailable, input.reasons[lost] ?? "\(lost) is unavailable")
+        try await context.scheduler.checkPorts(of: desired, since: context.cache.current.apps[desired.app.name])
+    }
+
+    /// Pulls an app's images on its nodes, and returns why each service cannot get its own.
+    package func pullImages(of desired: DesiredApp) async throws -> [String: String] {
+        let plan = AppPlan(from: nil, to: desired)
+        var failures: [String: String] = [:]
+        for node in await context.nodes() where node.isAvailable {
+            // A node reports only the first failure of a request.
+            for slot in plan.images(on: node.id) {
+                guard let failure = try await context.agent(of: node).prepare([slot], { _ in }).failures.first else {
+                    continue
+                }
+                for service in desired.pinned.services where service.image == slot.service.image {
+                    failures[service.name] = failure.reason
+                }
             }
-            return desired
         }
+        return failures
     }
 
     /// Runs `body` to its end even if the caller leaves. Only the daemon's shutdown cancels it.

@@ -313,8 +313,10 @@ extension DesiredApp {
             let undo = rollout?.isFirstDeploy == true ? "To remove the app: sctl rm" : "To roll back: sctl rollback"
             return "To continue: \(resume). \(undo) \(app.name)"
         }
+        let withData =
+            deployBackup == nil ? ", going back needs a backup" : ": sctl rollback \(app.name) --with-data"
         return "The new containers stay in place. Fix the cause and deploy again, or keep waiting: \(resume). "
-            + "If the old version can read the data: sctl rollback \(app.name). If it cannot, going back needs a backup"
+            + "If the old version can read the data: sctl rollback \(app.name). If it cannot\(withData)"
     }
 
     func paused(because reason: String, failed: String? = nil) -> DesiredApp {

@@ -167,6 +167,7 @@ struct RolloutDriver {
                 "\(start) of \(name) is paused: \(rollout.reason). \(desired.choicesWhilePaused)"
             )
         }
+        if case .restore? = watcher?.command { return AppError(.aborted, rollout.reason) }
         return AppError(.aborted, "\(rollout.reason). Fix that and deploy again, or remove the app: sctl rm \(name)")
     }
 

@@ -67,6 +67,7 @@ package struct VolumeCommands: Sendable {
         let volumes = group.map(\.volume)
         let app = volumes[0].app
         let desired = context.cache.current.apps[app]
+        if let hold = desired?.restore { throw AppError(.failedPrecondition, hold.explanation) }
         // A move would make a running rollout fail. A paused one may be waiting for exactly this move.
         if desired?.rollout?.state != .paused { try desired?.checkNoRollout() }
         let slots = desired?.slots(using: volumes) ?? []
@@ -254,7 +255,11 @@ package struct VolumeCommands: Sendable {
         let items = context.store.trashedVolumes().filter {
             "\($0.item.status.volume)" == name && item ?? $0.item.id == $0.item.id
         }
-        guard let volume = VolumeID(name), let (node, found) = items.max(by: { $0.item.hasOlderData(than: $1.item) })
+        // The later attempts of a failed restore put only their own, incomplete data in the trash.
+        let point = VolumeID(name).flatMap { context.cache.restorePoint(of: $0.app, now: context.clock.unixSeconds) }
+        let original = items.first { point?.stage == .replacing && point?.needs($0.item.status) == true }
+        let newest = items.max { $0.item.hasOlderData(than: $1.item) }
+        guard let volume = VolumeID(name), let (node, found) = original ?? newest
         else {
             throw AppError(.notFound, "no matching data for \"\(name)\" in the trash (see: sctl volumes list --trash)")
         }

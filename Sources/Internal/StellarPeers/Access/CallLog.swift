@@ -75,6 +75,7 @@ package struct CallLog: Sendable {
         StellarMethods.Backups.reinstate: "reinstated a replaced or removed node",
         StellarMethods.Backups.verify: "verified the backups",
         StellarMethods.Backups.restore: "restored a backup of",
+        StellarMethods.Backups.applyRestore: "restored the data of",
         StellarMethods.Cluster.evict: "evicted node",
         StellarMethods.Cluster.label: "changed the labels of",
         StellarMethods.Cluster.forget: "forgot node",
@@ -113,6 +114,7 @@ package struct CallLog: Sendable {
     /// Read-only methods that emit no events. They are still logged, because they reveal more than the `view` role may
     /// see.
     package static let reading: Set<RPCMethod> = [
+StellarMethods.Backups.planRestore,
         StellarMethods.Datastore.get, StellarMethods.Datastore.search, StellarMethods.Datastore.backup,
         StellarMethods.Datastore.sync, StellarMethods.Access.status, StellarMethods.Proxy.config,
         StellarMethods.Volumes.backup, StellarMethods.Scheduler.schedule, StellarMethods.Backups.list,

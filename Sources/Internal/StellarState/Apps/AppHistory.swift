@@ -136,10 +136,11 @@ package struct AppHistory {
 }
 
 extension DesiredApp {
-    fileprivate var revisionHash: String { Revision.id(of: app, images) }
+    /// The ``Revision/hash`` of this state.
+    package var revisionHash: String { Revision.id(of: app, images) }
 
     /// The differences from an earlier state, one line for each service: `web: image nginx:1 → nginx:2, process`.
-    fileprivate func changeSummary(since earlier: DesiredApp) -> [String] {
+    package func changeSummary(since earlier: DesiredApp) -> [String] {
         let names = Set((app.services + earlier.app.services).map(\.name)).sorted()
         return names.compactMap { name in
             guard let new = app.service(named: name) else { return "\(name): removed" }

@@ -121,7 +121,8 @@ package struct AppSecrets {
         }
         let stored = store.rows(in: Tables.secretValues, under: app)
         let specs = (desired?.specs ?? []) + AppHistory(of: app, in: store).revisions.map(\.app)
-        let needed = Set(([versions] + specs.map(\.secretVersions)).joined().map { "\($0.key)/\($0.value)" })
+        let undoable = store.rows(in: Tables.restorePoints, under: app).map(\.value.secrets)
+        let needed = Set(([versions] + undoable + specs.map(\.secretVersions)).joined().map { "\($0.key)/\($0.value)" })
         let expired = stored.filter {
             !needed.contains($0.key.child) && $0.value.createdAt < value.createdAt - Self.retention
         }

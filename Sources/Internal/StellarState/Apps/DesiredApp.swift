@@ -52,6 +52,8 @@ package struct DesiredApp: StoredValue {
     package var latestRevision = 0
     /// The restore that is in progress or was interrupted.
     package var restore: RestoreHold?
+    /// The id of the backup that was made before the last deploy; nil if none was.
+    package var deployBackup: String?
 
     package init(app: App, assignment: Assignment, createdAt: Int64, images: [String: String] = [:]) {
         self.app = app

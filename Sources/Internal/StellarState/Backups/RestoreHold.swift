@@ -14,6 +14,6 @@ package struct RestoreHold: Sendable, Hashable, Codable {
 
     /// Tells the user why the services do not run.
     package var explanation: String {
-        "the restore of \(source) has not finished; if it was interrupted, run sctl backups restore again"
+        "the restore of \(source) has not finished; if it was interrupted, run sctl backups restore again, or give up with --undo"
     }
 }

@@ -27,7 +27,7 @@ package enum Tables {
         removedNodes.layout, gossipKeyTime.layout, retiredGossipKeys.layout, revisionKey.layout,
         bearerTokens.layout, dashboardHost.layout, clusterRestore.layout, sshAddresses.layout,
         imageUpdates.layout, alertReceivers.layout, sentAlerts.layout, deliveryErrors.layout, lowDiskSpace.layout,
-        crashLoops.layout,
+        crashLoops.layout, restorePoints.layout,
         backupKeys.layout, backupSettings.layout, backupOutcomes.layout, generatedBackupPassword.layout,
         retirements.layout, reinstatements.layout,
     ]
@@ -281,6 +281,9 @@ package enum Tables {
     }
 
     // MARK: Backups
+
+    /// By app and id.
+    package static let restorePoints: Table<NestedKey<String>, RestorePoint> = accessTable("restore-point/", codec: .json)
 
     package static let backupSettings: Table<SingleKey, BackupSettings> = accessTable("backup-settings", codec: .json)
     /// By ``BackupOutcome/Kind``.

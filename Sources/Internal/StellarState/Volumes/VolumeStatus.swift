@@ -49,6 +49,8 @@ package struct VolumeStatus: StoredValue {
     package var upgrades: [String: Upgrade]?
     /// For a primary: how long its containers were last frozen for a copy or a backup.
     package var lastFreezeMilliseconds: UInt32?
+    /// If the undo of a restore brought this data back: the claim that it had before. An interrupted undo finds it by that.
+    package var recovered: VolumeClaim?
 
     package init(claim: VolumeClaim, role: Role, createdAt: Int64) {
         self.claim = claim

@@ -1,0 +1,106 @@
+import StellarAPI
+import StellarCore
+import StellarOrchestrator
+import StellarState
+import SwiftProtobuf
+
+extension AppRestore {
+    /// What the user sees before confirming.
+    func summary() async -> BackupRestoreSummary {
+        let point = await restorePoint()
+        var summary = BackupRestoreSummary()
+        summary.backup = backup?.id ?? ""
+        summary.time.seconds = undone?.time ?? backup?.time ?? 0
+        summary.volumes = plan.parts.flatMap { node, part in part.volumes.map { describe($0, of: part, on: node) } }
+            .sorted { $0.name < $1.name }
+        let running = Set(current?.placed.assignment.entries.map(\.slot.service) ?? [])
+        summary.stopping = (plan.definition == nil ? running.intersection(affectedServices) : running).sorted()
+            .map { "\(plan.name).\($0)" }
+        summary.changes = serviceChanges + secretChanges
+        summary.warnings = plan.warnings + dataWarnings
+        let replaced = undone?.volumes.map(\.id) ?? plan.volumes
+        summary.discardsWrites = replaced.contains { catalog.claims(of: $0).contains(where: \.hasData) }
+        summary.irreversible = point?.obstacle ?? ""
+        guard undone == nil, let point, point.obstacle == nil else { return summary }
+        let nodes = Set(point.volumes.compactMap(\.claim?.node))
+        for node in nodes.subtracting(await apps.context.nodes().availableIDs).sorted() {
+            summary.warnings.append("an undo needs \(node), which has the current data and is unreachable")
+        }
+        if point.stage != .planned {
+            summary.changes.append("An undo goes back to \(WallClock.rfc3339(point.time)), before the first attempt.")
+        }
+        return summary
+    }
+
+    /// The places where the restored version would find data that the backup does not have.
+    var dataLeftAsItIs: [String] {
+        let upgraded = (plan.definition?.pinned.services ?? []).filter {
+            current?.pinned.service(named: $0.name)?.hasImage(of: $0) == false
+        }
+        let used = catalog.claims.filter(\.hasData).map(\.volume).filter {
+            plan.definition?.app.services(using: $0).isEmpty == false
+        }
+        return Set(used).subtracting(plan.volumes).union(plan.missing).sorted().map { "volume \($0)" } + hostPaths(of: upgraded)
+    }
+
+    private func hostPaths(of services: [Service]) -> [String] {
+        Set(services.flatMap(\.dataMounts).filter { !$0.isReadOnly }.map { "host path \($0.normalSource)" }).sorted()
+    }
+
+    private func describe(_ volume: RestoreData.Volume, of part: RestoreData, on node: String) -> BackupRestoreSummary.Volume {
+        let dump = part.dumps.first { dump in
+            manifest?.volumes(in: dump).contains { $0.moved(to: plan.name) == volume.id } == true
+        }
+        var row = BackupRestoreSummary.Volume()
+        (row.name, row.node) = ("\(volume.id)", node)
+        row.size = volume.saved?.size ?? dump?.size ?? 0
+        row.source = volume.saved != nil ? "files" : dump != nil ? "dump" : volume.original != nil ? "trash" : "empty"
+        return row
+    }
+
+    private var serviceChanges: [String] {
+        let name = plan.name
+        var lines = (undone?.volumes ?? []).map(\.id).filter { !plan.volumes.contains($0) && catalog.exists($0) }
+            .map { "Volume \($0) goes to the trash, because the restore created it." }
+        if removesApp { return lines + ["\(name) is removed, because the restore created it."] }
+        guard let after = plan.definition?.stoppingLoaders ?? current else {
+            return lines + ["\(name) is not deployed, so nothing starts. To use the data: sctl deploy"]
+        }
+        if let current, plan.definition != nil {
+            lines += after.changeSummary(since: current).map { "Changes to \(name).\($0)" }
+        }
+        for service in after.app.services.map(\.name) where after.isTurnedOff(service) {
+            let loads = plan.dumpedServices.contains(service) ? "runs to load its dump, and then " : ""
+            lines.append("\(name).\(service) \(loads)stays stopped. To start it: \(after.commandToStart(service))")
+        }
+        return lines
+    }
+
+    /// The secrets that now have another value than in `versions`.
+    private func secrets(differingFrom versions: [String: String]) -> [String] {
+        apps.secrets.secrets(of: plan.name).versions.filter { versions[$0.key] ?? $0.value != $0.value }.keys.sorted()
+    }
+
+    private var secretChanges: [String] {
+        secrets(differingFrom: saved?.secretVersions ?? [:]).map { "Secret \(plan.name).\($0) gets its earlier value." }
+    }
+
+    private var dataWarnings: [String] {
+        guard !isCopy, let manifest else { return [] }
+        var lines: [String] = []
+        for volume in plan.parts.values.flatMap(\.volumes).sorted(by: { $0.id < $1.id }) {
+            guard let paths = volume.saved?.excluded?.nonEmpty else { continue }
+            lines.append("volume \(volume.id) comes back without its excluded paths: \(paths.joined(separator: ", "))")
+        }
+        guard saved != nil else {
+            let old = manifest.state.desiredApps.first { $0.app.name == plan.name }?.app.secretVersions ?? [:]
+            return lines + secrets(differingFrom: old).map {
+                "secret \(plan.name).\($0) has changed since this backup; if the data needs its old value, restore the whole app"
+            }
+        }
+        if current == nil, plan.volumes.contains(where: catalog.exists) {
+            lines.append("\(plan.name) was removed, but still has its volumes; to keep their newer data, deploy it instead")
+        }
+        return lines + hostPaths(of: plan.definition?.app.services ?? []).map { "\($0) keeps its current data" }
+    }
+}

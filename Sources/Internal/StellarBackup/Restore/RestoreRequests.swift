@@ -1,0 +1,250 @@
+import StellarAPI
+import StellarCore
+import StellarOrchestrator
+import StellarState
+import StellarStore
+
+// Turns each kind of request into an `AppRestore`. Nothing here changes the cluster.
+extension BackupSession {
+    /// Plans a restore or an undo, makes its checks, and reports the plan.
+    func prepare(_ request: BackupRestoreRequest) async throws -> AppRestore {
+        let names = try RestoreNames(request)
+        var restore = request.undo ? try await undo(of: names.app) : try await restore(names, request)
+        try await restore.check(mayDiscard: request.discardCurrent)
+        var event = BackupEvent()
+        event.plan = await restore.summary()
+        report(event)
+        return restore
+    }
+
+    /// Restores an app in a cluster that has none of the old nodes. A removed app only gets its volumes and secrets back.
+    func restoreApp(_ app: String, as name: String, from manifest: BackupManifest) async throws {
+        var restore = try await restore(ofApp: app, as: name, from: manifest, isPartial: false)
+        restore.keepsPoint = false
+        try await restore.check(mayDiscard: false)
+        restore.plan.warnings.forEach(warn)
+        try await restore.run()
+    }
+
+    private func restore(_ names: RestoreNames, _ request: BackupRestoreRequest) async throws -> AppRestore {
+        let current = await context.apps.commands.latest(names.target?.app ?? names.name)
+        guard let at = request.beforeDeploy ? current?.deployBackup : request.at else {
+            throw StellarError(
+                .notFound,
+                "no backup was made for the last deploy of \(names.app). To go back to another one: "
+                    + "sctl backups restore \(names.app) --at ID (see: sctl backups list)"
+            )
+        }
+        let (backup, manifest, skipped) = try await chooseBackup(for: names, at: at, needsSettings: current == nil)
+        var restore: AppRestore
+        if let volume = names.volume, let target = names.target {
+            restore = try await self.restore(of: volume, as: target, from: manifest)
+        } else {
+            let isPartial = !backup.apps.contains(names.app)
+            restore = try await self.restore(ofApp: names.app, as: names.name, from: manifest, isPartial: isPartial)
+        }
+        if request.beforeDeploy, let place = restore.dataLeftAsItIs.first {
+            throw StellarError(
+                .failedPrecondition,
+                "backup \(backup.id) lacks \(place), so the old version would run on newer data. To restore the rest anyway: "
+                    + "sctl backups restore \(names.app) --at \(backup.id)"
+            )
+        }
+        restore.backup = backup
+        restore.plan.warnings += skipped
+        return restore
+    }
+
+    /// Finds the newest backup that has an app or a volume, and explains each newer one that it passes over.
+    private func chooseBackup(
+        for names: RestoreNames,
+        at: String,
+        needsSettings: Bool
+    ) async throws -> (BackupCatalog.Backup, BackupManifest, skipped: [String]) {
+        step("Reading the backup")
+        let settings = try context.settings()
+        let catalog = try await catalog()
+        let (app, subject) = (names.app, names.volume?.description ?? names.app)
+        var skipped: [String] = []
+        for backup in try catalog.candidates(at: at, for: settings.isRehearsal ? nil : settings.series).reversed() {
+            guard backup.apps.contains(app) || !backup.isComplete && backup.scope ?? app == app else { continue }
+            let manifest = try await repository.manifest(of: backup)
+            let volumes = manifest.savedVolumes.filter { $0.app == app }
+            let hasSettings = manifest.state.desiredApps.contains { $0.app.name == app }
+            guard hasSettings || !volumes.isEmpty else { continue }
+            var reason: String?
+            if let volume = names.volume {
+                if !volumes.contains(volume) { reason = "lacks volume \(volume)" }
+            } else if !backup.apps.contains(app), backup.id != at || volumes.isEmpty {
+                let advice = "; to restore what it has (\(volumes.names)), add --at \(backup.id)"
+                reason = "does not have all of \(app)" + (volumes.isEmpty ? "" : advice)
+            } else if needsSettings, !hasSettings {
+                reason = "was made after \(app) was removed; to use it, restore its volumes (\(volumes.names)) and deploy"
+            }
+            guard let reason else {
+                try catalog.checkNoneIsHidden(after: backup, at: at)
+                return (backup, manifest, skipped.map { "the newer \($0)" })
+            }
+            skipped.append("\(backup.title) \(reason)")
+        }
+        let scope = at.isEmpty ? "at this location" : "that matches \(at)"
+        let cause = skipped.first.map { ": \($0)" } ?? ""
+        throw StellarError(.notFound, "there is no backup of \(subject) \(scope)\(cause) (see: sctl backups list)")
+    }
+
+    /// - Parameter isPartial: whether the backup failed to save some volumes. They are then left alone, even if unreachable.
+    private func restore(
+        ofApp app: String,
+        as name: String,
+        from manifest: BackupManifest,
+        isPartial: Bool
+    ) async throws -> AppRestore {
+        let saved = try SavedApp(app, in: manifest)
+        let apps = context.apps
+        let current = await apps.commands.latest(name)
+        let input = await apps.placementInput(restoring: saved.desired?.app.renamed(to: name) ?? App(name: name))
+        let reports = apps.context.cache.volumeReports(of: name, nodes: await apps.context.nodes())
+        let intact = reports.filter {
+            isPartial ? $0.condition != .deleted : $0.condition == .ready && input.homes[$0.volume] != nil
+        }
+        var plan = RestorePlan(for: name, attempt: context.randomNumber(), input: input)
+        try plan.add(saved, replacing: current, intact: Set(intact.map(\.volume)), isRehearsal: apps.context.store.isRehearsal)
+        if isPartial { plan.warnings.append("this backup does not have all of \(app), so its parts may not fit together") }
+        var restore = AppRestore(session: self, plan: plan, source: app, current: current)
+        restore.isCopy = name != app
+        restore.manifest = manifest
+        if saved.desired != nil || current == nil { restore.saved = saved }
+        return restore
+    }
+
+    private func restore(of volume: VolumeID, as target: VolumeID, from manifest: BackupManifest) async throws -> AppRestore {
+        let advice = "restore the whole app: sctl backups restore \(volume.app)"
+        let current = await context.apps.commands.latest(target.app)
+        let input = await context.apps.placementInput(restoring: current?.app ?? App(name: target.app))
+        if let lost = current?.volumes(tiedTo: target).first(where: { $0 != target && input.homes[$0] == nil }) {
+            throw StellarError(
+                .failedPrecondition,
+                "volume \(target) must share a node with \(lost), which is unavailable; \(advice)"
+            )
+        }
+        var plan = RestorePlan(for: target.app, attempt: context.randomNumber(), input: input)
+        if let saved = manifest.volumes.first(where: { $0.status.volume == volume }) {
+            try plan.add(saved, as: target, in: current)
+        } else if let current, target == volume, let dump = manifest.dumps.first(where: { manifest.volumes(in: $0).contains(volume) }) {
+            let store = context.apps.context.store
+            // An interrupted attempt has left the app without its host names and ports.
+            let point = context.apps.context.cache.restorePoint(of: target.app, now: context.clock.unixSeconds)
+            let settings = current.restore == nil ? current : point?.definition ?? current
+            try plan.add(dump, to: settings, replacing: current, finished: current.finishedServices(status: store.status))
+        }
+        guard plan.volumes.contains(target) else {
+            throw StellarError(
+                .failedPrecondition,
+                "the backup has volume \(volume) as a dump, which only its own service can load; \(advice)"
+                    + (target == volume ? "" : " --as NAME")
+            )
+        }
+        var restore = AppRestore(session: self, plan: plan, source: "\(volume)", current: current)
+        restore.isCopy = target != volume
+        restore.keepsPoint = target == volume
+        restore.manifest = manifest
+        return restore
+    }
+
+    private func undo(of app: String) async throws -> AppRestore {
+        let apps = context.apps
+        let current = await apps.commands.latest(app)
+        let advice = "To go back to a backup: sctl backups restore \(app) --at ID (see: sctl backups list)"
+        guard let point = apps.context.cache.restorePoint(of: app, now: context.clock.unixSeconds) else {
+            throw StellarError(.notFound, "\(app) has no restore from the last 24 hours to undo. \(advice)")
+        }
+        if let obstacle = point.obstacle {
+            throw StellarError(.failedPrecondition, "the restore of \(app) cannot be undone: \(obstacle). \(advice)")
+        }
+        let catalog = apps.context.cache.volumeCatalog(of: app)
+        try point.checkVolumesStayTogether(in: point.includesSettings ? point.definition : current, catalog)
+        let input = await apps.placementInput(restoring: point.definition?.app ?? App(name: app))
+        var plan = RestorePlan(for: app, attempt: context.randomNumber(), input: input)
+        try plan.undo(to: point, replacing: current, volumes: catalog)
+        let secrets = apps.secrets.secrets(of: app)
+        let stored = point.secrets.filter { secrets.value(of: $0.key, version: $0.value) != nil }
+        for name in (plan.definition?.app.secretVersions ?? [:]).keys.sorted() where stored[name] == nil {
+            guard let version = secrets.versions[name] else {
+                throw StellarError(.failedPrecondition, "secret \(name) was deleted; set it first: sctl secrets set \(app).\(name)")
+            }
+            plan.pinSecrets(to: [name: version])
+            plan.warnings.append("secret \(name) keeps its current value, because the earlier one was deleted")
+        }
+        var restore = AppRestore(session: self, plan: plan, source: current?.restore?.source ?? app, current: current)
+        restore.undone = point
+        if point.includesSettings { restore.saved = SavedApp(secretVersions: stored) }
+        return restore
+    }
+}
+
+/// The validated names of a request.
+private struct RestoreNames {
+    /// The app in the backup, and its volume if only that is restored.
+    var app: String
+    var volume: VolumeID?
+    /// The name to restore under, and the volume that it stands for.
+    var name: String
+    var target: VolumeID?
+
+    init(_ request: BackupRestoreRequest) throws {
+        volume = VolumeID(request.name)
+        app = volume?.app ?? request.name
+        name = request.newName.nonEmpty ?? request.name
+        target = volume == nil ? nil : VolumeID(name) ?? VolumeID("\(app).\(name)")
+        guard Name.problem(with: app) == nil, volume == nil ? Name.problem(with: name) == nil : target != nil else {
+            throw StellarError(
+                .invalidArgument,
+                "invalid name: write an app as APP and a volume as APP.VOLUME, with letters, digits and hyphens"
+            )
+        }
+        guard request.newName.isEmpty || target?.description ?? name != request.name else {
+            throw StellarError(
+                .invalidArgument,
+                "a copy needs another name; to restore \(request.name) in place, leave out --as"
+            )
+        }
+        let choosesBackup = !request.at.isEmpty || !request.newName.isEmpty
+        guard !request.undo || !(choosesBackup || request.discardCurrent || request.beforeDeploy) else {
+            throw StellarError(.invalidArgument, "--undo cannot be combined with --at, --as or --discard-current")
+        }
+        guard !request.beforeDeploy || !choosesBackup && volume == nil else {
+            throw StellarError(.invalidArgument, "the backup of a deploy is restored in place, for the whole app")
+        }
+    }
+}
+
+extension RestorePoint {
+    /// Throws if a volume would come back on one node, while another that it is tied to has moved.
+    fileprivate func checkVolumesStayTogether(in desired: DesiredApp?, _ catalog: VolumeCatalog) throws {
+        for claim in volumes.compactMap(\.claim) {
+            let others = Set(desired?.volumes(tiedTo: claim.volume) ?? []).subtracting(volumes.map(\.id))
+            guard let node = claim.node, let moved = others.filter({ catalog.homes[$0] ?? node != node }).min() else {
+                continue
+            }
+            throw StellarError(
+                .failedPrecondition,
+                "the earlier data of \(claim.volume) is on \(node). Move back first: sctl volumes move \(moved) --to \(node)"
+            )
+        }
+    }
+}
+
+extension BackupManifest {
+    /// The volumes that were saved as files or as a dump.
+    fileprivate var savedVolumes: [VolumeID] { Set(volumes.map(\.status.volume) + dumps.flatMap(volumes(in:))).sorted() }
+
+    /// The volumes whose data a dump has.
+    func volumes(in dump: SavedDump) -> [VolumeID] {
+dump.replaces ?? AppSource.volumes(replacedBy: dump, in: state.desiredApps.first { $0.app.name == dump.replica.app })
+    }
+}
+
+extension [VolumeID] {
+    /// The names, separated by commas.
+    var names: String { map(\.description).joined(separator: ", ") }
+}
