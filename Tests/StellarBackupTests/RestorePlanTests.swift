@@ -142,6 +142,25 @@ import Testing
         #expect(plan.definition?.app.services[0].backup.commands?.restore == [expected])
     }
 
+    @Test func keepsWhatTheOperatorHasStoppedStartedAndScaled() throws {
+        let one = #""replicas": 1"#
+        var old = try shop(one, one, one, one, #""volumes": ["x:/x"], \#(Self.dump)"#)
+        var current = old
+        old.stopped = ["s1": 1]
+        old.setReplicas(of: "s1", to: 0)
+        current.stopped = ["s0": 1, "s4": 1]
+        current.scaled = ["s2", "s3"]
+        for (service, count) in ["s0": 0, "s2": 3, "s3": 0, "s4": 0] { current.setReplicas(of: service, to: count) }
+        let replica = ContainerID(app: "shop", service: "s4", replica: 0)
+        let dump = SavedDump(replica: replica, snapshot: "", size: 0, commands: .init(dump: [], restore: []), ports: [])
+        var plan = RestorePlan(for: "shop", attempt: 1, input: PlacementInput(nodes: [Node(id: "a")]))
+        try plan.add(SavedApp(desired: old, dumps: [dump]), replacing: current, intact: [], isRehearsal: false)
+        let final = try #require(plan.definition?.stoppingLoaders)
+        #expect(plan.dumpedServices == ["s4"])
+        #expect(final.assignment.entries.map(\.slot.service) == ["s1", "s2", "s2", "s2"])
+        #expect(final.stopped == current.stopped)
+    }
+
     @Test func aCopyThatLosesItsPrivilegesGetsAWarning() throws {
         let desired = try shop(#""mounts": [{"type": "bind", "source": "/etc/x", "destination": "/x"}]"#)
         let warnings = try restore(desired, as: "copy").warnings.joined()

@@ -73,7 +73,8 @@ struct BackupCatalog: Sendable {
     func backup(at: String, of app: String? = nil, for series: Int64? = nil) throws -> Backup {
         var candidates = try candidates(at: at, for: series)
         if app == nil, candidates.contains(where: { $0.scope == nil }) { candidates.removeAll { $0.scope != nil } }
-        let scope = at.isEmpty ? "at this location" : candidates.first?.id == at ? "with the id \(at)" : "from \(at) or earlier"
+        let scope =
+            at.isEmpty ? "at this location" : candidates.first?.id == at ? "with the id \(at)" : "from \(at) or earlier"
         guard let backup = candidates.last(where: { app.map($0.apps.contains) ?? true }) else {
             let subject = app.map { " of \($0)" } ?? ""
             throw StellarError(.notFound, "there is no backup\(subject) \(scope) (see: sctl backups list)")

@@ -2,6 +2,7 @@ import Logging
 package import StellarAPI
 import StellarAgent
 import StellarCore
+import StellarOrchestrator
 import StellarPeers
 import StellarState
 import StellarStore
@@ -31,6 +32,10 @@ package final class BackupCoordinator: Sendable {
     package init(context: BackupContext) {
         self.context = context
         retirement = RetirementWatch(context: context)
+        context.apps.context.backUpApps { [weak self] app in
+            guard let self else { throw CancellationError() }
+            return try await backUp(app: app) { _ in }.id
+        }
     }
 
     private var store: ReplicatedStore { context.cluster.store }

@@ -1,8 +1,8 @@
-import Synchronization
 package import Logging
 package import StellarCore
 package import StellarState
 package import StellarSystem
+import Synchronization
 
 /// Decides which replicas run on which nodes. Every node runs an orchestrator, and only orchestrators write desired state.
 package final class Orchestrator: Sendable {

@@ -86,7 +86,8 @@ public struct Deployment: Sendable {
         if findImports != nil { dockerImport = (volumes: [], isFinished: false) }
         let hasContent = project.map(ProjectContent.isNeeded) == true
         let isCompared =
-            !options.isOriginalCreate || hasContent || !spec.app.seededVolumes.isEmpty || options.expectedVersion != nil || options.backsUp == true
+            !options.isOriginalCreate || hasContent || !spec.app.seededVolumes.isEmpty || options.expectedVersion != nil
+            || options.backsUp == true
         let current = isCompared ? try await client.existingApp(name) : nil
         let deployed = current?.definition.decodedSpec
         try checkVersion(of: current)

@@ -134,6 +134,11 @@ private struct Shop {
         try await node.sctl("backups", "restore", "shop", "--yes")
         try await expectEqual(query(), [1, 2])
         try await expectValue(node.sctl("volumes", "list", "--trash")) { $0.contains("shop.data") }
+        // One undo covers both attempts.
+        try await spare.sctl("backups", "restore", "shop", "--undo", "--yes")
+        try await expectEqual(query(), [1, 2, 3])
+        try await spare.sctl("backups", "restore", "shop.data", "--yes")
+        try await expectEqual(query(), [1, 2])
     }
 
     func restoreTheVolumeOfADeadNode(at time: String) async throws {

@@ -222,6 +222,16 @@ extension APIClient {
             try await client.stream(StellarMethods.Backups.restore, request, body)
         }
 
+        /// Makes the checks of a restore, and sends its plan. Nothing changes.
+        public func planRestore(_ request: BackupRestoreRequest, _ body: (BackupEvent) async throws -> Void) async throws {
+            try await client.stream(StellarMethods.Backups.planRestore, request, body)
+        }
+
+        /// Like Restore, but version 0.4.0 refuses it. That version would ignore the request's newer fields, such as undo.
+        public func applyRestore(_ request: BackupRestoreRequest, _ body: (BackupEvent) async throws -> Void) async throws {
+            try await client.stream(StellarMethods.Backups.applyRestore, request, body)
+        }
+
         /// Restores a whole cluster on a single node that has no apps. Calling it again continues an unfinished restore.
         public func restoreCluster(_ request: BackupRestoreClusterRequest, _ body: (BackupEvent) async throws -> Void) async throws {
             try await client.stream(StellarMethods.Backups.restoreCluster, request, body)

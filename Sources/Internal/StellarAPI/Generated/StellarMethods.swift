@@ -59,6 +59,8 @@ public enum StellarMethods {
         public static let list = RPCMethod(serviceName, "List")
         public static let verify = RPCMethod(serviceName, "Verify")
         public static let restore = RPCMethod(serviceName, "Restore")
+        public static let planRestore = RPCMethod(serviceName, "PlanRestore")
+        public static let applyRestore = RPCMethod(serviceName, "ApplyRestore")
         public static let restoreCluster = RPCMethod(serviceName, "RestoreCluster")
         public static let reinstate = RPCMethod(serviceName, "Reinstate")
     }

@@ -97,6 +97,17 @@ public nonisolated struct ApplicationCreateRequest: Sendable {
   /// Clears the value of `expectedVersion`. Subsequent reads from it will return its default value.
   public mutating func clearExpectedVersion() {self._expectedVersion = nil}
 
+  /// Whether to back up the app first. By default, that happens if backups are on and a service with a volume gets a
+  /// new image from a registry. If the backup fails, nothing changes.
+  public var backup: Bool {
+    get {_backup ?? false}
+    set {_backup = newValue}
+  }
+  /// Returns true if `backup` has been explicitly set.
+  public var hasBackup: Bool {self._backup != nil}
+  /// Clears the value of `backup`. Subsequent reads from it will return its default value.
+  public mutating func clearBackup() {self._backup = nil}
+
   /// Values of the app's secrets, by name, of at most 64 KiB each. Plan reads only the names.
   public var secrets: Dictionary<String,Data> = [:]
 
@@ -114,6 +125,7 @@ public nonisolated struct ApplicationCreateRequest: Sendable {
   public init() {}
 
   fileprivate var _expectedVersion: UInt32? = nil
+  fileprivate var _backup: Bool? = nil
 }
 
 /// A progress update. The stream ends with OK when all reachable nodes have finished, and otherwise with an error that
@@ -722,51 +734,52 @@ public nonisolated struct ApplicationStartRequest: Sendable {
 }
 
 /// The command to plan. Set one of create, scale and delete. If several are set, the first in that order is used.
-public nonisolated struct ApplicationPlanRequest: Sendable {
+public nonisolated struct ApplicationPlanRequest: @unchecked Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
   /// Plans a deploy.
   public var create: ApplicationCreateRequest {
-    get {_create ?? ApplicationCreateRequest()}
-    set {_create = newValue}
+    get {_storage._create ?? ApplicationCreateRequest()}
+    set {_uniqueStorage()._create = newValue}
   }
   /// Returns true if `create` has been explicitly set.
-  public var hasCreate: Bool {self._create != nil}
+  public var hasCreate: Bool {_storage._create != nil}
   /// Clears the value of `create`. Subsequent reads from it will return its default value.
-  public mutating func clearCreate() {self._create = nil}
+  public mutating func clearCreate() {_uniqueStorage()._create = nil}
 
   /// Plans a change to the number of replicas.
   public var scale: ApplicationScaleRequest {
-    get {_scale ?? ApplicationScaleRequest()}
-    set {_scale = newValue}
+    get {_storage._scale ?? ApplicationScaleRequest()}
+    set {_uniqueStorage()._scale = newValue}
   }
   /// Returns true if `scale` has been explicitly set.
-  public var hasScale: Bool {self._scale != nil}
+  public var hasScale: Bool {_storage._scale != nil}
   /// Clears the value of `scale`. Subsequent reads from it will return its default value.
-  public mutating func clearScale() {self._scale = nil}
+  public mutating func clearScale() {_uniqueStorage()._scale = nil}
 
   /// Plans the deletion of an app, a service or a replica.
   public var delete: ApplicationDeleteRequest {
-    get {_delete ?? ApplicationDeleteRequest()}
-    set {_delete = newValue}
+    get {_storage._delete ?? ApplicationDeleteRequest()}
+    set {_uniqueStorage()._delete = newValue}
   }
   /// Returns true if `delete` has been explicitly set.
-  public var hasDelete: Bool {self._delete != nil}
+  public var hasDelete: Bool {_storage._delete != nil}
   /// Clears the value of `delete`. Subsequent reads from it will return its default value.
-  public mutating func clearDelete() {self._delete = nil}
+  public mutating func clearDelete() {_uniqueStorage()._delete = nil}
 
   /// With create: the app still runs on Docker, so its volumes do not exist yet, and its ports may be in use.
-  public var beforeImport: Bool = false
+  public var beforeImport: Bool {
+    get {_storage._beforeImport}
+    set {_uniqueStorage()._beforeImport = newValue}
+  }
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
   public init() {}
 
-  fileprivate var _create: ApplicationCreateRequest? = nil
-  fileprivate var _scale: ApplicationScaleRequest? = nil
-  fileprivate var _delete: ApplicationDeleteRequest? = nil
+  fileprivate var _storage = _StorageClass.defaultInstance
 }
 
 /// The effect of a command on one replica, or a pre_start step that the command would run.
@@ -948,7 +961,7 @@ nonisolated extension ApplicationInfoResponse: SwiftProtobuf.Message, SwiftProto
 
 nonisolated extension ApplicationCreateRequest: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".CreateRequest"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0\u{1}labels\0\u{1}services\0\u{4}a\u{1}keep_images\0\u{1}spec\0\u{3}allow_empty_volumes\0\u{3}watch_startup\0\u{3}keep_digests\0\u{1}pull\0\u{3}expected_version\0\u{2}\u{4}files\0\u{2}\u{a}secrets\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0\u{1}labels\0\u{1}services\0\u{4}a\u{1}keep_images\0\u{1}spec\0\u{3}allow_empty_volumes\0\u{3}watch_startup\0\u{3}keep_digests\0\u{1}pull\0\u{3}expected_version\0\u{1}backup\0\u{2}\u{3}files\0\u{2}\u{a}secrets\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -966,6 +979,7 @@ nonisolated extension ApplicationCreateRequest: SwiftProtobuf.Message, SwiftProt
       case 104: try { try decoder.decodeSingularBoolField(value: &self.keepDigests) }()
       case 105: try { try decoder.decodeRepeatedStringField(value: &self.pull) }()
       case 106: try { try decoder.decodeSingularUInt32Field(value: &self._expectedVersion) }()
+      case 107: try { try decoder.decodeSingularBoolField(value: &self._backup) }()
       case 110: try { try decoder.decodeRepeatedBytesField(value: &self.files) }()
       case 120: try { try decoder.decodeMapField(fieldType: SwiftProtobuf._ProtobufMap<SwiftProtobuf.ProtobufString,SwiftProtobuf.ProtobufBytes>.self, value: &self.secrets) }()
       default: break
@@ -1008,6 +1022,9 @@ nonisolated extension ApplicationCreateRequest: SwiftProtobuf.Message, SwiftProt
     try { if let v = self._expectedVersion {
       try visitor.visitSingularUInt32Field(value: v, fieldNumber: 106)
     } }()
+    try { if let v = self._backup {
+      try visitor.visitSingularBoolField(value: v, fieldNumber: 107)
+    } }()
     if !self.files.isEmpty {
       try visitor.visitRepeatedBytesField(value: self.files, fieldNumber: 110)
     }
@@ -1028,6 +1045,7 @@ nonisolated extension ApplicationCreateRequest: SwiftProtobuf.Message, SwiftProt
     if lhs.keepDigests != rhs.keepDigests {return false}
     if lhs.pull != rhs.pull {return false}
     if lhs._expectedVersion != rhs._expectedVersion {return false}
+    if lhs._backup != rhs._backup {return false}
     if lhs.secrets != rhs.secrets {return false}
     if lhs.files != rhs.files {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
@@ -1974,46 +1992,88 @@ nonisolated extension ApplicationPlanRequest: SwiftProtobuf.Message, SwiftProtob
   public static let protoMessageName: String = _protobuf_package + ".PlanRequest"
   public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}create\0\u{1}scale\0\u{1}delete\0\u{3}before_import\0")
 
+  fileprivate class _StorageClass {
+    var _create: ApplicationCreateRequest? = nil
+    var _scale: ApplicationScaleRequest? = nil
+    var _delete: ApplicationDeleteRequest? = nil
+    var _beforeImport: Bool = false
+
+      // This property is used as the initial default value for new instances of the type.
+      // The type itself is protecting the reference to its storage via CoW semantics.
+      // This will force a copy to be made of this reference when the first mutation occurs;
+      // hence, it is safe to mark this as `nonisolated(unsafe)`.
+      static nonisolated(unsafe) let defaultInstance = _StorageClass()
+
+    private init() {}
+
+    init(copying source: _StorageClass) {
+      _create = source._create
+      _scale = source._scale
+      _delete = source._delete
+      _beforeImport = source._beforeImport
+    }
+  }
+
+  fileprivate mutating func _uniqueStorage() -> _StorageClass {
+    if !isKnownUniquelyReferenced(&_storage) {
+      _storage = _StorageClass(copying: _storage)
+    }
+    return _storage
+  }
+
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
-    while let fieldNumber = try decoder.nextFieldNumber() {
-      // The use of inline closures is to circumvent an issue where the compiler
-      // allocates stack space for every case branch when no optimizations are
-      // enabled. https://github.com/apple/swift-protobuf/issues/1034
-      switch fieldNumber {
-      case 1: try { try decoder.decodeSingularMessageField(value: &self._create) }()
-      case 2: try { try decoder.decodeSingularMessageField(value: &self._scale) }()
-      case 3: try { try decoder.decodeSingularMessageField(value: &self._delete) }()
-      case 4: try { try decoder.decodeSingularBoolField(value: &self.beforeImport) }()
-      default: break
+    _ = _uniqueStorage()
+    try withExtendedLifetime(_storage) { (_storage: _StorageClass) in
+      while let fieldNumber = try decoder.nextFieldNumber() {
+        // The use of inline closures is to circumvent an issue where the compiler
+        // allocates stack space for every case branch when no optimizations are
+        // enabled. https://github.com/apple/swift-protobuf/issues/1034
+        switch fieldNumber {
+        case 1: try { try decoder.decodeSingularMessageField(value: &_storage._create) }()
+        case 2: try { try decoder.decodeSingularMessageField(value: &_storage._scale) }()
+        case 3: try { try decoder.decodeSingularMessageField(value: &_storage._delete) }()
+        case 4: try { try decoder.decodeSingularBoolField(value: &_storage._beforeImport) }()
+        default: break
+        }
       }
     }
   }
 
   public func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
-    // The use of inline closures is to circumvent an issue where the compiler
-    // allocates stack space for every if/case branch local when no optimizations
-    // are enabled. https://github.com/apple/swift-protobuf/issues/1034 and
-    // https://github.com/apple/swift-protobuf/issues/1182
-    try { if let v = self._create {
-      try visitor.visitSingularMessageField(value: v, fieldNumber: 1)
-    } }()
-    try { if let v = self._scale {
-      try visitor.visitSingularMessageField(value: v, fieldNumber: 2)
-    } }()
-    try { if let v = self._delete {
-      try visitor.visitSingularMessageField(value: v, fieldNumber: 3)
-    } }()
-    if self.beforeImport != false {
-      try visitor.visitSingularBoolField(value: self.beforeImport, fieldNumber: 4)
+    try withExtendedLifetime(_storage) { (_storage: _StorageClass) in
+      // The use of inline closures is to circumvent an issue where the compiler
+      // allocates stack space for every if/case branch local when no optimizations
+      // are enabled. https://github.com/apple/swift-protobuf/issues/1034 and
+      // https://github.com/apple/swift-protobuf/issues/1182
+      try { if let v = _storage._create {
+        try visitor.visitSingularMessageField(value: v, fieldNumber: 1)
+      } }()
+      try { if let v = _storage._scale {
+        try visitor.visitSingularMessageField(value: v, fieldNumber: 2)
+      } }()
+      try { if let v = _storage._delete {
+        try visitor.visitSingularMessageField(value: v, fieldNumber: 3)
+      } }()
+      if _storage._beforeImport != false {
+        try visitor.visitSingularBoolField(value: _storage._beforeImport, fieldNumber: 4)
+      }
     }
     try unknownFields.traverse(visitor: &visitor)
   }
 
   public static func ==(lhs: ApplicationPlanRequest, rhs: ApplicationPlanRequest) -> Bool {
-    if lhs._create != rhs._create {return false}
-    if lhs._scale != rhs._scale {return false}
-    if lhs._delete != rhs._delete {return false}
-    if lhs.beforeImport != rhs.beforeImport {return false}
+    if lhs._storage !== rhs._storage {
+      let storagesAreEqual: Bool = withExtendedLifetime((lhs._storage, rhs._storage)) { (_args: (_StorageClass, _StorageClass)) in
+        let _storage = _args.0
+        let rhs_storage = _args.1
+        if _storage._create != rhs_storage._create {return false}
+        if _storage._scale != rhs_storage._scale {return false}
+        if _storage._delete != rhs_storage._delete {return false}
+        if _storage._beforeImport != rhs_storage._beforeImport {return false}
+        return true
+      }
+      if !storagesAreEqual {return false}
+    }
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }

@@ -97,44 +97,72 @@ public nonisolated struct BackupRunRequest: Sendable {
 }
 
 /// Progress, or a result.
-public nonisolated struct BackupEvent: Sendable {
+public nonisolated struct BackupEvent: @unchecked Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
   /// What is happening, such as "Backing up volume shop.db".
-  public var step: String = String()
+  public var step: String {
+    get {_storage._step}
+    set {_uniqueStorage()._step = newValue}
+  }
 
   /// How many bytes the step has processed.
-  public var bytes: UInt64 = 0
+  public var bytes: UInt64 {
+    get {_storage._bytes}
+    set {_uniqueStorage()._bytes = newValue}
+  }
 
   /// The size of the step in bytes; 0 if unknown.
-  public var total: UInt64 = 0
+  public var total: UInt64 {
+    get {_storage._total}
+    set {_uniqueStorage()._total = newValue}
+  }
 
   /// Something that the user should know.
-  public var warning: String = String()
+  public var warning: String {
+    get {_storage._warning}
+    set {_uniqueStorage()._warning = newValue}
+  }
 
   /// The backup that was made or restored. Only in the last event.
   public var backup: BackupInfo {
-    get {_backup ?? BackupInfo()}
-    set {_backup = newValue}
+    get {_storage._backup ?? BackupInfo()}
+    set {_uniqueStorage()._backup = newValue}
   }
   /// Returns true if `backup` has been explicitly set.
-  public var hasBackup: Bool {self._backup != nil}
+  public var hasBackup: Bool {_storage._backup != nil}
   /// Clears the value of `backup`. Subsequent reads from it will return its default value.
-  public mutating func clearBackup() {self._backup = nil}
+  public mutating func clearBackup() {_uniqueStorage()._backup = nil}
 
   /// Ends a RestoreCluster call that changed the node's identity. Restart the daemon, and repeat the call.
-  public var needsRestart: Bool = false
+  public var needsRestart: Bool {
+    get {_storage._needsRestart}
+    set {_uniqueStorage()._needsRestart = newValue}
+  }
 
   /// In the last event of RestoreCluster, one explanation for each app that has its data but does not run.
-  public var notRunning: [String] = []
+  public var notRunning: [String] {
+    get {_storage._notRunning}
+    set {_uniqueStorage()._notRunning = newValue}
+  }
+
+  /// What a restore is about to do. It comes before any change.
+  public var plan: BackupRestoreSummary {
+    get {_storage._plan ?? BackupRestoreSummary()}
+    set {_uniqueStorage()._plan = newValue}
+  }
+  /// Returns true if `plan` has been explicitly set.
+  public var hasPlan: Bool {_storage._plan != nil}
+  /// Clears the value of `plan`. Subsequent reads from it will return its default value.
+  public mutating func clearPlan() {_uniqueStorage()._plan = nil}
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
   public init() {}
 
-  fileprivate var _backup: BackupInfo? = nil
+  fileprivate var _storage = _StorageClass.defaultInstance
 }
 
 /// One backup.
@@ -210,9 +238,85 @@ public nonisolated struct BackupRestoreRequest: Sendable {
   /// The name to restore under; empty to restore in place.
   public var newName: String = String()
 
+  /// Returns the app to its state before the last restore. Excludes at, new_name, discard_current and before_deploy.
+  public var undo: Bool = false
+
+  /// If a node lacks the room, verifies the backup and permanently deletes the current data first.
+  public var discardCurrent: Bool = false
+
+  /// Restores the backup that was made before the app's last deploy, and fails if it lacks a volume.
+  public var beforeDeploy: Bool = false
+
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
   public init() {}
+}
+
+/// What a restore or an undo will do.
+public nonisolated struct BackupRestoreSummary: Sendable {
+  // SwiftProtobuf.Message conformance is added in an extension below. See the
+  // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
+  // methods supported on all messages.
+
+  /// The backup's id; empty for an undo.
+  public var backup: String = String()
+
+  /// The time that the data returns to.
+  public var time: SwiftProtobuf.Google_Protobuf_Timestamp {
+    get {_time ?? SwiftProtobuf.Google_Protobuf_Timestamp()}
+    set {_time = newValue}
+  }
+  /// Returns true if `time` has been explicitly set.
+  public var hasTime: Bool {self._time != nil}
+  /// Clears the value of `time`. Subsequent reads from it will return its default value.
+  public mutating func clearTime() {self._time = nil}
+
+  /// The volumes that are replaced or created.
+  public var volumes: [BackupRestoreSummary.Volume] = []
+
+  /// The services that stop while the data is replaced.
+  public var stopping: [String] = []
+
+  /// The other changes, and the services that stay stopped.
+  public var changes: [String] = []
+
+  /// The differences from the backup, and the newer backups that were skipped.
+  public var warnings: [String] = []
+
+  /// Whether existing data is replaced, so that the writes after `time` are discarded.
+  public var discardsWrites: Bool = false
+
+  /// Why it cannot be undone; empty if it can.
+  public var irreversible: String = String()
+
+  public var unknownFields = SwiftProtobuf.UnknownStorage()
+
+  /// What happens to one volume.
+  public nonisolated struct Volume: Sendable {
+    // SwiftProtobuf.Message conformance is added in an extension below. See the
+    // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
+    // methods supported on all messages.
+
+    /// Its name, such as shop.data.
+    public var name: String = String()
+
+    /// The node that gets the data.
+    public var node: String = String()
+
+    /// Where the data comes from: "files", "dump", "trash" or "empty".
+    public var source: String = String()
+
+    /// The size of the files or the dump in bytes; 0 if unknown.
+    public var size: UInt64 = 0
+
+    public var unknownFields = SwiftProtobuf.UnknownStorage()
+
+    public init() {}
+  }
+
+  public init() {}
+
+  fileprivate var _time: SwiftProtobuf.Google_Protobuf_Timestamp? = nil
 }
 
 /// The request for Backups.RestoreCluster.
@@ -406,63 +510,118 @@ nonisolated extension BackupRunRequest: SwiftProtobuf.Message, SwiftProtobuf._Me
 
 nonisolated extension BackupEvent: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".Event"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}step\0\u{1}bytes\0\u{1}total\0\u{1}warning\0\u{1}backup\0\u{3}needs_restart\0\u{4}\u{9}not_running\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}step\0\u{1}bytes\0\u{1}total\0\u{1}warning\0\u{1}backup\0\u{3}needs_restart\0\u{2}\u{4}plan\0\u{4}\u{5}not_running\0")
+
+  fileprivate class _StorageClass {
+    var _step: String = String()
+    var _bytes: UInt64 = 0
+    var _total: UInt64 = 0
+    var _warning: String = String()
+    var _backup: BackupInfo? = nil
+    var _needsRestart: Bool = false
+    var _notRunning: [String] = []
+    var _plan: BackupRestoreSummary? = nil
+
+      // This property is used as the initial default value for new instances of the type.
+      // The type itself is protecting the reference to its storage via CoW semantics.
+      // This will force a copy to be made of this reference when the first mutation occurs;
+      // hence, it is safe to mark this as `nonisolated(unsafe)`.
+      static nonisolated(unsafe) let defaultInstance = _StorageClass()
+
+    private init() {}
+
+    init(copying source: _StorageClass) {
+      _step = source._step
+      _bytes = source._bytes
+      _total = source._total
+      _warning = source._warning
+      _backup = source._backup
+      _needsRestart = source._needsRestart
+      _notRunning = source._notRunning
+      _plan = source._plan
+    }
+  }
+
+  fileprivate mutating func _uniqueStorage() -> _StorageClass {
+    if !isKnownUniquelyReferenced(&_storage) {
+      _storage = _StorageClass(copying: _storage)
+    }
+    return _storage
+  }
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
-    while let fieldNumber = try decoder.nextFieldNumber() {
-      // The use of inline closures is to circumvent an issue where the compiler
-      // allocates stack space for every case branch when no optimizations are
-      // enabled. https://github.com/apple/swift-protobuf/issues/1034
-      switch fieldNumber {
-      case 1: try { try decoder.decodeSingularStringField(value: &self.step) }()
-      case 2: try { try decoder.decodeSingularUInt64Field(value: &self.bytes) }()
-      case 3: try { try decoder.decodeSingularUInt64Field(value: &self.total) }()
-      case 4: try { try decoder.decodeSingularStringField(value: &self.warning) }()
-      case 5: try { try decoder.decodeSingularMessageField(value: &self._backup) }()
-      case 6: try { try decoder.decodeSingularBoolField(value: &self.needsRestart) }()
-      case 15: try { try decoder.decodeRepeatedStringField(value: &self.notRunning) }()
-      default: break
+    _ = _uniqueStorage()
+    try withExtendedLifetime(_storage) { (_storage: _StorageClass) in
+      while let fieldNumber = try decoder.nextFieldNumber() {
+        // The use of inline closures is to circumvent an issue where the compiler
+        // allocates stack space for every case branch when no optimizations are
+        // enabled. https://github.com/apple/swift-protobuf/issues/1034
+        switch fieldNumber {
+        case 1: try { try decoder.decodeSingularStringField(value: &_storage._step) }()
+        case 2: try { try decoder.decodeSingularUInt64Field(value: &_storage._bytes) }()
+        case 3: try { try decoder.decodeSingularUInt64Field(value: &_storage._total) }()
+        case 4: try { try decoder.decodeSingularStringField(value: &_storage._warning) }()
+        case 5: try { try decoder.decodeSingularMessageField(value: &_storage._backup) }()
+        case 6: try { try decoder.decodeSingularBoolField(value: &_storage._needsRestart) }()
+        case 10: try { try decoder.decodeSingularMessageField(value: &_storage._plan) }()
+        case 15: try { try decoder.decodeRepeatedStringField(value: &_storage._notRunning) }()
+        default: break
+        }
       }
     }
   }
 
   public func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
-    // The use of inline closures is to circumvent an issue where the compiler
-    // allocates stack space for every if/case branch local when no optimizations
-    // are enabled. https://github.com/apple/swift-protobuf/issues/1034 and
-    // https://github.com/apple/swift-protobuf/issues/1182
-    if !self.step.isEmpty {
-      try visitor.visitSingularStringField(value: self.step, fieldNumber: 1)
-    }
-    if self.bytes != 0 {
-      try visitor.visitSingularUInt64Field(value: self.bytes, fieldNumber: 2)
-    }
-    if self.total != 0 {
-      try visitor.visitSingularUInt64Field(value: self.total, fieldNumber: 3)
-    }
-    if !self.warning.isEmpty {
-      try visitor.visitSingularStringField(value: self.warning, fieldNumber: 4)
-    }
-    try { if let v = self._backup {
-      try visitor.visitSingularMessageField(value: v, fieldNumber: 5)
-    } }()
-    if self.needsRestart != false {
-      try visitor.visitSingularBoolField(value: self.needsRestart, fieldNumber: 6)
-    }
-    if !self.notRunning.isEmpty {
-      try visitor.visitRepeatedStringField(value: self.notRunning, fieldNumber: 15)
+    try withExtendedLifetime(_storage) { (_storage: _StorageClass) in
+      // The use of inline closures is to circumvent an issue where the compiler
+      // allocates stack space for every if/case branch local when no optimizations
+      // are enabled. https://github.com/apple/swift-protobuf/issues/1034 and
+      // https://github.com/apple/swift-protobuf/issues/1182
+      if !_storage._step.isEmpty {
+        try visitor.visitSingularStringField(value: _storage._step, fieldNumber: 1)
+      }
+      if _storage._bytes != 0 {
+        try visitor.visitSingularUInt64Field(value: _storage._bytes, fieldNumber: 2)
+      }
+      if _storage._total != 0 {
+        try visitor.visitSingularUInt64Field(value: _storage._total, fieldNumber: 3)
+      }
+      if !_storage._warning.isEmpty {
+        try visitor.visitSingularStringField(value: _storage._warning, fieldNumber: 4)
+      }
+      try { if let v = _storage._backup {
+        try visitor.visitSingularMessageField(value: v, fieldNumber: 5)
+      } }()
+      if _storage._needsRestart != false {
+        try visitor.visitSingularBoolField(value: _storage._needsRestart, fieldNumber: 6)
+      }
+      try { if let v = _storage._plan {
+        try visitor.visitSingularMessageField(value: v, fieldNumber: 10)
+      } }()
+      if !_storage._notRunning.isEmpty {
+        try visitor.visitRepeatedStringField(value: _storage._notRunning, fieldNumber: 15)
+      }
     }
     try unknownFields.traverse(visitor: &visitor)
   }
 
   public static func ==(lhs: BackupEvent, rhs: BackupEvent) -> Bool {
-    if lhs.step != rhs.step {return false}
-    if lhs.bytes != rhs.bytes {return false}
-    if lhs.total != rhs.total {return false}
-    if lhs.warning != rhs.warning {return false}
-    if lhs._backup != rhs._backup {return false}
-    if lhs.needsRestart != rhs.needsRestart {return false}
-    if lhs.notRunning != rhs.notRunning {return false}
+    if lhs._storage !== rhs._storage {
+      let storagesAreEqual: Bool = withExtendedLifetime((lhs._storage, rhs._storage)) { (_args: (_StorageClass, _StorageClass)) in
+        let _storage = _args.0
+        let rhs_storage = _args.1
+        if _storage._step != rhs_storage._step {return false}
+        if _storage._bytes != rhs_storage._bytes {return false}
+        if _storage._total != rhs_storage._total {return false}
+        if _storage._warning != rhs_storage._warning {return false}
+        if _storage._backup != rhs_storage._backup {return false}
+        if _storage._needsRestart != rhs_storage._needsRestart {return false}
+        if _storage._notRunning != rhs_storage._notRunning {return false}
+        if _storage._plan != rhs_storage._plan {return false}
+        return true
+      }
+      if !storagesAreEqual {return false}
+    }
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }
@@ -569,7 +728,7 @@ nonisolated extension BackupListResponse: SwiftProtobuf.Message, SwiftProtobuf._
 
 nonisolated extension BackupRestoreRequest: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".RestoreRequest"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0\u{1}at\0\u{3}new_name\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0\u{1}at\0\u{3}new_name\0\u{1}undo\0\u{3}discard_current\0\u{3}before_deploy\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -580,6 +739,9 @@ nonisolated extension BackupRestoreRequest: SwiftProtobuf.Message, SwiftProtobuf
       case 1: try { try decoder.decodeSingularStringField(value: &self.name) }()
       case 2: try { try decoder.decodeSingularStringField(value: &self.at) }()
       case 3: try { try decoder.decodeSingularStringField(value: &self.newName) }()
+      case 4: try { try decoder.decodeSingularBoolField(value: &self.undo) }()
+      case 5: try { try decoder.decodeSingularBoolField(value: &self.discardCurrent) }()
+      case 6: try { try decoder.decodeSingularBoolField(value: &self.beforeDeploy) }()
       default: break
       }
     }
@@ -595,6 +757,15 @@ nonisolated extension BackupRestoreRequest: SwiftProtobuf.Message, SwiftProtobuf
     if !self.newName.isEmpty {
       try visitor.visitSingularStringField(value: self.newName, fieldNumber: 3)
     }
+    if self.undo != false {
+      try visitor.visitSingularBoolField(value: self.undo, fieldNumber: 4)
+    }
+    if self.discardCurrent != false {
+      try visitor.visitSingularBoolField(value: self.discardCurrent, fieldNumber: 5)
+    }
+    if self.beforeDeploy != false {
+      try visitor.visitSingularBoolField(value: self.beforeDeploy, fieldNumber: 6)
+    }
     try unknownFields.traverse(visitor: &visitor)
   }
 
@@ -602,6 +773,123 @@ nonisolated extension BackupRestoreRequest: SwiftProtobuf.Message, SwiftProtobuf
     if lhs.name != rhs.name {return false}
     if lhs.at != rhs.at {return false}
     if lhs.newName != rhs.newName {return false}
+    if lhs.undo != rhs.undo {return false}
+    if lhs.discardCurrent != rhs.discardCurrent {return false}
+    if lhs.beforeDeploy != rhs.beforeDeploy {return false}
+    if lhs.unknownFields != rhs.unknownFields {return false}
+    return true
+  }
+}
+
+nonisolated extension BackupRestoreSummary: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
+  public static let protoMessageName: String = _protobuf_package + ".RestoreSummary"
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}backup\0\u{1}time\0\u{1}volumes\0\u{1}stopping\0\u{1}changes\0\u{1}warnings\0\u{3}discards_writes\0\u{1}irreversible\0")
+
+  public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
+    while let fieldNumber = try decoder.nextFieldNumber() {
+      // The use of inline closures is to circumvent an issue where the compiler
+      // allocates stack space for every case branch when no optimizations are
+      // enabled. https://github.com/apple/swift-protobuf/issues/1034
+      switch fieldNumber {
+      case 1: try { try decoder.decodeSingularStringField(value: &self.backup) }()
+      case 2: try { try decoder.decodeSingularMessageField(value: &self._time) }()
+      case 3: try { try decoder.decodeRepeatedMessageField(value: &self.volumes) }()
+      case 4: try { try decoder.decodeRepeatedStringField(value: &self.stopping) }()
+      case 5: try { try decoder.decodeRepeatedStringField(value: &self.changes) }()
+      case 6: try { try decoder.decodeRepeatedStringField(value: &self.warnings) }()
+      case 7: try { try decoder.decodeSingularBoolField(value: &self.discardsWrites) }()
+      case 8: try { try decoder.decodeSingularStringField(value: &self.irreversible) }()
+      default: break
+      }
+    }
+  }
+
+  public func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
+    // The use of inline closures is to circumvent an issue where the compiler
+    // allocates stack space for every if/case branch local when no optimizations
+    // are enabled. https://github.com/apple/swift-protobuf/issues/1034 and
+    // https://github.com/apple/swift-protobuf/issues/1182
+    if !self.backup.isEmpty {
+      try visitor.visitSingularStringField(value: self.backup, fieldNumber: 1)
+    }
+    try { if let v = self._time {
+      try visitor.visitSingularMessageField(value: v, fieldNumber: 2)
+    } }()
+    if !self.volumes.isEmpty {
+      try visitor.visitRepeatedMessageField(value: self.volumes, fieldNumber: 3)
+    }
+    if !self.stopping.isEmpty {
+      try visitor.visitRepeatedStringField(value: self.stopping, fieldNumber: 4)
+    }
+    if !self.changes.isEmpty {
+      try visitor.visitRepeatedStringField(value: self.changes, fieldNumber: 5)
+    }
+    if !self.warnings.isEmpty {
+      try visitor.visitRepeatedStringField(value: self.warnings, fieldNumber: 6)
+    }
+    if self.discardsWrites != false {
+      try visitor.visitSingularBoolField(value: self.discardsWrites, fieldNumber: 7)
+    }
+    if !self.irreversible.isEmpty {
+      try visitor.visitSingularStringField(value: self.irreversible, fieldNumber: 8)
+    }
+    try unknownFields.traverse(visitor: &visitor)
+  }
+
+  public static func ==(lhs: BackupRestoreSummary, rhs: BackupRestoreSummary) -> Bool {
+    if lhs.backup != rhs.backup {return false}
+    if lhs._time != rhs._time {return false}
+    if lhs.volumes != rhs.volumes {return false}
+    if lhs.stopping != rhs.stopping {return false}
+    if lhs.changes != rhs.changes {return false}
+    if lhs.warnings != rhs.warnings {return false}
+    if lhs.discardsWrites != rhs.discardsWrites {return false}
+    if lhs.irreversible != rhs.irreversible {return false}
+    if lhs.unknownFields != rhs.unknownFields {return false}
+    return true
+  }
+}
+
+nonisolated extension BackupRestoreSummary.Volume: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
+  public static let protoMessageName: String = BackupRestoreSummary.protoMessageName + ".Volume"
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0\u{1}node\0\u{1}source\0\u{1}size\0")
+
+  public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
+    while let fieldNumber = try decoder.nextFieldNumber() {
+      // The use of inline closures is to circumvent an issue where the compiler
+      // allocates stack space for every case branch when no optimizations are
+      // enabled. https://github.com/apple/swift-protobuf/issues/1034
+      switch fieldNumber {
+      case 1: try { try decoder.decodeSingularStringField(value: &self.name) }()
+      case 2: try { try decoder.decodeSingularStringField(value: &self.node) }()
+      case 3: try { try decoder.decodeSingularStringField(value: &self.source) }()
+      case 4: try { try decoder.decodeSingularUInt64Field(value: &self.size) }()
+      default: break
+      }
+    }
+  }
+
+  public func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
+    if !self.name.isEmpty {
+      try visitor.visitSingularStringField(value: self.name, fieldNumber: 1)
+    }
+    if !self.node.isEmpty {
+      try visitor.visitSingularStringField(value: self.node, fieldNumber: 2)
+    }
+    if !self.source.isEmpty {
+      try visitor.visitSingularStringField(value: self.source, fieldNumber: 3)
+    }
+    if self.size != 0 {
+      try visitor.visitSingularUInt64Field(value: self.size, fieldNumber: 4)
+    }
+    try unknownFields.traverse(visitor: &visitor)
+  }
+
+  public static func ==(lhs: BackupRestoreSummary.Volume, rhs: BackupRestoreSummary.Volume) -> Bool {
+    if lhs.name != rhs.name {return false}
+    if lhs.node != rhs.node {return false}
+    if lhs.source != rhs.source {return false}
+    if lhs.size != rhs.size {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }

@@ -140,7 +140,7 @@ extension VolumeKeeper {
                 if isNew { try checkAbsent(volume, local) }
                 try await checkUnused([volume], local)
                 var status = replacement(of: volume, local)
-status.needsAdmin = status.needsAdmin || needsAdmin
+                status.needsAdmin = status.needsAdmin || needsAdmin
                 try await install(source, as: status, &local)
                 return status.claim
             }
@@ -155,7 +155,9 @@ status.needsAdmin = status.needsAdmin || needsAdmin
         try await operations.withLock(app) {
             try await changing(app) { local in
                 try await checkUnused(volumes, local)
-                for status in volumes.compactMap({ local.statuses[$0] }) { try await moveToTrash(status, .replaced, &local) }
+                for status in volumes.compactMap({ local.statuses[$0] }) {
+                    try await moveToTrash(status, .replaced, &local)
+                }
                 for item in try await disk.trashed() where volumes.contains(item.status.volume) {
                     try await disk.purge(item.id)
                 }

@@ -40,14 +40,19 @@ extension AppRestore {
         let used = catalog.claims.filter(\.hasData).map(\.volume).filter {
             plan.definition?.app.services(using: $0).isEmpty == false
         }
-        return Set(used).subtracting(plan.volumes).union(plan.missing).sorted().map { "volume \($0)" } + hostPaths(of: upgraded)
+        return Set(used).subtracting(plan.volumes).union(plan.missing).sorted().map { "volume \($0)" }
+            + hostPaths(of: upgraded)
     }
 
     private func hostPaths(of services: [Service]) -> [String] {
         Set(services.flatMap(\.dataMounts).filter { !$0.isReadOnly }.map { "host path \($0.normalSource)" }).sorted()
     }
 
-    private func describe(_ volume: RestoreData.Volume, of part: RestoreData, on node: String) -> BackupRestoreSummary.Volume {
+    private func describe(
+        _ volume: RestoreData.Volume,
+        of part: RestoreData,
+        on node: String
+    ) -> BackupRestoreSummary.Volume {
         let dump = part.dumps.first { dump in
             manifest?.volumes(in: dump).contains { $0.moved(to: plan.name) == volume.id } == true
         }
@@ -94,12 +99,15 @@ extension AppRestore {
         }
         guard saved != nil else {
             let old = manifest.state.desiredApps.first { $0.app.name == plan.name }?.app.secretVersions ?? [:]
-            return lines + secrets(differingFrom: old).map {
-                "secret \(plan.name).\($0) has changed since this backup; if the data needs its old value, restore the whole app"
-            }
+            return lines
+                + secrets(differingFrom: old).map {
+                    "secret \(plan.name).\($0) has changed since this backup; if the data needs its old value, restore the whole app"
+                }
         }
         if current == nil, plan.volumes.contains(where: catalog.exists) {
-            lines.append("\(plan.name) was removed, but still has its volumes; to keep their newer data, deploy it instead")
+            lines.append(
+                "\(plan.name) was removed, but still has its volumes; to keep their newer data, deploy it instead"
+            )
         }
         return lines + hostPaths(of: plan.definition?.app.services ?? []).map { "\($0) keeps its current data" }
     }

@@ -51,7 +51,8 @@ struct AppRestore: Sendable {
             } catch  where StellarError(of: error).code == .resourceExhausted {
                 let wouldFit = (try? await perform(.checkRoom(discarding: true), on: [node])) != nil
                 guard wouldFit, mayDiscard else {
-                    let advice = ", or add --discard-current to verify the backup and then delete the current data for good"
+                    let advice =
+                        ", or add --discard-current to verify the backup and then delete the current data for good"
                     let problem = StellarError(of: error).message
                     throw StellarError(.resourceExhausted, "\(problem). Free some space\(wouldFit ? advice : "")")
                 }
@@ -67,7 +68,10 @@ struct AppRestore: Sendable {
         let latest = await apps.commands.latest(plan.name)
         let isVolumeCopy = isCopy && saved == nil
         guard isVolumeCopy || latest?.pinned == current?.pinned else {
-            throw StellarError(.aborted, "\(plan.name) was changed by another command, so nothing was restored; try again")
+            throw StellarError(
+                .aborted,
+                "\(plan.name) was changed by another command, so nothing was restored; try again"
+            )
         }
         if let hold = latest?.restore, saved == nil, hold.source != source {
             throw StellarError(.failedPrecondition, hold.explanation)
@@ -78,7 +82,10 @@ struct AppRestore: Sendable {
             throw StellarError(.alreadyExists, "app \(plan.name) already exists; choose another name")
         }
         if let volume = (isVolumeCopy ? plan.volumes : catalog.volumes).first(where: catalog.exists) {
-            throw StellarError(.alreadyExists, "volume \(volume) already exists; choose another name, or delete the volume")
+            throw StellarError(
+                .alreadyExists,
+                "volume \(volume) already exists; choose another name, or delete the volume"
+            )
         }
     }
 
@@ -152,7 +159,8 @@ struct AppRestore: Sendable {
         let hold = RestoreHold(id: plan.attempt, source: source, services: affectedServices)
         let holdsApp = plan.definition != nil || current != nil && !isCopy
         let canUndo = undone == nil && point != nil && point?.obstacle == nil
-        let undo = canUndo ? ". To go back to the state before the restore: sctl backups restore \(plan.name) --undo" : ""
+        let undo =
+            canUndo ? ". To go back to the state before the restore: sctl backups restore \(plan.name) --undo" : ""
         try await save(&point, at: point?.stage)
         try await write(saved?.missingRecords(as: plan.name, withHistory: current == nil && !isCopy, in: store) ?? [])
         do {
@@ -168,7 +176,10 @@ struct AppRestore: Sendable {
             let cause = StellarError(of: error)
             let isHeld = apps.context.cache.current.apps[plan.name]?.restore != nil
             let next = isHeld ? "Its services stay stopped until you run this command again" : "Run this command again"
-            throw StellarError(cause.code, "cannot finish the restore of \(plan.name): \(cause.message). \(next)\(undo)")
+            throw StellarError(
+                cause.code,
+                "cannot finish the restore of \(plan.name): \(cause.message). \(next)\(undo)"
+            )
         }
         var failure: StellarError?
         do { if holdsApp { try await start() } } catch { failure = StellarError(of: error) }
@@ -268,7 +279,9 @@ struct AppRestore: Sendable {
         }
         // The point of the last restore stays valid until this one changes something.
         let older = stage == .planned ? [] : pointKeys.filter { $0 != key }
-        try await store.writeAndReplicate(older.map(Tables.restorePoints.delete) + [Tables.restorePoints.put(point, at: key)])
+        try await store.writeAndReplicate(
+            older.map(Tables.restorePoints.delete) + [Tables.restorePoints.put(point, at: key)]
+        )
     }
 
     private var pointKeys: [NestedKey<String>] { store.rows(in: Tables.restorePoints, under: plan.name).map(\.key) }
@@ -282,7 +295,9 @@ struct AppRestore: Sendable {
             do {
                 _ = try await apps.volumes.delete("\(volume.id)", on: isNew ? nil : former)
             } catch {
-                session.warn("the restored data of \(volume.id) was not moved to the trash: \(StellarError(of: error).message)")
+                session.warn(
+                    "the restored data of \(volume.id) was not moved to the trash: \(StellarError(of: error).message)"
+                )
             }
         }
         try await store.writeAndReplicate(pointKeys.map(Tables.restorePoints.delete))

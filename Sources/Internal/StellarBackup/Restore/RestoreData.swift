@@ -54,7 +54,9 @@ struct RestoreData: BackupTask {
 
     /// - Returns: the new claims.
     func run(in session: BackupSession) async throws -> [VolumeClaim] {
-        guard Name.problem(with: app) == nil, volumes.allSatisfy({ $0.id.app == app && $0.original?.volume ?? $0.id == $0.id }) else {
+        guard Name.problem(with: app) == nil,
+            volumes.allSatisfy({ $0.id.app == app && $0.original?.volume ?? $0.id == $0.id })
+        else {
             throw StellarError(.invalidArgument, "invalid restore request")
         }
         let context = session.context
@@ -62,8 +64,8 @@ struct RestoreData: BackupTask {
         case .checkRoom(let discarding): try await checkRoom(context, discarding: discarding)
         case .verify: try await verify(in: session)
         case .erase:
-try await waitUntilUnused(context)
-try await context.reconciler.volumes.erase(volumes.map(\.id), of: app)
+            try await waitUntilUnused(context)
+            try await context.reconciler.volumes.erase(volumes.map(\.id), of: app)
         case .findOriginals: try await findOriginals(context)
         case .download: try await context.stagingLock.withLock(app) { try await download(in: session) }
         case .check: try await check(context)
@@ -86,7 +88,10 @@ try await context.reconciler.volumes.erase(volumes.map(\.id), of: app)
     private func checkRoom(_ context: BackupContext, discarding: Bool) async throws {
         let deleted = discarding ? volumes.map(\.id) : []
         guard let reason = try await context.host.disk.shortage(for: size, without: deleted) else { return }
-        throw StellarError(.resourceExhausted, "not enough disk space for the restore of \(app) on \(context.own): \(reason)")
+        throw StellarError(
+            .resourceExhausted,
+            "not enough disk space for the restore of \(app) on \(context.own): \(reason)"
+        )
     }
 
     private func verify(in session: BackupSession) async throws {
@@ -165,7 +170,9 @@ try await context.reconciler.volumes.erase(volumes.map(\.id), of: app)
         var claims: [VolumeClaim] = []
         for volume in volumes {
             if let original = volume.original {
-                claims.append(try await context.reconciler.volumes.recover(original, known: known.claims(of: volume.id)))
+                claims.append(
+                    try await context.reconciler.volumes.recover(original, known: known.claims(of: volume.id))
+                )
                 continue
             }
             let claim = try await context.reconciler.volumes.restore(

@@ -78,7 +78,12 @@ struct RestorePlan: Sendable {
     }
 
     /// Loads a dump into the app as it is deployed now.
-    mutating func add(_ dump: SavedDump, to settings: DesiredApp, replacing current: DesiredApp, finished: Set<String>) throws {
+    mutating func add(
+        _ dump: SavedDump,
+        to settings: DesiredApp,
+        replacing current: DesiredApp,
+        finished: Set<String>
+    ) throws {
         try keep(settings, replacing: current, finished: finished, loading: [dump.replica.service])
         if let definition { add(dump, in: definition) }
     }
@@ -129,7 +134,9 @@ struct RestorePlan: Sendable {
             slots.count { $0 == service.name } == service.replicas
         }
         let nodes = Set((input.nodes + input.unavailable).map(\.id))
-        let canLoad = desired.assignment.entries.allSatisfy { !dumped.contains($0.slot.service) || nodes.contains($0.node) }
+        let canLoad = desired.assignment.entries.allSatisfy {
+            !dumped.contains($0.slot.service) || nodes.contains($0.node)
+        }
         if !isPlaced || !canLoad { try place(&desired) }
         definition = desired
     }

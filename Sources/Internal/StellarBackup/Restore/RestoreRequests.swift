@@ -79,7 +79,8 @@ extension BackupSession {
                 let advice = "; to restore what it has (\(volumes.names)), add --at \(backup.id)"
                 reason = "does not have all of \(app)" + (volumes.isEmpty ? "" : advice)
             } else if needsSettings, !hasSettings {
-                reason = "was made after \(app) was removed; to use it, restore its volumes (\(volumes.names)) and deploy"
+                reason =
+                    "was made after \(app) was removed; to use it, restore its volumes (\(volumes.names)) and deploy"
             }
             guard let reason else {
                 try catalog.checkNoneIsHidden(after: backup, at: at)
@@ -108,8 +109,15 @@ extension BackupSession {
             isPartial ? $0.condition != .deleted : $0.condition == .ready && input.homes[$0.volume] != nil
         }
         var plan = RestorePlan(for: name, attempt: context.randomNumber(), input: input)
-        try plan.add(saved, replacing: current, intact: Set(intact.map(\.volume)), isRehearsal: apps.context.store.isRehearsal)
-        if isPartial { plan.warnings.append("this backup does not have all of \(app), so its parts may not fit together") }
+        try plan.add(
+            saved,
+            replacing: current,
+            intact: Set(intact.map(\.volume)),
+            isRehearsal: apps.context.store.isRehearsal
+        )
+        if isPartial {
+            plan.warnings.append("this backup does not have all of \(app), so its parts may not fit together")
+        }
         var restore = AppRestore(session: self, plan: plan, source: app, current: current)
         restore.isCopy = name != app
         restore.manifest = manifest
@@ -117,7 +125,11 @@ extension BackupSession {
         return restore
     }
 
-    private func restore(of volume: VolumeID, as target: VolumeID, from manifest: BackupManifest) async throws -> AppRestore {
+    private func restore(
+        of volume: VolumeID,
+        as target: VolumeID,
+        from manifest: BackupManifest
+    ) async throws -> AppRestore {
         let advice = "restore the whole app: sctl backups restore \(volume.app)"
         let current = await context.apps.commands.latest(target.app)
         let input = await context.apps.placementInput(restoring: current?.app ?? App(name: target.app))
@@ -130,12 +142,19 @@ extension BackupSession {
         var plan = RestorePlan(for: target.app, attempt: context.randomNumber(), input: input)
         if let saved = manifest.volumes.first(where: { $0.status.volume == volume }) {
             try plan.add(saved, as: target, in: current)
-        } else if let current, target == volume, let dump = manifest.dumps.first(where: { manifest.volumes(in: $0).contains(volume) }) {
+        } else if let current, target == volume,
+            let dump = manifest.dumps.first(where: { manifest.volumes(in: $0).contains(volume) })
+        {
             let store = context.apps.context.store
             // An interrupted attempt has left the app without its host names and ports.
             let point = context.apps.context.cache.restorePoint(of: target.app, now: context.clock.unixSeconds)
             let settings = current.restore == nil ? current : point?.definition ?? current
-            try plan.add(dump, to: settings, replacing: current, finished: current.finishedServices(status: store.status))
+            try plan.add(
+                dump,
+                to: settings,
+                replacing: current,
+                finished: current.finishedServices(status: store.status)
+            )
         }
         guard plan.volumes.contains(target) else {
             throw StellarError(
@@ -170,7 +189,10 @@ extension BackupSession {
         let stored = point.secrets.filter { secrets.value(of: $0.key, version: $0.value) != nil }
         for name in (plan.definition?.app.secretVersions ?? [:]).keys.sorted() where stored[name] == nil {
             guard let version = secrets.versions[name] else {
-                throw StellarError(.failedPrecondition, "secret \(name) was deleted; set it first: sctl secrets set \(app).\(name)")
+                throw StellarError(
+                    .failedPrecondition,
+                    "secret \(name) was deleted; set it first: sctl secrets set \(app).\(name)"
+                )
             }
             plan.pinSecrets(to: [name: version])
             plan.warnings.append("secret \(name) keeps its current value, because the earlier one was deleted")
@@ -236,11 +258,14 @@ extension RestorePoint {
 
 extension BackupManifest {
     /// The volumes that were saved as files or as a dump.
-    fileprivate var savedVolumes: [VolumeID] { Set(volumes.map(\.status.volume) + dumps.flatMap(volumes(in:))).sorted() }
+    fileprivate var savedVolumes: [VolumeID] {
+        Set(volumes.map(\.status.volume) + dumps.flatMap(volumes(in:))).sorted()
+    }
 
     /// The volumes whose data a dump has.
     func volumes(in dump: SavedDump) -> [VolumeID] {
-dump.replaces ?? AppSource.volumes(replacedBy: dump, in: state.desiredApps.first { $0.app.name == dump.replica.app })
+        dump.replaces
+            ?? AppSource.volumes(replacedBy: dump, in: state.desiredApps.first { $0.app.name == dump.replica.app })
     }
 }
 

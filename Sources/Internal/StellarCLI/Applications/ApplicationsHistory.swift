@@ -102,7 +102,9 @@ struct ApplicationsRollback: AppVerb {
     func validate() throws {
         _ = try ApplicationName.required(name)
         guard !withData || version == nil else {
-            throw ValidationError("--with-data undoes only the last deploy; to go further back, use sctl backups restore --at")
+            throw ValidationError(
+                "--with-data undoes only the last deploy; to go further back, use sctl backups restore --at"
+            )
         }
     }
 

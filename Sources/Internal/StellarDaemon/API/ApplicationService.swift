@@ -192,7 +192,7 @@ struct ApplicationService: Sendable {
             pulls: request.imagePulls,
             allowsEmptyVolumes: request.allowEmptyVolumes,
             expectedVersion: request.requiredVersion,
-backsUp: request.backsUp,
+            backsUp: request.backsUp,
             waitsUntilReady: waitsUntilReady,
             watchesStartup: request.watchStartup,
             progress

@@ -30,17 +30,12 @@ struct BackupService: Sendable {
                     try await backups.verify(report: report)
                 },
                 coordinated(StellarMethods.Backups.restore, backups.restore),
+                coordinated(StellarMethods.Backups.applyRestore, backups.restore),
+                local(StellarMethods.Backups.planRestore, backups.planRestore),
                 .unary(StellarMethods.Backups.reinstate) { (request: BackupReinstateRequest, _) in
                     try await backups.retirement.reinstate(request.node)
                 },
-                .serverStreaming(StellarMethods.Backups.restoreCluster) {
-                    (request: BackupRestoreClusterRequest, writer: RPCResponseWriter<BackupEvent>, call) in
-                    try await permissions.acting(for: call) {
-                        try await ProgressRelay.run({ try await backups.context.restoreCluster(request, report: $0) }) {
-                            try await writer.send($0)
-                        }
-                    }
-                },
+                local(StellarMethods.Backups.restoreCluster, backups.context.restoreCluster),
             ]
         )
     }
@@ -60,6 +55,17 @@ struct BackupService: Sendable {
     private func activeNode() async throws -> APIClient? {
         let node = await backups.activeNode()
         return node == cluster.own.id ? nil : try await cluster.client(of: node)
+    }
+
+    private func local<Request: Message>(
+        _ method: RPCMethod,
+        _ body: @escaping @Sendable (Request, @escaping BackupReporter) async throws -> Void
+    ) -> RPCMethodHandler {
+        .serverStreaming(method) { (request: Request, writer: RPCResponseWriter<BackupEvent>, call) in
+            try await permissions.acting(for: call) {
+                try await ProgressRelay.run({ try await body(request, $0) }) { try await writer.send($0) }
+            }
+        }
     }
 
     private func coordinated<Request: Message>(

@@ -15,7 +15,7 @@ extension Orchestrator {
             pulls: request.create.imagePulls,
             allowsEmptyVolumes: request.create.allowEmptyVolumes,
             expectedVersion: request.create.requiredVersion,
-backsUp: request.create.backsUp,
+            backsUp: request.create.backsUp,
             isBeforeImport: request.beforeImport
         )
         let app = (preview.after ?? preview.before)?.app.name ?? ""

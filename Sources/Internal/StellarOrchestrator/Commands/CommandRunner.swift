@@ -70,7 +70,7 @@ package struct CommandRunner: Sendable {
             allowsEmptyVolumes: allowsEmptyVolumes,
             pulls: pulls,
             expectedVersion: expectedVersion,
- backsUp: backsUp
+            backsUp: backsUp
         )
         return try await context.witnesses.publishing(command.app) {
             var started: Started?
@@ -306,7 +306,7 @@ package struct CommandRunner: Sendable {
             )
             // A deploy or restore answers for all of the app's replicas, and a scale or start only for the ones that it adds.
             let isWholeApp = hasSpec || record.command.endsRestore
-let ids = plan.steps.filter { isWholeApp ? $0.action != .remove : $0.action == .create }.map(\.slot.id)
+            let ids = plan.steps.filter { isWholeApp ? $0.action != .remove : $0.action == .create }.map(\.slot.id)
                 .filter { desired.rollout?.isChanging($0.service) != true }
             // A replica whose node is away starts later. That matters only if its service has no other.
             let reached = Set(ids.filter { !unreachable.contains($0) }.map(\.service))
@@ -346,7 +346,9 @@ let ids = plan.steps.filter { isWholeApp ? $0.action != .remove : $0.action == .
                 try await schedule(record, from: previous, digests: digests, progress)
             }
             // This comes after the checks and pulls, so that the backup lacks as few writes as possible.
-            if command.isDeploy, let reason = try context.reasonToBackUp(previous, before: desired, choice: record.backsUp) {
+            if command.isDeploy,
+                let reason = try context.reasonToBackUp(previous, before: desired, choice: record.backsUp)
+            {
                 if backup?.of != previous?.revisionHash {
                     let id = try await pending.unlessSuperseded(name, since: start) {
                         try await context.backUp(name, reason: reason, progress)

@@ -114,7 +114,7 @@ package struct CallLog: Sendable {
     /// Read-only methods that emit no events. They are still logged, because they reveal more than the `view` role may
     /// see.
     package static let reading: Set<RPCMethod> = [
-StellarMethods.Backups.planRestore,
+        StellarMethods.Backups.planRestore,
         StellarMethods.Datastore.get, StellarMethods.Datastore.search, StellarMethods.Datastore.backup,
         StellarMethods.Datastore.sync, StellarMethods.Access.status, StellarMethods.Proxy.config,
         StellarMethods.Volumes.backup, StellarMethods.Scheduler.schedule, StellarMethods.Backups.list,

@@ -283,7 +283,10 @@ package enum Tables {
     // MARK: Backups
 
     /// By app and id.
-    package static let restorePoints: Table<NestedKey<String>, RestorePoint> = accessTable("restore-point/", codec: .json)
+    package static let restorePoints: Table<NestedKey<String>, RestorePoint> = accessTable(
+        "restore-point/",
+        codec: .json
+    )
 
     package static let backupSettings: Table<SingleKey, BackupSettings> = accessTable("backup-settings", codec: .json)
     /// By ``BackupOutcome/Kind``.

@@ -1,0 +1,125 @@
+import StellarTestKit
+import Testing
+
+/// A restore keeps the operator's later choices, fails if the app does not work, and can be undone.
+@Suite(.requires(.root, .netns, .containerd, .cni, .registry, .busybox, .loop), .tags(.full), .timeLimit(.minutes(10)))
+struct RestoreUndoTests {
+    @Test func restoresWhenSomethingElseIsWrong() async throws {
+        try await StellarCluster.with(1, containerd: .each) { cluster in
+            let node = cluster.nodes[0]
+            let disk = "truncate -s 400M $0.img; mkfs.ext4 -q -m 0 $0.img; mkdir -m 700 $0; mount -o loop $0.img $0"
+            try await ChildProcess.check("sh", ["-ec", disk, node.dataDirectory])
+            try await cluster.form()
+            var images: [String] = []
+            for version in ["1", "2"] {
+                var builder = try ImageBuilder.busybox()
+                builder.environment.append("VERSION=\(version)")
+                images.append(try await cluster.push("vault", tag: version, builder))
+            }
+            let vault = Vault(node: node)
+            try await node.sctl("backups", "setup", vault.location)
+            try await node.sctl("deploy", "-f", vault.file(image: images[0], key: "old", watch: "2s"))
+            try await vault.giveUpAfterTwoAttempts(image: images[0])
+            try await vault.undoAnUpgrade(to: images[1])
+            try await vault.restoreAfterRemoval()
+            try await vault.restoreOnATightDisk()
+        }
+    }
+}
+
+/// An app that exits a second after it has started on a volume with the file `poison`.
+private struct Vault {
+    let node: StellarCluster.Node
+
+    var location: String { "\(node.directory)/offsite" }
+
+    func file(image: String, key: String = "new", watch: String = "100ms") throws -> String {
+        let common = #""image": "\#(image)", "stop_grace_period": "1ms", "volumes": ["data:/data"]"#
+        _ = try node.file("key", key)
+        let text = """
+            {"name": "vault", "secrets": {"key": {"file": "key"}}, "services": [
+              {"name": "db", \(common), "secrets": ["key"], "update": {"min_healthy_time": "\(watch)"},
+               "process": {"args": ["sh", "-c", "if [ -e /data/poison ]; then sleep 1; exit 1; fi; sleep 1000"]}},
+              {"name": "purge", \(common), "update": {"min_healthy_time": "100ms"},
+               "process": {"args": ["sh", "-c", "echo purged > /data/row; sleep 1000"]}}]}
+            """
+        return try node.file("vault.json", text)
+    }
+
+    @discardableResult
+    private func shell(_ script: String) async throws -> String {
+        try await node.sctl("exec", "vault.db", "--", "sh", "-ec", script)
+    }
+
+    /// The code, the secret and the data.
+    private func state() async throws -> String {
+        try await shell("echo -n $VERSION $(cat /run/secrets/key) $(cat /data/row)")
+    }
+
+    func giveUpAfterTwoAttempts(image: String) async throws {
+        try await shell("echo saved > /data/row; touch /data/poison")
+        try await node.sctl("backups", "run")
+        try await node.sctl("stop", "vault.purge")
+        try await shell("echo latest > /data/row; rm /data/poison")
+        try await node.sctl("deploy", "-f", file(image: image))
+        try await expectValue(node.sctl("backups", "restore", "vault", "--dry-run")) { plan in
+            ["vault.data", "Stops meanwhile: vault.db\n", "vault.purge stays stopped", "Secret vault.key"].allSatisfy {
+                plan.contains($0)
+            }
+        }
+        for _ in 1...2 {
+            try await node.refuses("backups", "restore", "vault", "--yes", saying: "sctl backups restore vault --undo")
+        }
+        try await node.sctl("backups", "restore", "vault", "--undo", "--yes")
+        try await expectEqual(state(), "1 new latest")
+        try await node.refuses("backups", "restore", "vault", "--undo", "--yes", saying: "no restore")
+    }
+
+    func undoAnUpgrade(to image: String) async throws {
+        try await node.refuses("rollback", "vault", "--with-data", "--yes", saying: "no backup was made")
+        try await ChildProcess.check("mv", [location, "\(location).away"])
+        try await node.refuses("deploy", "-f", file(image: image), saying: "--no-backup")
+        try await expectEqual(state(), "1 new latest")
+        try await ChildProcess.check("mv", ["-T", "\(location).away", location])
+        try await node.sctl("deploy", "-f", file(image: image))
+        try await shell("echo migrated > /data/row")
+        try await node.refuses("rollback", "vault", "--with-data", saying: "are discarded")
+        try await expectEqual(state(), "2 new migrated")
+        try await node.sctl("rollback", "vault", "--with-data", "--yes")
+        try await expectEqual(state(), "1 new latest")
+    }
+
+    func restoreAfterRemoval() async throws {
+        try await node.sctl("rm", "vault")
+        try await node.sctl("backups", "run")
+        let result = try await node.run("backups", "restore", "vault", "--yes")
+        #expect(result.status == 0 && result.errors.contains("was made after vault was removed"), "\(result)")
+        try await expectEqual(state(), "1 new latest")
+    }
+
+    func restoreOnATightDisk() async throws {
+        let sum = try await shell(
+            "seq 200000 > /tmp/part; for n in $(seq 140); do cat /tmp/part; done > /data/big; md5sum /data/big"
+        )
+        try await node.sctl("backups", "run")
+        try await shell("echo damage >> /data/big")
+        try await node.refuses("backups", "restore", "vault", "--yes", saying: "--discard-current")
+        // A damaged backup must not cost the current data.
+        let largest = "pack=$(ls -S $0/data/*/* | head -n 1)"
+        let damage = "\(largest); cp $pack $0.pack; echo damage | dd of=$pack conv=notrunc"
+        try await ChildProcess.check("sh", ["-ec", damage, location])
+        try await node.refuses(
+            "backups",
+            "restore",
+            "vault",
+            "--yes",
+            "--discard-current",
+            saying: "nothing was changed"
+        )
+        try await expectEqual(shell("tail -c 7 /data/big"), "damage\n")
+        try await ChildProcess.check("sh", ["-ec", "\(largest); cp $0.pack $pack", location])
+        let result = try await node.run("backups", "restore", "vault", "--yes", "--discard-current")
+        #expect(result.status == 0 && result.errors.contains("This cannot be undone"), "\(result)")
+        try await expectEqual(shell("md5sum /data/big"), sum)
+    }
+}
