@@ -42,8 +42,8 @@ public struct ImageArchive: Sendable {
         }
         if let index = files["index.json"] {
             try readIndex(try Self.document(index))
-        } else if let manifest = files["manifest.json"] {
-            try readDockerManifest(try Self.document(manifest), files: files)
+        } else if files["manifest.json"] != nil {
+            try read(try DockerManifest(files: files))
         } else {
             throw StellarError(
                 .invalidArgument,
@@ -87,24 +87,15 @@ public struct ImageArchive: Sendable {
     }
 
     /// Reads Docker's older archive format, and generates the image manifest that it lacks.
-    private mutating func readDockerManifest(_ list: JSONNode, files: [String: Data]) throws(StellarError) {
-        let images = list.arrayElements ?? []
-        try Self.requireOne(images.count)
-        let image = images[0]
-        func file(_ path: JSONNode?) throws(StellarError) -> Data {
-            guard let path = path?.scalar, let content = files[path.pathParts.joined(separator: "/")] else {
-                throw StellarError(.invalidArgument, "a file that its manifest.json lists is missing")
-            }
-            return content
-        }
-        let configuration = try file(image["Config"])
+    private mutating func read(_ manifest: DockerManifest) throws(StellarError) {
+        let configuration = try manifest.configuration()
         let diffIDs = try Self.diffIDs(in: configuration)
         var layers: [ImagesDescriptor] = []
-        for (index, path) in (image["Layers"]?.arrayElements ?? []).enumerated() {
-            layers.append(add(Layer(bytes: try file(path)), diffID: diffIDs.dropFirst(index).first))
+        for index in manifest.layerPaths.indices {
+            layers.append(add(Layer(bytes: try manifest.layer(at: index)), diffID: diffIDs.dropFirst(index).first))
         }
         target = addManifest(configuration: configuration, layers: layers)
-        name = image["RepoTags"]?.arrayElements?.first?.scalar
+        name = manifest.name
     }
 
     /// The digests of an image's uncompressed layers.
@@ -143,7 +134,7 @@ public struct ImageArchive: Sendable {
         "sha256:" + content.withUnsafeBytes { Digest.sha256(buffer: $0) }.hexadecimal
     }
 
-    private static func requireOne(_ count: Int) throws(StellarError) {
+    static func requireOne(_ count: Int) throws(StellarError) {
         guard count == 1 else {
             throw StellarError(.invalidArgument, "it has \(count) images; save exactly one image in an archive")
         }

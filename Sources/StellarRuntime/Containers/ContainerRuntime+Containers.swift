@@ -10,26 +10,23 @@ extension ContainerRuntime {
     ///   match at least one. An empty list matches all containers.
     /// - Throws: `StellarError`; `invalidArgument` for a filter that containerd cannot parse.
     public func containers(filters: [String] = []) async throws -> [ContainerInfo] {
-        var request = ContainerdContainersListContainersRequest()
-        request.filters = filters
-        let filtered = request
-        async let list: ContainerdContainersListContainersResponse = call(
-            ContainersMethod.list,
-            filtered,
-            naming: "containers"
-        )
+        async let list = containerRecords(filters: filters)
         let processes = try await taskProcesses()
-        return try await list.containers.map { ContainerInfo($0, task: processes[$0.id]) }.sorted { $0.id < $1.id }
+        return try await list.map { ContainerInfo($0, task: processes[$0.id]) }.sorted { $0.id < $1.id }
     }
 
     /// Returns the image of each container. Unlike ``containers(filters:)``, it does not make containerd call every shim.
-    package func containerImages() async throws -> [String] {
+    package func containerImages() async throws -> [String] { try await containerRecords(filters: []).map(\.image) }
+
+    private func containerRecords(filters: [String]) async throws -> [ContainerdContainersContainer] {
+        var request = ContainerdContainersListContainersRequest()
+        request.filters = filters
         let list: ContainerdContainersListContainersResponse = try await call(
             ContainersMethod.list,
-            ContainerdContainersListContainersRequest(),
+            request,
             naming: "containers"
         )
-        return list.containers.map(\.image)
+        return list.containers
     }
 
     /// Throws unless containerd responds and can look up a container in its database.

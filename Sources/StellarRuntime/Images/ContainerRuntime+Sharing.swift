@@ -28,7 +28,7 @@ extension ContainerRuntime {
                     options: options
                 )
                 puller.isTrusted = isTrusted
-                puller.isPush = true
+                puller.isResumable = true
                 let platform = try await puller.pull(target)
                 return try await info(try await record(name, target: target), platform: platform)
             }

@@ -3,6 +3,9 @@ import StellarCore
 
 /// A source of image blobs: a registry, another node, or a client that pushes the image.
 package protocol ContentSource: Sendable {
+    /// Whether the source can send only one blob at a time.
+    var isSequential: Bool { get }
+
     /// Passes a blob's bytes to `sink`, from `offset` to the end. The caller verifies the digest.
     ///
     /// - Parameter idle: call this before each wait for the network, so that other layers can use the time.
@@ -25,6 +28,8 @@ package protocol ContentSource: Sendable {
 package typealias RsyncReceiver = (_ input: @escaping ByteSource, _ output: @escaping ByteSink) async throws -> Void
 
 extension ContentSource {
+    package var isSequential: Bool { false }
+
     package func prefersRsync(hasBase: Bool) -> Bool { false }
 
     package func rsync(_ descriptor: Descriptor, to receiver: RsyncReceiver) async throws {

@@ -15,8 +15,8 @@ struct Puller: Sendable {
     var report: @Sendable (PullProgress) -> Void = { _ in }
     /// Whether the image may reuse the blobs of any app's images.
     var isTrusted = false
-    /// Whether the origin is a client. It sends one blob at a time, and may come back to resume.
-    var isPush = false
+    /// Whether to keep an incomplete blob, because the origin may come back to resume.
+    var isResumable = false
     /// Lets the pull run one rsync at a time.
     let deltaTurn = KeyedLock<Bool>()
 
@@ -109,12 +109,14 @@ struct Puller: Sendable {
 
     /// Brings a blob into the content store and under the lease, unless it is there already.
     ///
-    /// - Parameter number: The blob's index in `layers` and in `order`.
+    /// - Parameters:
+    ///   - number: The blob's index in `order`.
+    ///   - base: The layer that it most likely replaces.
     private func fetch(
         _ descriptor: Descriptor,
         _ kind: PullProgress.Kind,
         number: Int = 0,
-        of layers: [Descriptor] = [],
+        over base: Descriptor? = nil,
         in order: LayerOrder = LayerOrder()
     ) async throws {
         defer { order.rest(number) }
@@ -125,7 +127,7 @@ struct Puller: Sendable {
                     guard let source else { throw ImageError.notOnAnyNode(reference) }
                     order.rest(number)
                     if kind == .layer, offset == 0, !hasReadDelta,
-                        try await readDelta(number, of: layers, from: source, sink)
+                        try await readDelta(descriptor, over: base, from: source, sink)
                     {
                         hasReadDelta = true
                         return
@@ -184,7 +186,7 @@ struct Puller: Sendable {
             reference: "\(prefix)-\(descriptor.digest)",
             labels: [ContentLabels.source(of: reference.domain): reference.path],
             name: "\(kind.rawValue) \(descriptor.digest) of image \(name)",
-            isResumable: isPush
+            isResumable: isResumable
         )
     }
 
@@ -201,16 +203,19 @@ struct Puller: Sendable {
 
     // MARK: Layers
 
+    private func allowsDelta(_ layer: Descriptor) -> Bool {
+        options.deltas != nil && reference.isPushed && LayerDeltas.applies(to: layer)
+    }
+
     /// Rebuilds a layer from its previous version. Returns false, without calling `sink`, if it must be fetched whole.
     private func readDelta(
-        _ number: Int,
-        of layers: [Descriptor],
+        _ layer: Descriptor,
+        over base: Descriptor?,
         from source: any ContentSource,
         _ sink: (Data) async throws -> Void
     ) async throws -> Bool {
-        let layer = layers[number]
-        guard let deltas = options.deltas, reference.isPushed, LayerDeltas.applies(to: layer) else { return false }
-        var base = LayerDeltas.base(for: number, of: layers, among: (try? await previousLayers()) ?? [])
+        guard let deltas = options.deltas, allowsDelta(layer) else { return false }
+        var base = base
         // The source gets the base's checksums. A push verifies one platform of an index, so another could name any layer.
         if let digest = base?.digest, try await !store.runtime.hasBlob(digest, for: reference.domain) { base = nil }
         guard source.prefersRsync(hasBase: base != nil) else { return false }
@@ -248,8 +253,9 @@ struct Puller: Sendable {
         // An unknown snapshotter fails here, before any layer is downloaded.
         if let top = chain.last { _ = try await unpacker.has(top) }
         try await makeRoom(for: layers)
-        // If a client sent the lowest layer last, nothing could be unpacked during the upload.
-        var schedule = PullSchedule(layers: layers.count, parallel: isPush ? 1 : PullSchedule.parallelDownloads)
+        let previous = layers.contains(where: allowsDelta) ? (try? await previousLayers()) ?? [] : []
+        let parallel = origin?.isSequential == true ? 1 : PullSchedule.parallelDownloads
+        var schedule = PullSchedule(layers: layers.count, parallel: parallel)
         let order = LayerOrder()
         for layer in layers { note(.layer, layer, .waiting) }
         try await withThrowingTaskGroup(of: PullSchedule.Event.self) { group in
@@ -258,7 +264,8 @@ struct Puller: Sendable {
                     switch action {
                     case .download(let number):
                         group.addTask {
-                            try await fetch(layers[number], .layer, number: number, of: layers, in: order)
+                            let base = LayerDeltas.base(for: number, of: layers, among: previous)
+                            try await fetch(layers[number], .layer, number: number, over: base, in: order)
                             return .downloaded(number)
                         }
                     case .unpack(let number):

@@ -34,6 +34,30 @@ struct ImageDeltaTests {
         return try JSONDecoder().decode(Pushed.self, from: Data(result.output.utf8))
     }
 
+    /// Pushes one image with different manifests, as different versions of sctl do.
+    private func checkUnchangedImageKeepsItsDigest(in cluster: StellarCluster) async throws {
+        let node = cluster.nodes[0]
+        var builder = ImageBuilder(layers: [[.init("data", .copy("/etc/passwd"))]])
+        func push(_ directory: String) async throws -> (digest: String, layer: String) {
+            let image = try await builder.build(in: "\(cluster.directory)/\(directory)")
+            let command = "\(node.client) images push \(image.layout.directory) --name db --app shop"
+            return (try await pushed(by: command, on: node).digest, image.layers[0])
+        }
+        builder.compression = .gzip
+        let first = try await push("compressed")
+        builder.compression = .none
+        let same = try await push("plain")
+        #expect(same.layer != first.layer && same.digest == first.digest)
+
+        for node in cluster.nodes { _ = try await node.ctr("content", "rm", first.layer) }
+        let repaired = try await push("repaired")
+        #expect(repaired.digest != first.digest)
+
+        builder.labels = ["version": "2"]
+        let relabeled = try await push("relabeled")
+        #expect(relabeled.digest != repaired.digest)
+    }
+
     @Test func onlyChangesCrossTheNetwork() async throws {
         try await StellarCluster.with(2, containerd: .each) { cluster in
             try await cluster.form()
@@ -90,6 +114,7 @@ struct ImageDeltaTests {
             )
             #expect(forged.status != 0 && forged.errors.contains("is corrupt"), "\(forged)")
             try await expectEqual(ChildProcess.check("find", [node.directory, "-path", "*/layers/*"]), "")
+            try await checkUnchangedImageKeepsItsDigest(in: cluster)
         }
     }
 

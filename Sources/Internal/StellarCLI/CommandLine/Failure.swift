@@ -91,11 +91,19 @@ struct Failure: Error, Equatable, JSONMessage {
 
     /// Returns the failure for a connection error, with advice added. `reason` already includes the address.
     private static func unreachable(_ reason: String, _ endpoint: StellarEndpoint?) -> Failure {
+        if !reason.hasPrefix("cannot connect"),
+            ["did not respond", "timed out", "No route", "is unreachable"].contains(where: { reason.contains($0) })
+        {
+            return Failure(
+                "\(reason.singleLine) (the network or the node is down; retry, or use another node with --addr)",
+                status: .unavailable
+            )
+        }
         // A node also closes established connections when their client certificate is no longer valid.
         let mayBeRefused = endpoint?.tls?.identity != nil && !reason.hasPrefix("cannot connect")
         let advice =
             mayBeRefused
-            ? "the node may be down, or your login may no longer be valid; retry, or use another node with --addr"
+            ? "the network or the node may be down, or your login may no longer be valid; retry, or use another node with --addr"
             : connectionAdvice(for: endpoint?.description ?? "", needsSudo: needsSudo, isNode: isNode)
         return Failure("\(reason.singleLine) (\(advice))", status: .unavailable)
     }

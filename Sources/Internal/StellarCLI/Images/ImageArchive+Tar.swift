@@ -17,7 +17,7 @@ extension ImageArchive {
         }
         do {
             guard status.st_mode & S_IFMT != S_IFDIR else { return try Self(directory: path) }
-            return try withTemporaryDirectory { directory in
+            return try ScratchDirectory.with { directory in
                 // With a relative path, tar would take HOST:FILE for a remote file.
                 let arguments = tarArguments(unpacking: path.realPath ?? path, into: directory)
                 guard try Program("tar").run(arguments) else {
@@ -31,18 +31,4 @@ extension ImageArchive {
             throw Failure("cannot read \(path): \(failure.messages.joined(separator: "; "))")
         }
     }
-}
-
-/// Runs `body` with a new private directory for large files, and then deletes the directory.
-func withTemporaryDirectory<Result>(_ body: (String) throws -> Result) throws -> Result {
-    var template = Array("\(TemporaryFile.directory)/sctl-XXXXXX".utf8CString)
-    guard
-        let path = template.withUnsafeMutableBufferPointer({
-            $0.baseAddress.flatMap { mkdtemp($0) }.map { String(cString: $0) }
-        })
-    else {
-        throw Failure("cannot create a temporary directory: \(Errno(rawValue: errno)); set TMPDIR")
-    }
-    defer { try? FileManager.default.removeItem(atPath: path) }
-    return try body(path)
 }

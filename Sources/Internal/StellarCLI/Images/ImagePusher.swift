@@ -19,6 +19,9 @@ struct ImagePusher: Sendable {
     func push(_ archive: ImageArchive, as name: String, isUploadOnly: Bool = false) async throws -> PushResult {
         let counter = ByteCounter(console: console, mode: progress)
         defer { counter.finish() }
+        // An early upload runs beside a build, which handles signals itself.
+        let restoreSignal = isUploadOnly ? nil : Interruption.explainDuringUpload()
+        defer { restoreSignal?() }
         let result = try await client.push(archive, as: name, for: app, isUploadOnly: isUploadOnly) {
             digest,
             sent,
@@ -70,7 +73,7 @@ struct ImagePusher: Sendable {
         }
     }
 
-    private func buildAndPush(
+    func buildAndPush(
         _ groups: [[ServiceBuild]],
         as tags: [String],
         with tool: ImageTool,

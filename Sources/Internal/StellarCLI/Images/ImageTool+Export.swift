@@ -22,7 +22,7 @@ extension ImageTool {
     ///   sctl. Another manifest would restart the replicas of an unchanged image.
     func export(_ image: String, over versions: PushedVersions?) async throws -> ImageArchive {
         guard let versions else { return try ImageArchive(files: save(image, without: [])) }
-        guard let details = try inspected[image] ?? inspect(image),
+        guard let details = try inspected?.image == image ? inspected?.details : inspect(image),
             let id = (details["Id"] ?? details["FromImageID"])?.scalar
         else {
             throw Failure("\(program.name) cannot find the image \(image)")
@@ -48,7 +48,7 @@ extension ImageTool {
 
     /// Unpacks the output of `docker save` as it arrives. This works with every tool, but reads all layers.
     private func save(_ image: String, without known: [String]) throws -> [String: Data] {
-        try withTemporaryDirectory { directory in
+        try ScratchDirectory.with { directory in
             let save = isBuildah ? ["push", "--quiet", image, "docker-archive:/dev/stdout"] : ["save", image]
             let unpack =
                 ["tar"] + ImageArchive.tarArguments(unpacking: "-", into: directory)
@@ -68,10 +68,6 @@ extension ImageTool {
         over versions: PushedVersions
     ) async throws -> ImageArchive {
         let files = try save(image, without: known)
-        func file(_ path: String?) throws -> Data {
-            guard let content = files[path ?? ""] else { throw Failure("\(program.name) could not export \(image)") }
-            return content
-        }
         // The node chooses among the platforms of an index.
         if let index = files["index.json"],
             let type = try ImageArchive.document(index)["manifests"]?.arrayElements?.first?["mediaType"]?.scalar,
@@ -81,9 +77,13 @@ extension ImageTool {
             archive.isPartial = !known.isEmpty
             return archive
         }
-        let entry = try ImageArchive.document(file("manifest.json")).arrayElements?.first
-        return try await versions.image(configuration: file(entry?["Config"]?.scalar)) {
-            (try file(entry?["Layers"]?.arrayElements?.dropFirst($0).first?.scalar), nil)
+        do {
+            let manifest = try DockerManifest(files: files)
+            return try await versions.image(configuration: manifest.configuration()) {
+                (try manifest.layer(at: $0), nil)
+            }
+        } catch let error as StellarError {
+            throw Failure("\(program.name) could not export \(image): \(error)")
         }
     }
 
@@ -94,7 +94,7 @@ extension ImageTool {
         without known: [String],
         over versions: PushedVersions
     ) async throws -> ImageArchive {
-        let files = try withTemporaryDirectory { directory in
+        let files = try ScratchDirectory.with { directory in
             try FileManager.default.createDirectory(
                 atPath: "\(directory)/blobs/sha256",
                 withIntermediateDirectories: true
@@ -126,8 +126,9 @@ extension ImageTool {
     /// Reads single blobs of Docker's containerd image store, through the content service of its built-in BuildKit.
     private func readContentStore(at digest: String, over versions: PushedVersions) async throws -> ImageArchive {
         var archive: ImageArchive?
+        var isConnected = false
         // Docker's API 1.53 deprecates the upgrade. buildx knows its replacement, but takes half a second to start.
-        for needsUpgrade in [true, false] where archive == nil {
+        for needsUpgrade in [true, false] where !isConnected {
             // The built-in builder has the name of the context.
             let command = needsUpgrade ? "system" : #"buildx --builder "$("$0" context show)""#
             let script = #"exec 2>/dev/null; exec "$0" \#(command) dial-stdio"#
@@ -135,6 +136,7 @@ extension ImageTool {
                 if needsUpgrade, try await !NIOThreadPool.singleton.runIfActive({ Self.upgradeToGRPC(socket) }) {
                     return
                 }
+                isConnected = true
                 var configuration = RPCClientConfiguration()
                 configuration.connectedSocket = socket
                 let client = RPCClient(address: .unix(path: program.name), configuration: configuration)

@@ -9,10 +9,13 @@ struct ImageTool {
     let program: Program
     /// Whether the program is known to be Docker's own CLI. Podman is often installed under that name.
     private var isDockerCLI = false
-    /// The description that ``having(_:)`` has read, by image.
-    private(set) var inspected: [String: JSONNode] = [:]
+    private var needsLoad = false
+    /// The description that ``having(_:)`` has read.
+    private(set) var inspected: (image: String, details: JSONNode)?
     var isBuildah: Bool { program.name.hasSuffix("buildah") }
     private var isDocker: Bool { program.name.hasSuffix("docker") }
+
+    init(program: Program) { self.program = program }
 
     /// The installed tools, in order of preference. `STELLAR_BUILDER` selects one.
     private static func installed() throws -> [Self] {
@@ -35,18 +38,27 @@ struct ImageTool {
             let result = try tool.program.output(of: [tool.isDocker ? "version" : "info"], input: [], isQuiet: true)
             guard result.status == 0 else { continue }
             tool.isDockerCLI = tool.isDocker && result.output.contains(" Context:")
+            tool.needsLoad = try tool.mayUseOtherBuilder()
+            try tool.removeLeftovers()
             return tool
         }
         let name = tools[0].program.name
         throw Failure("\(name) does not work; run \"\(name) info\" to see why, or install Podman or Buildah")
     }
 
+    /// Removes the files and the temporary tag of each build during which sctl was killed. The files can include secrets.
+    private func removeLeftovers() throws {
+        let tags = ScratchDirectory.removeAbandoned().filter { $0.hasPrefix(TemporaryTags.prefix) }
+        if !tags.isEmpty { _ = try program.run(["rmi"] + tags, isQuiet: true) }
+    }
+
     /// The first tool that has an image.
     static func having(_ image: String) throws -> Self {
         let tools = try installed()
         for var tool in tools {
-            tool.inspected[image] = try tool.inspect(image)
-            if !tool.inspected.isEmpty { return tool }
+            guard let details = try tool.inspect(image) else { continue }
+            tool.inspected = (image, details)
+            return tool
         }
         let names = tools.map(\.program.name).joined(separator: " or ")
         throw Failure(
@@ -56,7 +68,7 @@ struct ImageTool {
     }
 
     /// Whether `docker build` may leave the image in the cache of a buildx builder, unless it gets `--load`.
-    private func needsLoad() throws -> Bool {
+    private func mayUseOtherBuilder() throws -> Bool {
         guard isDockerCLI else { return false }
         // Only this variable, or the alias of `docker buildx install`, selects another builder than the built-in one.
         let directory = environmentVariable("DOCKER_CONFIG")?.nonEmpty ?? "\(environmentVariable("HOME") ?? "")/.docker"
@@ -75,7 +87,7 @@ struct ImageTool {
         // The OCI format, which is the default of Podman and Buildah, drops HEALTHCHECK.
         if !isDocker {
             arguments += ["--layers", "--format=docker"]
-        } else if try needsLoad() {
+        } else if needsLoad {
             arguments.append("--load")
         }
         if let target = build.target { arguments.append("--target=\(target)") }
@@ -88,7 +100,8 @@ struct ImageTool {
         // The cache of Buildah 1.28 misses changes in a mounted context.
         let mountsContext = build.additionalContexts.keys.contains { service.dockerfile?.contents.mounts($0) ?? true }
         if build.ignoresCache || mountsContext && !isDocker { arguments.append("--no-cache") }
-        let isBuilt = try withTemporaryDirectory { directory in
+        let temporaryTag = tags.last { $0.hasPrefix(TemporaryTags.prefix) }
+        let isBuilt = try ScratchDirectory.with(note: temporaryTag ?? "") { directory in
             // Only this user can enter the directory.
             for (id, value) in service.secrets {
                 try Data(value).write(to: URL(filePath: "\(directory)/secret-\(id)"))

@@ -6,6 +6,8 @@ import Synchronization
 ///
 /// A separate process removes them, so that the deploy does not wait, and an interrupted upload leaves none behind.
 final class TemporaryTags: Sendable {
+    static let prefix = "stellar-build:"
+
     private let removers = Mutex<[pid_t]>([])
 
     /// Runs `body` with new tags, and then starts to remove them. An image stays while it has another tag.
@@ -14,7 +16,7 @@ final class TemporaryTags: Sendable {
         of tool: ImageTool,
         _ body: ([String]) async throws -> Result
     ) async throws -> Result {
-        let tags = (0..<count).map { _ in "stellar-build:\(UInt64.random(in: 0 ... .max))" }
+        let tags = (0..<count).map { _ in "\(Self.prefix)\(UInt64.random(in: 0 ... .max))" }
         guard let (own, other) = makeSocketPair() else { throw Failure("cannot build: too many open files") }
         defer { for socket in [own, other] { close(socket) } }
         var actions = makeSpawnActions()

@@ -43,6 +43,20 @@ enum Interruption {
         for number in signals { signal(number) { _ in Interruption.isPending.store(true, ordering: .relaxed) } }
     }
 
+    /// Makes Ctrl-C print an error before it ends sctl, unless the signal is already handled or ignored.
+    ///
+    /// - Returns: A function that undoes this.
+    static func explainDuringUpload() -> () -> Void {
+        let previous = signal(SIGINT) { number in
+            Interruption.write("\nError: the upload was interrupted; run the command again to resume\n")
+            signal(number, SIG_DFL)
+            raise(number)
+        }
+        // SIG_DFL is nil.
+        if previous != nil { signal(SIGINT, previous) }
+        return { signal(SIGINT, previous) }
+    }
+
     static func check() throws {
         if isPending.exchange(false, ordering: .relaxed) { throw Failure("interrupted", status: .interrupted) }
     }

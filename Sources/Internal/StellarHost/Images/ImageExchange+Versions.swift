@@ -50,7 +50,8 @@ extension ImageExchange {
         let peers = PeerContent(exchange: self, image: tag, domain: tag.domain)
         var response = ImagesVersionsResponse()
         for image in images(like: tag).prefix(Self.maximumVersions) {
-            guard var version = try? await version(image, peers: peers, isPatient: image.unpinned == tag) else {
+            guard var version = try? await contents(of: image, peers: peers, isPatient: image.unpinned == tag)?.version
+            else {
                 continue
             }
             version.sameName = image.repository == tag.repository
@@ -59,10 +60,23 @@ extension ImageExchange {
         return response
     }
 
-    /// nil if no node has the image.
+    /// Whether two images have the same files and settings. Their manifests can still differ, for example in compression.
+    func isEquivalent(_ image: ImageReference, to other: ImageReference) async -> Bool {
+        let peers = PeerContent(exchange: self, image: image.unpinned, domain: image.domain)
+        guard let first = try? await contents(of: image, peers: peers, isPatient: false),
+            let second = try? await contents(of: other, peers: peers, isPatient: false)
+        else { return false }
+        return first.configuration == second.configuration
+    }
+
+    /// nil if no node has the image, or if it is an index.
     ///
     /// - Parameter isPatient: Whether to wait for slow nodes. Without its current version, an unchanged image may get a new digest.
-    private func version(_ image: ImageReference, peers: PeerContent, isPatient: Bool) async throws -> ImagesVersion? {
+    private func contents(
+        of image: ImageReference,
+        peers: PeerContent,
+        isPatient: Bool
+    ) async throws -> (version: ImagesVersion, configuration: ImageConfiguration)? {
         func read(_ digest: ContentDigest) async throws -> Data? {
             if let bytes = try await runtime.document(digest, for: image.domain) { return bytes }
             return await isPatient ? peers.manifest(digest) : peers.document(digest)
@@ -76,13 +90,11 @@ extension ImageExchange {
         var version = ImagesVersion()
         version.manifest = ImagesDescriptor(Descriptor(mediaType: mediaType, digest: digest, size: Int64(bytes.count)))
         version.configuration = manifest.configuration.digest.description
-        for (diffID, layer) in zip(
-            try ImageConfiguration(parsing: configuration, name: "\(image)").diffIDs,
-            manifest.layers
-        ) {
+        let parsed = try ImageConfiguration(parsing: configuration, name: "\(image)")
+        for (diffID, layer) in zip(parsed.diffIDs, manifest.layers) {
             version.layers[diffID.description] = ImagesDescriptor(layer)
         }
-        return version
+        return (version, parsed)
     }
 }
 

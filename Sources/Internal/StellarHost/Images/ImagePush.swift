@@ -13,8 +13,6 @@ import SwiftProtobuf
 import Synchronization
 
 /// Receives one image from a client. A push is a pull in which the client takes the place of the registry.
-///
-/// It reads one blob at a time.
 package final class ImagePush: ContentSource {
     private static let stallLimit = Duration.seconds(60)
 
@@ -41,7 +39,7 @@ package final class ImagePush: ContentSource {
         let tag = try exchange.checkedTag(of: start)
         guard let digest = ContentDigest(start.digest), (1...Int64(ManifestDocument.maximumSize)).contains(start.size)
         else { throw StellarError(.invalidArgument, "the image's manifest has an invalid digest or size") }
-        let image = tag.pinned(to: start.digest)
+        var image = tag.pinned(to: start.digest)
         let isAdmin = Requester.current.isAdmin
         var options = PullOptions(platforms: exchange.platforms)
         options.peers = PeerContent(exchange: exchange, image: tag, domain: isAdmin ? "" : tag.domain)
@@ -52,7 +50,9 @@ package final class ImagePush: ContentSource {
         }
         let target = Descriptor(mediaType: start.mediaType, digest: digest, size: start.size)
         var result = ImagesPushResult()
-        try await keeper.protecting([image]) {
+        result.image.digest = start.digest
+        let current = cluster.store.get(tag.description, from: Tables.pushedImages).map { tag.pinned(to: $0.digest) }
+        try await keeper.protecting([image, current].compactMap(\.self)) {
             result.image.size = try await exchange.runtime.receive(
                 tag,
                 target: target,
@@ -61,11 +61,18 @@ package final class ImagePush: ContentSource {
                 options: options
             ).size
             guard !start.uploadOnly else { return }
-            let record = PushedImage(digest: start.digest, time: cluster.clock.unixSeconds, isRestricted: !isAdmin)
+            if let current, let kept = current.digest, await canKeep(current, insteadOf: image) {
+                image = current
+                result.image.digest = kept
+            }
+            let record = PushedImage(
+                digest: result.image.digest,
+                time: cluster.clock.unixSeconds,
+                isRestricted: !isAdmin
+            )
             try await cluster.store.writeAndReplicate([Tables.pushedImages.put(record, at: tag.description)])
         }
         result.image.name = tag.description
-        result.image.digest = start.digest
         result.image.nodes = [cluster.own.id]
         do {
             if !start.uploadOnly, let node = try await makeSecondCopy(of: image) { result.image.nodes.append(node) }
@@ -74,6 +81,16 @@ package final class ImagePush: ContentSource {
                 "only \(cluster.own.id) has the image until another node can copy it: \(StellarError(of: error).message)"
         }
         try await responses.send(.with { $0.result = result })
+    }
+
+    /// Whether the tag's current image is equivalent to the pushed one, and complete on this node. Builders and versions of sctl
+    /// write different manifests for one image, and a new digest would restart its replicas.
+    private func canKeep(_ current: ImageReference, insteadOf pushed: ImageReference) async -> Bool {
+        guard current != pushed, await exchange.isEquivalent(pushed, to: current) else { return false }
+        func isComplete() async -> Bool { (try? await exchange.runtime.blobs(ofImage: current.description)) != nil }
+        if await isComplete() { return true }
+        try? await keeper.keep(current)
+        return await isComplete()
     }
 
     /// Gets the base for rsync from the other nodes, if the last push went to one of them.
@@ -104,6 +121,8 @@ package final class ImagePush: ContentSource {
     }
 
     // MARK: The client as a source
+
+    package var isSequential: Bool { true }
 
     package func read(
         _ descriptor: Descriptor,
