@@ -12,7 +12,7 @@ struct RestoreUndoTests {
             try await cluster.form()
             var images: [String] = []
             for version in ["1", "2"] {
-                var builder = try ImageBuilder.busybox()
+                var builder = try await ImageBuilder.busybox()
                 builder.environment.append("VERSION=\(version)")
                 images.append(try await cluster.push("vault", tag: version, builder))
             }

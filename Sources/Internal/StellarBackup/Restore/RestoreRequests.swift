@@ -3,6 +3,7 @@ import StellarCore
 import StellarOrchestrator
 import StellarState
 import StellarStore
+import StellarSystem
 
 // Turns each kind of request into an `AppRestore`. Nothing here changes the cluster.
 extension BackupSession {

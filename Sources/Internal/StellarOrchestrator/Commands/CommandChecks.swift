@@ -1,5 +1,6 @@
 import StellarCore
 import StellarState
+import StellarSystem
 
 /// Checks a command against the requester's role and against the other apps.
 struct CommandChecks {
