@@ -72,6 +72,7 @@ services:
       backup:
         dump: [sh, -c, 'pg_dump --format custom --compress 0 "$$DATABASE_URL"']
         restore: [sh, -c, 'pg_restore --clean --if-exists --single-transaction --dbname "$$DATABASE_URL"']
+        replaces: []
 
 networks:
   election:

@@ -124,7 +124,10 @@ struct BackupScheduleTests {
 
     @Test func silenceAndWrongClocksAreNoticed() {
         var status = BackupStatus(outcomes: [.setup: BackupOutcome(time: night), .success: BackupOutcome(time: night)])
-        #expect(status.problem(now: night + day) == nil && status.isMaintenanceDue(now: night + day))
+        #expect(status.problem(now: night + day) == nil && !status.isMaintenanceDue(now: night + day))
+        status.outcomes[.start] = BackupOutcome(time: night + day)
+        #expect(status.isBackupDue(now: night + day + 3600) && status.isMaintenanceDue(now: night + day + 3600))
+        status.outcomes[.start] = nil
         #expect(status.problem(now: night + 2 * day) != nil)
         status.outcomes[.success]?.time = .max
         #expect(status.isBackupDue(now: night + day) && status.isOverdue(now: night + 2 * day))

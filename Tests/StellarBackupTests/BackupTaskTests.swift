@@ -5,6 +5,11 @@ import Testing
 struct BackupTaskTests {
     @Test func wireNamesNeverChange() {
         let kinds: [String] = BackupContext.tasks.map { $0.kind }
-        #expect(kinds == ["TestLocation", "RemoveStaleLocks", "SaveVolumes", "SaveDump", "SaveImages", "RestoreData"])
+        #expect(
+            kinds == [
+                "TestLocation", "RemoveStaleLocks", "SaveVolumes", "SaveDump", "SaveImages", "RestoreData",
+                "TestOptions", "SaveHostPath",
+            ]
+        )
     }
 }

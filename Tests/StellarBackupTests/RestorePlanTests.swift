@@ -8,6 +8,10 @@ import Testing
 @Suite struct RestorePlanTests {
     private static let dump = #""backup": {"dump": "save", "restore": ["load"]}"#
 
+    private static func dump(replacing volume: String) -> String {
+        #""backup": {"dump": "save", "restore": ["load"], "replaces": ["\#(volume)"]}"#
+    }
+
     /// The app `shop` on the nodes a and b, with data in all volumes. Its services are named s0, s1 and so on.
     private func shop(_ services: String...) throws -> DesiredApp {
         let list = services.enumerated().map { #"{"name": "s\#($0)", "image": "i\#($0)", \#($1)}"# }.joined(
@@ -40,10 +44,17 @@ import Testing
         let backup = BackupPlan(of: desired, volumes: desired.volumes)
         var saved = SavedApp(desired: desired, finished: finished)
         saved.volumes = backup.volumeGroups.joined().compactMap(desired.volumes.primary).map {
-            SavedVolume(status: VolumeStatus(claim: $0, role: .primary, createdAt: 0), snapshot: "", size: 0)
+            SavedVolume(status: VolumeStatus(claim: $0, role: .primary, createdAt: 0), snapshot: "", size: 1)
         }
         saved.dumps = backup.dumps.map {
-            SavedDump(replica: $0.replica, snapshot: "", size: 0, commands: .init(dump: [], restore: []), ports: [])
+            SavedDump(
+                replica: $0.replica,
+                snapshot: "",
+                size: 0,
+                commands: .init(dump: [], restore: [], replaces: $0.replaces?.map(\.name)),
+                ports: [],
+                replaces: $0.replaces ?? []
+            )
         }
         var input = PlacementInput(nodes: nodes)
         input.hostPaths.contents = ["new": [:]]
@@ -83,7 +94,7 @@ import Testing
         #expect(Set(apps.map { SpecificationHash(of: $0.services[0]) }).count == 1)
         for invalid in [
             #""backup": {"dump": "x"}"#, #""backup": {"dump": " ", "restore": "x"}"#, #""backup": 1"#,
-            Self.dump + #", "job": {}"#,
+            Self.dump + #", "job": {}"#, Self.dump(replacing: "typo"), #""backup_exclude": ["/x/*.log"]"#,
         ] {
             #expect(throws: AppFileErrors.self) { try shop(invalid) }
         }
@@ -102,9 +113,9 @@ import Testing
         let (one, two) = (#""volumes": ["x:/x"]"#, #""volumes": ["x:/x", "y:/y"]"#)
         try expectEqual(backup(shop(two, #""volumes": ["y:/y", "z:/z"]"#)), ["shop.x+shop.y+shop.z"])
         try expectEqual(backup(shop(two + #", "backup": false"#, one)), ["shop.x"])
-        try expectEqual(backup(shop("\(two), \(Self.dump)", one)), ["shop.x", "dump shop.s0.0"])
-        try expectEqual(backup(shop("\(one), \(Self.dump)", one)), ["shop.x"])
-        var stopped = try shop("\(one), \(Self.dump)")
+        try expectEqual(backup(shop("\(two), \(Self.dump(replacing: "y"))", one)), ["shop.x", "dump shop.s0.0"])
+        try expectEqual(backup(shop("\(one), \(Self.dump(replacing: "x"))", one)), ["shop.x"])
+        var stopped = try shop("\(one), \(Self.dump(replacing: "x"))")
         #expect(backup(stopped) == ["dump shop.s0.0"])
         stopped.setReplicas(of: "s0", to: 0)
         stopped.assignment = Assignment()
@@ -112,9 +123,65 @@ import Testing
         try expectEqual(restore(stopped).parts["new"]?.volumes.count, 1)
     }
 
+    /// The sources of a restored app's data.
+    private func sources(_ plan: RestorePlan) -> [String] {
+        plan.parts.values.flatMap(\.volumes).map { "\($0.id.name) \($0.saved == nil ? "empty" : "files")" }.sorted()
+            + plan.dumpedServices
+    }
+
+    @Test func aDumpReplacesOnlyDeclaredVolumesAndIsNeverLoadedOnItsFiles() throws {
+        let two = #""volumes": ["x:/x", "y:/y"], "#
+        for entry in ["x", "/x"] {
+            try expectEqual(sources(restore(shop(two + Self.dump(replacing: entry)))), ["x empty", "y files", "s0"])
+        }
+        for setting in [Self.dump, Self.dump(replacing: "/typo")] {
+            try expectEqual(backup(shop(two + setting)), ["shop.x+shop.y", "dump shop.s0.0"])
+            let plan = try restore(shop(two + setting))
+            #expect(sources(plan) == ["x files", "y files"] && plan.warnings.joined().contains("backup.replaces"))
+        }
+        let client = #""depends_on": ["s0"], \#(Self.dump)"#
+        try expectEqual(sources(restore(shop(two + #""backup": true"#, client))), ["x files", "y files"])
+        try expectEqual(sources(restore(shop(two + #""backup": false"#, client))), ["x empty", "y empty", "s1"])
+    }
+
+    @Test func aLaterDeclarationSparesTheOtherVolumesOfAnOldDump() throws {
+        let two = #""volumes": ["x:/x", "y:/y"], "#
+        let old = try shop(two + Self.dump)
+        var saved = SavedApp(desired: old)
+        let replica = ContainerID(app: "shop", service: "s0", replica: 0)
+        saved.dumps = [
+            SavedDump(replica: replica, snapshot: "", size: 1, commands: .init(dump: [], restore: []), ports: [])
+        ]
+        var plan = RestorePlan(for: "shop", attempt: 1, input: PlacementInput(nodes: [Node(id: "new")]))
+        try plan.add(
+            saved,
+            replacing: shop(two + Self.dump(replacing: "x")),
+            intact: Set(old.volumes.volumes),
+            isRehearsal: false
+        )
+        #expect(sources(plan) == ["x empty", "s0"])
+    }
+
+    @Test func exclusionsFollowTheMountsAndAreListed() throws {
+        let desired = try shop(
+            #"""
+            "volumes": ["x:/x", {"name": "y", "destination": "/x/y", "subpath": "sub"}, "z:/z"],
+            "backup_exclude": ["/x/cache/", "/x/y/tmp", "/z", "/elsewhere"]
+            """#
+        )
+        let plan = BackupPlan(of: desired, volumes: desired.volumes)
+        #expect(backup(desired) == ["shop.x+shop.y"])
+        #expect(
+            plan.notCovered == [
+                "cache in volume shop.x (backup_exclude)", "sub/tmp in volume shop.y (backup_exclude)",
+                "volume shop.z (backup_exclude)",
+            ]
+        )
+    }
+
     @Test func anAppOfTwoNodesFitsOnANewOne() throws {
         let desired = try shop(
-            #""node": "b", "volumes": ["x:/x"], \#(Self.dump)"#,
+            #""node": "b", "volumes": ["x:/x"], \#(Self.dump(replacing: "x"))"#,
             #""replicas": 2, "placement_preference": {"max_replicas_per_node": 1}, "volumes": [{"name": "y", "destination": "/y", "scope": "replica"}]"#,
             #""mounts": [{"type": "bind", "source": "/srv/x", "destination": "/x"}]"#,
             #""restart": false"#,

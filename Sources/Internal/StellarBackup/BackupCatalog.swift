@@ -27,16 +27,25 @@ struct BackupCatalog: Sendable {
         var author: String?
         /// The volumes that were saved as files, with their sizes in bytes. Version 0.4.0 did not record them.
         var volumes: [VolumeID: UInt64] = [:]
+        /// The sizes of the dumps, by replica.
+        var dumps: [ContainerID: UInt64] = [:]
+        var hostPaths: [NodePath: UInt64] = [:]
+        /// Names the data that could not be saved.
+        var missing: [String] = []
+        /// Describes the data that was left out on purpose.
+        var omitted: [String] = []
+        /// Counts the manifests that the backup has stored.
+        var edition = 0
         /// The app, if only one app was backed up. Such a backup is never complete.
         var scope: String?
 
         /// Whether the backup has a volume's files. If it records no volumes, only its manifest can tell for sure.
-        func has(_ volume: VolumeID) -> Bool { volumes.isEmpty ? apps.contains(volume.app) : volumes[volume] != nil }
+        func has(_ volume: VolumeID) -> Bool {
+            volumes.isEmpty && dumps.isEmpty && omitted.isEmpty ? apps.contains(volume.app) : volumes[volume] != nil
+        }
     }
 
     private static let day: Int64 = 86_400
-    /// The last backup is kept for each of the latest `count` periods that have one.
-    private static let retention: [(period: Int64, count: Int)] = [(1, 5), (day, 7), (7 * day, 4), (30 * day, 12)]
 
     /// Far more than a cluster records. It bounds the work that forged records can cause.
     private static let maximumRetirements = 10_000
@@ -52,7 +61,9 @@ struct BackupCatalog: Sendable {
         self.hasDamage = hasDamage
         self.snapshots = snapshots
         retirements = Array(snapshots.flatMap(\.tags).compactMap(Retirement.init(tag:)).prefix(Self.maximumRetirements))
-        backups = snapshots.compactMap(Backup.init).sorted {
+        // A slow backup has several manifests, of which the last one counts.
+        let manifests = snapshots.compactMap(Backup.init).map { ($0.id, $0) }
+        backups = Dictionary(manifests) { $0.edition < $1.edition ? $1 : $0 }.values.sorted {
             ($0.sequence, $0.time, $0.id) < ($1.sequence, $1.time, $1.id)
         }
     }
@@ -115,19 +126,18 @@ struct BackupCatalog: Sendable {
     }
 
     /// Returns the snapshots to delete. Never includes snapshots made by other programs or by a later cluster.
-    func expired(for series: Int64, now: Int64) -> (manifests: [String], parts: [String]) {
+    func expired(
+        for series: Int64,
+        now: Int64,
+        retention: BackupRetention = .init()
+    ) -> (manifests: [String], parts: [String]) {
         guard !hasDamage else { return ([], []) }
         let own = backups.filter { $0.series <= series && !isDuplicate($0.series) && !isAbandoned($0) }
-        // Partial backups never displace complete ones, nor the newest data of an app that has been failing since.
-        var kept = Self.retained(own).union(Self.retained(own.filter(\.isComplete)))
-        var seen = Set<String>()
-        for backup in own.reversed().prefix(while: { !$0.isComplete }) where !backup.apps.isSubset(of: seen) {
-            kept.insert(backup.id)
-            seen.formUnion(backup.apps)
-        }
+        let kept = retention.kept(of: own, now: now)
         let dropped = Set(own.map(\.id)).subtracting(kept)
         let needed = Set(backups.filter { !dropped.contains($0.id) }.flatMap(\.parts))
-        let manifests = Set(backups.map(\.manifest))
+        let all = snapshots.compactMap(Backup.init)
+        let manifests = Set(all.map(\.manifest))
         let parts = snapshots.filter { snapshot in
             guard let id = snapshot.values(of: "backup").first, !manifests.contains(snapshot.id),
                 !needed.contains(Self.shortID(of: snapshot.id))
@@ -135,18 +145,9 @@ struct BackupCatalog: Sendable {
             // The rest are first passes, on which the next backup builds, or parts of a backup that may still be running.
             return dropped.contains(id) || snapshot.time < now - 3 * Self.day
         }
-        return (own.filter { dropped.contains($0.id) }.map(\.manifest), parts.map(\.id))
-    }
-
-    private static func retained(_ backups: [Backup]) -> Set<String> {
-        var kept = Set<String>()
-        for (period, count) in retention {
-            var periods = Set<Int64>()
-            for backup in backups.reversed() where periods.count < count {
-                if periods.insert(backup.time / period).inserted { kept.insert(backup.id) }
-            }
-        }
-        return kept
+        let current = Set(backups.filter { !dropped.contains($0.id) }.map(\.manifest))
+        let ids = Set(own.map(\.id))
+        return (all.filter { ids.contains($0.id) && !current.contains($0.manifest) }.map(\.manifest), parts.map(\.id))
     }
 }
 
@@ -169,27 +170,24 @@ extension BackupCatalog.Backup {
             sequence: number("sequence") ?? 0,
             author: snapshot.values(of: "author").first
         )
+        readContents(from: snapshot)
     }
 
     private var authorTags: [String] { author.map { ["author=\($0)"] } ?? [] }
 
     /// The tags of the manifest's snapshot.
     var tags: [String] {
-        let basics =
-            [
-                BackupCatalog.tag(of: id), "time=\(time)", "series=\(series)", "size=\(size)",
-                "sequence=\(sequence)", isComplete ? "complete" : "partial",
-            ] + authorTags
-        return basics + apps.sorted().map { "app=\($0)" } + parts.sorted().map { "part=\($0)" }
-    }
-
-    var info: BackupInfo {
-        .with { ($0.id, $0.time.seconds, $0.complete, $0.apps, $0.size) = (id, time, isComplete, apps.sorted(), size) }
+        let basics = [
+            BackupCatalog.tag(of: id), "time=\(time)", "series=\(series)", "size=\(size)",
+            "sequence=\(sequence)", isComplete ? "complete" : "partial",
+        ]
+        let details: [String] = authorTags + contentTags
+        return basics + details + apps.sorted().map { "app=\($0)" } + parts.sorted().map { "part=\($0)" }
     }
 }
 
 extension RepositorySnapshot {
-    fileprivate func values(of name: String) -> [String] {
+    func values(of name: String) -> [String] {
         tags.filter { $0.hasPrefix("\(name)=") }.map { String($0.dropFirst(name.count + 1)) }
     }
 }
@@ -204,8 +202,13 @@ extension BackupRepository {
     }
 
     /// Deletes the manifests first, so that an interruption leaves no backup without its parts.
-    func deleteExpired(in catalog: BackupCatalog, series: Int64, now: Int64) async throws {
-        let (manifests, parts) = catalog.expired(for: series, now: now)
+    func deleteExpired(
+        in catalog: BackupCatalog,
+        series: Int64,
+        now: Int64,
+        retention: BackupRetention = .init()
+    ) async throws {
+        let (manifests, parts) = catalog.expired(for: series, now: now, retention: retention)
         if !manifests.isEmpty { try await forget(manifests, prune: parts.isEmpty) }
         if !parts.isEmpty { try await forget(parts, prune: true) }
     }

@@ -10,12 +10,17 @@ import StellarSystem
 import SwiftProtobuf
 import Synchronization
 
-/// Runs the cluster's backups, restores and maintenance, one at a time.
+/// Runs the cluster's backups, restores and maintenance.
 ///
-/// Every node has a coordinator, and gossip decides which one acts. During a partition two may act. That is safe, because
+/// Backups of the cluster, checks and maintenance run one at a time. A restore or backup of one app runs beside them, and waits only
+/// for other work on that app.
+///
+/// Every node has a coordinator, and ``activeNode()`` decides which one acts. During a partition two may act. That is safe, because
 /// backups only add to the repository, and restic locks it for deletions.
 package final class BackupCoordinator: Sendable {
-    /// Each night, one of this many parts of the stored data is read back.
+    private enum AppWork { case backup, restore }
+
+    /// Each day, one of this many parts of the stored data is read back.
     private static let readBackParts = 30
     private static let pausedByRotation = """
         backups are paused after the key rotation, because removed nodes still know the backup password. Run \
@@ -27,6 +32,9 @@ package final class BackupCoordinator: Sendable {
     private let lock = KeyedLock<SingleKey>()
     /// Ends the work that gives way to a restore or a setup.
     private let interruptible = Mutex<AsyncStream<Void>.Continuation?>(nil)
+    private let appLock = KeyedLock<String>()
+    private let maintenanceLock = KeyedLock<SingleKey>()
+    private let appWork = Mutex<[String: AppWork]>([:])
     private let lastScheduled = Mutex<ContinuousClock.Instant?>(nil)
 
     package init(context: BackupContext) {
@@ -42,11 +50,7 @@ package final class BackupCoordinator: Sendable {
     private var now: Int64 { context.cluster.clock.unixSeconds }
 
     /// The node whose coordinator acts.
-    ///
-    /// A node with a full disk stays a candidate. Nodes of version 0.4.0 would still choose it, so no node might act.
-    package func activeNode() async -> String {
-        await context.cluster.nodes().availableIDs.sorted().ranked(for: "backups", by: \.self).first ?? context.own
-    }
+    package func activeNode() async -> String { await context.coordinator() }
 
     /// Runs the schedule until the task is cancelled.
     package func run() async {
@@ -59,28 +63,33 @@ package final class BackupCoordinator: Sendable {
             controller.wake(after: .seconds(60))
             // A minority may have outdated apps and volumes, which must not become the latest backup.
             let isMinority = await context.cluster.nodes().availableIDs.count * 2 < store.machines.count
-            guard !isMinority, !lock.isHeld(.only), await activeNode() == context.own else { return }
-            if status.isBackupDue(now: now) {
+            let isMaintenanceDue = status.isMaintenanceDue(now: now) && appWork.withLock { $0.isEmpty }
+            guard isMaintenanceDue || status.isBackupDue(now: now), !isMinority, !lock.isHeld(.only),
+                await activeNode() == context.own
+            else { return }
+            if !isMaintenanceDue {
                 // Without a record of the attempt, a node with a full disk would start a backup every minute.
                 let last = lastScheduled.withLock { $0 }
-                guard last.map({ clock.now - $0 >= .seconds(900) }) ?? true else { return }
+                guard last.map({ clock.now - $0 >= .seconds(600) }) ?? true else { return }
                 lastScheduled.withLock { $0 = clock.now }
                 try await backUp { _ in }
-            } else if status.isMaintenanceDue(now: now) {
-                try await interruptibly { try await self.maintain() }
+            } else {
+                try await interruptibly { try await self.maintenanceLock.withLock(.only) { try await self.maintain() } }
             }
         }
     }
 
     // MARK: Commands
 
-    package func setUp(_ storage: BackupStorage) async throws -> BackupSetupResponse {
-        try await urgently { try await context.setUp(storage) }
+    package func setUp(_ request: BackupSetupRequest) async throws -> BackupSetupResponse {
+        interruptible.withLock { $0 }?.finish()
+        return try await lock.withLock(.only) { try await context.setUp(request) }
     }
 
     package func list() async throws -> BackupListResponse {
         let settings = try context.settings()
         var response = BackupListResponse()
+        response.options = store.backupPreferences.message
         response.url = settings.location.url
         let catalog = try await context.session(at: settings.location).catalog()
         response.backups = catalog.backups.map { backup in
@@ -101,7 +110,7 @@ package final class BackupCoordinator: Sendable {
     }
 
     package func restore(_ request: BackupRestoreRequest, report: @escaping BackupReporter) async throws {
-        try await urgently(report) {
+        try await restoring(request, report: report) {
             let restore = try await context.session(at: context.settings().location, report: report).prepare(request)
             try await restore.run()
             if let backup = restore.backup { report(.with { $0.backup = backup.info }) }
@@ -130,17 +139,7 @@ package final class BackupCoordinator: Sendable {
             }
             await record(.start, BackupOutcome(time: time, count: (failed ?? 0) &+ 1))
             try await recording(.backup, BackupOutcome(time: time)) { _ in
-                let session = try context.session(at: settings.location, report: report)
-                let sequence = try await open(session, series: settings.series).nextSequence
-                var (run, backup) = try await attempt(in: session, settings, sequence: sequence, time: time)
-                if run.isOutdated {
-                    session.step("Backing up again, because an app was deployed meanwhile")
-                    (run, backup) = try await attempt(in: session, settings, sequence: sequence &+ 1, time: now)
-                }
-                guard backup.isComplete else {
-                    let reasons = run.failures.prefix(10).map(\.reason).joined(separator: "; ")
-                    throw StellarError(.unavailable, "backup \(backup.id) is partial: \(reasons)")
-                }
+                let backup = try await makeBackup(of: nil, with: settings, report: report)
                 await record(.success, BackupOutcome(time: time))
                 report(.with { $0.backup = backup.info })
             }
@@ -149,21 +148,55 @@ package final class BackupCoordinator: Sendable {
 
     /// Backs up one app. Throws unless all of it was saved.
     func backUp(app: String, report: @escaping BackupReporter) async throws -> BackupCatalog.Backup {
-        throw StellarError(.unimplemented, "cannot back up a single app")
+        try context.checkMayWrite()
+        guard appWork.withLock({ $0[app] }) != .restore else {
+            throw StellarError(.failedPrecondition, "\(app) is being restored; try again when that has finished")
+        }
+        return try await working(.backup, on: app, report: report) {
+            try await makeBackup(of: app, with: context.settings(), report: report)
+        }
+    }
+
+    /// Implements `Backups.Run`.
+    package func backUp(_ request: BackupRunRequest, report: @escaping BackupReporter) async throws {
+        guard let app = request.app.nonEmpty else { return try await backUp(report: report) }
+        guard Name.problem(with: app) == nil else {
+            throw StellarError(.invalidArgument, "invalid app name \(quoted(app)) (see: sctl ls)")
+        }
+        let backup = try await backUp(app: app, report: report)
+        report(.with { $0.backup = backup.info })
     }
 
     // MARK: Steps
 
-    private func attempt(
-        in session: BackupSession,
-        _ settings: BackupSettings,
-        sequence: Int64,
-        time: Int64
-    ) async throws -> (BackupRun, BackupCatalog.Backup) {
-        var run = try await BackupRun(in: session, series: settings.series, sequence: sequence, time: time)
+    /// Backs up one app, or with nil the cluster. Throws unless every part succeeded.
+    private func makeBackup(
+        of app: String?,
+        with settings: BackupSettings,
+        mayRepeat: Bool = true,
+        report: @escaping BackupReporter
+    ) async throws -> BackupCatalog.Backup {
+        let session = try context.session(at: settings.location, report: report)
+        let catalog = try await open(session, series: settings.series, isForOneApp: app != nil)
+        let restoring = appWork.withLock { Set($0.filter { $0.value == .restore }.keys) }
+        var run = try await BackupRun(
+            of: app,
+            in: session,
+            series: settings.series,
+            after: catalog,
+            restoring: restoring
+        )
         try checkNoRotation(since: settings)
         let backup = try await run.run()
-        return (run, backup)
+        if run.isOutdated, mayRepeat {
+            session.step("Backing up again, because an app was deployed meanwhile")
+            return try await makeBackup(of: app, with: settings, mayRepeat: false, report: report)
+        }
+        guard backup.missing.isEmpty else {
+            let reasons = run.failures.prefix(10).map(\.reason).joined(separator: "; ")
+            throw StellarError(.unavailable, "backup \(backup.id) is partial: \(reasons)")
+        }
+        return backup
     }
 
     /// Keeps new keys out of a repository whose password removed nodes know. Call it after a `BackupRun` has read the keys.
@@ -177,7 +210,8 @@ package final class BackupCoordinator: Sendable {
     }
 
     /// Prepares to write to the repository, and returns its backups.
-    private func open(_ session: BackupSession, series: Int64) async throws -> BackupCatalog {
+    private func open(_ session: BackupSession, series: Int64, isForOneApp: Bool = false) async throws -> BackupCatalog
+    {
         let stored = try await session.repository.catalog()
         await retirement.notice(stored, settings: try context.settings())
         if let problem = retirement.problem { session.warn(problem) }
@@ -187,12 +221,17 @@ package final class BackupCoordinator: Sendable {
                 "the cluster that this one was restored from still backs up to \(session.repository.location.url)"
             throw StellarError(.failedPrecondition, "\(problem); choose another location with: sctl backups setup URL")
         }
-        await session.performEverywhere(RemoveStaleLocks())
+        if isForOneApp {
+            try? await session.repository.removeStaleLocks()
+        } else {
+            await session.performEverywhere(RemoveStaleLocks())
+        }
         return catalog
     }
 
     /// Reads a part of the data back, and deletes the backups that have expired.
     private func maintain() async throws {
+        guard appWork.withLock({ $0.isEmpty }) else { return }
         let done = max(store.backupOutcome(.maintenance)?.count ?? 0, 0) % Self.readBackParts
         try await recording(.maintenance, BackupOutcome(time: now, count: done)) { outcome in
             let settings = try context.settings()
@@ -203,8 +242,14 @@ package final class BackupCoordinator: Sendable {
             try await readBack(part: done + 1, of: Self.readBackParts, catalog, in: session)
             outcome.count = done + 1
             // Old backups may be the only intact ones.
-            guard store.backupOutcome(.damage) == nil else { return }
-            try await session.repository.deleteExpired(in: catalog, series: settings.series, now: now)
+            let preferences = store.backupPreferences
+            guard store.backupOutcome(.damage) == nil, !preferences.isAppendOnly else { return }
+            try await session.repository.deleteExpired(
+                in: catalog,
+                series: settings.series,
+                now: now,
+                retention: BackupRetention(counts: preferences.keep)
+            )
         }
     }
 
@@ -246,18 +291,37 @@ package final class BackupCoordinator: Sendable {
 
     // MARK: Taking turns
 
+    private func restoring<Result>(
+        _ request: BackupRestoreRequest,
+        report: BackupReporter,
+        _ body: () async throws -> Result
+    ) async throws -> Result {
+        let target = request.newName.nonEmpty ?? request.name
+        let app = (VolumeID(target) ?? VolumeID(request.name))?.app ?? target
+        return try await working(.restore, on: app, report: report, body)
+    }
+
+    private func working<Result>(
+        _ work: AppWork,
+        on app: String,
+        report: BackupReporter,
+        _ body: () async throws -> Result
+    ) async throws -> Result {
+        if appLock.isHeld(app) { report(.with { $0.step = "Waiting for another backup or restore of \(app) to end" }) }
+        return try await appLock.withLock(app) {
+            appWork.withLock { $0[app] = work }
+            defer { appWork.withLock { $0[app] = nil } }
+            // A running backup could mix the data from before and after a restore, and maintenance locks the repository.
+            if work == .restore || maintenanceLock.isHeld(.only) { interruptible.withLock { $0 }?.finish() }
+            try await maintenanceLock.withLock(.only) {}
+            return try await body()
+        }
+    }
+
     private func exclusively<Result>(_ report: BackupReporter, _ body: () async throws -> Result) async throws -> Result
     {
         if lock.isHeld(.only) { report(.with { $0.step = "Waiting for another backup or restore to end" }) }
         return try await lock.withLock(.only, body)
-    }
-
-    private func urgently<Result>(
-        _ report: BackupReporter = { _ in },
-        _ body: () async throws -> Result
-    ) async throws -> Result {
-        interruptible.withLock { $0 }?.finish()
-        return try await exclusively(report, body)
     }
 
     private func interruptibly(

@@ -8,11 +8,16 @@ struct BackupManifest: Sendable, Codable {
     var volumes: [SavedVolume] = []
     var dumps: [SavedDump] = []
     var images: [SavedImages] = []
+    /// The dumps whose data may also be in ``volumes``. They are kept apart, because version 0.4.0 would load them on top.
+    var spareDumps: [SavedDump]?
+    var hostPaths: [SavedHostPath]?
 }
 
 /// A part of a backup that failed.
 struct BackupFailure: Sendable, Hashable, Codable {
     /// The apps that cannot be restored from this backup as a result.
     var apps: [String]
+    /// Names the data that the backup lacks, such as `volume shop.db`.
+    var parts: [String]
     var reason: String
 }

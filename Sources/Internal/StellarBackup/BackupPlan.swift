@@ -1,18 +1,23 @@
 import StellarCore
 import StellarState
 
-/// The volumes and dumps to back up for one app.
+/// The volumes and dumps to back up for one app. All of its data is saved, replaced by a dump, or listed in ``notCovered``.
 struct BackupPlan: Sendable {
     /// The volumes that have data. Volumes that share a container form a group, and are captured together.
     var volumeGroups: [[VolumeID]] = []
-    var dumps: [(replica: ContainerID, node: String)] = []
+    /// The paths to leave out of these volumes.
+    var excluded: [VolumeID: [String]] = [:]
+    /// `replaces` is nil if the service does not declare which volumes its dump replaces.
+    var dumps: [(replica: ContainerID, node: String, replaces: [VolumeID]?)] = []
     /// Describes each place with data that is left out, such as a bind mount.
     var notCovered: [String] = []
     /// Why the app cannot be backed up now; nil if it can.
     var obstacle: String?
 
-    /// - Parameter desired: nil if the app was removed, and only its volumes remain.
-    init(of desired: DesiredApp?, volumes: VolumeCatalog) {
+    /// - Parameters:
+    ///   - desired: nil if the app was removed, and only its volumes remain.
+    ///   - hostPaths: the directories that the backup has apart from apps.
+    init(of desired: DesiredApp?, volumes: VolumeCatalog, hostPaths: [NodePath] = []) {
         obstacle = desired?.restore?.explanation
         guard obstacle == nil else { return }
         let existing = volumes.volumes.filter { volumes.claims(of: $0).contains(where: \.hasData) }
@@ -20,66 +25,117 @@ struct BackupPlan: Sendable {
             volumeGroups = existing.map { [$0] }
             return
         }
-        let app = desired.app
-        let dumped = addDumps(of: desired)
-        for volume in existing {
-            let users = app.services(using: volume)
-            let saving = users.filter { $0.backup != .disabled }
-            // The project's files are stored only in their volume, and the service cannot start without them.
-            if users.isEmpty || app.seededVolumes[volume] != nil
-                || saving.contains(where: { dumped[$0.name]?.contains(volume) != true })
-            {
-                volumeGroups.append([volume])
-            } else if saving.isEmpty {
-                notCovered.append("volume \(volume) (\"backup\" is false)")
-            }
-        }
+        addDumps(of: desired)
+        let replaced = Set(dumps.flatMap { $0.replaces ?? [] })
+        for volume in existing where !replaced.contains(volume) { add(volume, of: desired.app) }
         for (_, mounted) in desired.volumeUsers {
             let joined = volumeGroups.filter { $0.contains(where: mounted.contains) }
             if joined.count > 1 {
                 volumeGroups = volumeGroups.filter { !joined.contains($0) } + [joined.joined().sorted()]
             }
         }
-        for var service in app.services {
+        for var service in desired.app.services {
             // A global service has no `dataMounts`, because they do not decide where it runs.
             service.isGlobal = false
-            notCovered += service.dataMounts.map {
-                "host path \($0.normalSource) of \(app.name).\(service.name) (a bind mount)"
+            let nodes = desired.assignment.entries.filter { $0.slot.service == service.name }.map(\.node)
+            for path in service.dataMounts.map(\.normalSource) {
+                let saved = Set(hostPaths.filter { path.pathParts.starts(with: $0.path.pathParts) }.map(\.node))
+                guard saved.isEmpty || !saved.isSuperset(of: nodes) else { continue }
+                notCovered.append("host path \(path) of \(desired.app.name).\(service.name) (a bind mount)")
             }
         }
     }
 
-    /// - Returns: the volumes that the dumps stand for, by service.
-    private mutating func addDumps(of desired: DesiredApp) -> [String: Set<VolumeID>] {
-        let (app, running) = (desired.app, desired.placed.assignment.entries)
-        var dumped: [String: Set<VolumeID>] = [:]
+    private mutating func add(_ volume: VolumeID, of app: App) {
+        let users = app.services(using: volume)
+        let saving = users.filter { $0.backup != .disabled && !$0.excludedPaths(in: volume).contains("") }
+        // The project's files are stored only in their volume, and the service cannot start without them.
+        guard users.isEmpty || !saving.isEmpty || app.seededVolumes[volume] != nil else {
+            let reason = users.allSatisfy { $0.backup == .disabled } ? "\"backup\" is false" : "backup_exclude"
+            return notCovered.append("volume \(volume) (\(reason))")
+        }
+        volumeGroups.append([volume])
+        guard let paths = Set(users.flatMap { $0.excludedPaths(in: volume) }).subtracting([""]).sorted().nonEmpty else {
+            return
+        }
+        excluded[volume] = paths
+        notCovered.append("\(paths.joined(separator: ", ")) in volume \(volume) (backup_exclude)")
+    }
+
+    private mutating func addDumps(of desired: DesiredApp) {
+        let app = desired.app
+        let running = desired.placed.assignment.entries
+        let replacing = app.replacingServices(among: Set(running.map(\.slot.service)))
         for service in app.services where service.backup.commands != nil {
             let replicas = running.filter { $0.slot.service == service.name }
-            guard let first = replicas.first else { continue }
-            let written = service.writtenVolumes(of: first.slot)
-            let named = written.filter { !$0.isOfImage }
-            // Loading a dump on top of the same data would duplicate it.
-            guard named.isEmpty || !named.allSatisfy({ app.needsFiles(of: $0) }) else {
+            let name = "the dump of \(app.name).\(service.name)"
+            guard let first = replicas.first else {
+                notCovered.append("\(name) (the service is stopped, so its volumes are backed up as files)")
+                continue
+            }
+            guard service.replacedMounts == nil || replacing.contains(service.name) else {
                 notCovered.append(
-                    "the dump of \(app.name).\(service.name) (its volumes are backed up as files instead, because they are "
-                        + "shared with another service or come from the project)"
+                    "\(name) (its volumes are backed up as files instead, because they are shared with another service or "
+                        + "come from the project)"
                 )
                 continue
             }
-            let hasOwnData = written.contains { $0.replica != nil }
-            dumps += (hasOwnData ? replicas : [first]).map { ($0.slot, $0.node) }
-            dumped[service.name] = Set(replicas.flatMap { service.writtenVolumes(of: $0.slot) })
+            let hasOwnData = service.writtenVolumes(of: first.slot).contains { $0.replica != nil }
+            for (replica, node) in hasOwnData ? replicas : [first] {
+                dumps.append((replica, node, service.replacedMounts?.map { $0.id(for: replica) }))
+            }
         }
-        return dumped
+    }
+}
+
+extension Service {
+    /// The volumes that the dump is declared to replace; nil if there is no such list, or if an entry matches no volume.
+    var replacedMounts: [Volume]? {
+        guard let entries = backup.commands?.replaces else { return nil }
+        let mounts = entries.compactMap { volume(replacedAs: $0) }
+        return mounts.count == entries.count ? mounts : nil
+    }
+
+    /// The excluded paths, relative to a volume that the service mounts. An empty path is the whole volume.
+    fileprivate func excludedPaths(in volume: VolumeID) -> [String] {
+        backupExclusions.compactMap { path in
+            let parts = path.pathParts.filter { $0 != "." }
+            let enclosing = volumes.filter { parts.starts(with: $0.destination.pathParts) }
+            guard let mount = enclosing.max(by: { $0.destination.pathParts.count < $1.destination.pathParts.count }),
+                mount.name == volume.name
+            else { return nil }
+            let inside: [String] = mount.subpath.pathParts + parts.dropFirst(mount.destination.pathParts.count)
+            return inside.joined(separator: "/")
+        }
     }
 }
 
 extension App {
-    fileprivate func needsFiles(of volume: VolumeID) -> Bool {
-        seededVolumes[volume] != nil
-            || services(using: volume).contains { user in
-                let writes = user.replicas > 0 && user.volumes.contains { $0.name == volume.name && !$0.readOnly }
-                return user.backup == .files || user.backup != .disabled && !writes
+    /// The services whose dumps can replace all the volumes that they declare, because nothing else needs those files.
+    func replacingServices(among candidates: Set<String>) -> Set<String> {
+        func isReplaced(_ mount: Volume) -> Bool {
+            let volume = VolumeID(app: name, name: mount.name)
+            guard mount.scope != .replica else { return true }
+            guard seededVolumes[volume] == nil else { return false }
+            return services(using: volume).allSatisfy { user in
+                let declares = user.replacedMounts?.contains { $0.name == mount.name } == true
+                return user.backup == .disabled || declares && candidates.contains(user.name)
             }
+        }
+        let remaining = candidates.filter { service(named: $0)?.replacedMounts?.allSatisfy(isReplaced) == true }
+        return remaining == candidates ? remaining : replacingServices(among: remaining)
+    }
+
+    /// Whether saved files may have the same data as a service's dump. Only the services that it depends on run while the dump
+    /// is loaded, so the data can go nowhere else in the app.
+    func mayDuplicate(dumpOf service: String, in files: [SavedVolume]) -> Bool {
+        let running = requirements(of: service)
+        return files.contains { saved in
+            let volume = saved.status.volume.moved(to: name)
+            return saved.size > 0
+                && services(using: volume).contains { user in
+                    running.contains(user.name) && user.volumes.contains { $0.name == volume.name && !$0.readOnly }
+                }
+        }
     }
 }

@@ -1,132 +1,178 @@
 import StellarAPI
 import StellarAgent
 import StellarCore
-import StellarPeers
 import StellarState
 import StellarStore
 import StellarSystem
 import SwiftProtobuf
+import Synchronization
 
-/// Makes one backup: its parts first, and the manifest last. A part that fails does not stop the others.
+/// Makes one backup: its parts first, and the manifest last.
+///
+/// While only slow jobs are left, it stores an interim manifest that lists them as missing, so that the rest can be restored.
 struct BackupRun {
+    private enum Event: Sendable {
+        case slow(Int)
+        case finished(Int, BackupJob.Result)
+    }
+
+    /// The job whose progress is reported. A client shows one step at a time.
+    private final class Foreground: Sendable {
+        let job = Mutex<Int?>(nil)
+    }
+
     private let session: BackupSession
     private var backup: BackupCatalog.Backup
-    private var manifest: BackupManifest
-    private(set) var failures: [BackupFailure] = []
-    /// Whether an app failed because it was deployed during the backup.
-    private(set) var isOutdated = false
-    /// The apps as the manifest has them.
-    private let initialApps: [String: DesiredApp]
+    private let state: ClusterState
+    private let apps: Set<String>
+    private let jobs: [BackupJob]
+    /// One for each job. A job counts as failed until it has finished.
+    private var results: [BackupJob.Result]
 
     private var context: BackupContext { session.context }
+    /// Whether an app failed because it was deployed during the backup.
+    var isOutdated: Bool { results.contains(where: \.isOutdated) }
 
-    init(in session: BackupSession, series: Int64, sequence: Int64, time: Int64) async throws {
+    var failures: [BackupFailure] {
+        // restic does not upload data again that the repository seems to have.
+        let damage = context.cluster.store.backupOutcome(.damage)?.errors ?? []
+        return results.flatMap(\.failures)
+            + damage.map { BackupFailure(apps: [], parts: ["any data that is damaged in the storage"], reason: $0) }
+    }
+
+    /// - Parameters:
+    ///   - scope: the only app to back up.
+    ///   - restoring: the apps whose data is about to be replaced.
+    init(
+        of scope: String?,
+        in session: BackupSession,
+        series: Int64,
+        after catalog: BackupCatalog,
+        restoring: Set<String>
+    ) async throws {
+        let context = session.context
         self.session = session
-        initialApps = session.context.reconciler.cache.current.apps
-        let id = session.context.randomText(bytes: 5)
-        backup = BackupCatalog.Backup(id: id, time: time, series: series, isComplete: false, apps: [])
-        backup.sequence = sequence
-        backup.author = session.context.ownKey
-        manifest = BackupManifest(state: try await ClusterState(of: session.context))
+        backup = BackupCatalog.Backup(
+            id: context.randomText(bytes: 5),
+            time: context.clock.unixSeconds,
+            series: series,
+            isComplete: false,
+            apps: []
+        )
+        backup.sequence = catalog.nextSequence
+        backup.author = context.ownKey
+        backup.scope = scope
+        let plans = context.plans(of: scope)
+        if let scope, plans.isEmpty { throw StellarError(.notFound, "app \(quoted(scope)) not found (see: sctl ls)") }
+        state = try await ClusterState(of: context)
+        apps = Set(plans.map(\.app))
+        backup.omitted = plans.flatMap(\.plan.notCovered)
+        // New apps and those that failed last time go last, so that even many slow ones cannot delay the others.
+        let proven = catalog.backups.last { $0.scope == nil }?.apps ?? []
+        var first: [BackupJob] = [.images(of: scope, state)]
+        var last: [BackupJob] =
+            scope == nil ? context.cluster.store.backupPreferences.hostPaths.map(BackupJob.hostPath) : []
+        for (app, desired, var plan) in plans {
+            if restoring.contains(app) { plan.obstacle = "it is being restored" }
+            if proven.contains(app) {
+                first.append(.app(app, desired, plan))
+            } else {
+                last.append(.app(app, desired, plan))
+            }
+        }
+        jobs = first + last
+        results = jobs.map { BackupJob.Result(failures: [$0.failure("it has not finished")]) }
     }
 
     mutating func run() async throws -> BackupCatalog.Backup {
-        let plans = context.plans
-        (manifest.images, failures) = await session.saveImages(of: manifest.state, backup: backup.id)
-        for (app, plan) in plans {
-            if let reason = plan.obstacle { try fail(app, of: app, StellarError(.failedPrecondition, reason)) }
-            for group in plan.volumeGroups { try await save(group) }
-            for (replica, node) in plan.dumps {
-                do {
-                    manifest.dumps.append(
-                        try await session.perform(SaveDump(backup: backup.id, replica: replica), on: node)
-                    )
-                } catch {
-                    try fail("\(replica)", of: app, error)
+        let limit = context.cluster.store.backupPreferences.timeLimit(at: backup.time)
+        let foreground = Foreground()
+        try await withThrowingTaskGroup(of: Event.self) { group in
+            defer { group.cancelAll() }
+            var queue = BackupQueue(count: jobs.count)
+            while !queue.isDone {
+                if let index = queue.startNext() {
+                    group.addTask {
+                        [job = jobs[index], id = backup.id, session = session(for: index, foreground: foreground)] in
+                        var worker = BackupWorker(for: id, limit: limit, in: session)
+                        return .finished(index, await worker.run(job))
+                    }
+                    group.addTask { [clock = context.clock] in
+                        try await clock.sleep(for: BackupQueue.patience)
+                        return .slow(index)
+                    }
+                }
+                let newest = queue.running.last
+                foreground.job.withLock { $0 = newest }
+                // If the storage keeps failing, the last manifest reports that.
+                if queue.takeCheckpoint(), !apps.isSubset(of: failures.flatMap(\.apps)) { try? await saveManifest() }
+                guard let event = try await group.next() else { return }
+                try Task.checkCancellation()
+                switch event {
+                case .slow(let index): queue.markSlow(index)
+                case .finished(let index, let result):
+                    results[index] = result
+                    queue.finish(index)
                 }
             }
-            if !plan.volumeGroups.isEmpty || !plan.dumps.isEmpty { try checkUnchanged(app) }
         }
-        // restic does not upload data again that the repository seems to have.
-        if let damage = context.cluster.store.backupOutcome(.damage) {
-            failures += damage.errors.map { BackupFailure(apps: [], reason: $0) }
-        }
-        var parts = manifest.volumes.map { ($0.snapshot, $0.size) }
-        parts += manifest.dumps.map { ($0.snapshot, $0.size) }
-        parts += manifest.images.map { ($0.snapshot, $0.size) }
-        backup.parts = Set(parts.map { BackupCatalog.shortID(of: $0.0) })
-        backup.size = parts.reduce(0) { $0 &+ $1.1 }
-        backup.apps = Set(plans.map(\.app)).subtracting(failures.flatMap(\.apps))
-        backup.isComplete = failures.isEmpty
         session.step("Backing up the cluster state")
-        try await session.repository.save(manifest, of: backup)
-        for text in plans.flatMap(\.plan.warnings) { session.warn(text) }
+        try await saveManifest()
+        for text in backup.omitted { session.warn("not backed up: \(text)") }
         return backup
     }
 
-    private mutating func save(_ volumes: [VolumeID], mayRetry: Bool = true) async throws {
-        let cache = context.reconciler.cache
-        func home(_ volume: VolumeID) -> String? { cache.volumeCatalog(of: volume.app).primary(of: volume)?.node }
-        for (node, group) in Dictionary(grouping: volumes, by: home) {
-            do {
-                guard let node else {
-                    throw StellarError(.failedPrecondition, "it has no single primary (see: sctl volumes list)")
-                }
-                manifest.volumes += try await session.perform(SaveVolumes(backup: backup.id, volumes: group), on: node)
-            } catch {
-                // The node may know of a move before this one does.
-                if let node, node != context.own { try? await context.cluster.store.compare(with: node) }
-                if mayRetry, StellarError(of: error).code == .aborted || group.contains(where: { home($0) != node }) {
-                    try await save(group, mayRetry: false)
-                } else {
-                    try fail("volume " + group.map(\.description).joined(separator: " and "), of: group[0].app, error)
-                }
-            }
+    private func session(for job: Int, foreground: Foreground) -> BackupSession {
+        var own = session
+        own.report = { [report = session.report] event in
+            if event.bytes == 0 && event.total == 0 || foreground.job.withLock({ $0 == job }) { report(event) }
         }
+        return own
     }
 
-    /// Fails an app whose saved data may have been migrated for a newer version than the manifest has.
-    private mutating func checkUnchanged(_ app: String) throws {
-        guard let current = context.reconciler.cache.current.apps[app],
-            initialApps[app]?.hasSameVersion(as: current) != true
-        else { return }
-        isOutdated = true
-        try fail(app, of: app, StellarError(.aborted, "it was deployed during the backup"))
-    }
-
-    private mutating func fail(_ part: String, of app: String, _ error: any Error) throws {
-        try Task.checkCancellation()
-        failures.append(
-            BackupFailure(apps: [app], reason: "cannot back up \(part): \(StellarError(of: error).message)")
-        )
-    }
-}
-
-extension DesiredApp {
-    /// Whether the rollout has jobs or `pre_start` steps, such as migrations, that have not run yet.
-    var hasPendingSteps: Bool { rollout?.stages.values.contains(where: { !$0.steps.isEmpty }) ?? false }
-
-    /// Ignores replica counts and placement.
-    fileprivate func hasSameVersion(as other: DesiredApp) -> Bool {
-        var scaled = pinned
-        for service in other.app.services { scaled.setReplicas(of: service.name, to: service.replicas) }
-        return scaled == other.pinned && hasPendingSteps == other.hasPendingSteps
+    private mutating func saveManifest() async throws {
+        var manifest = BackupManifest(state: state)
+        manifest.volumes = results.flatMap(\.volumes)
+        manifest.dumps = results.flatMap(\.dumps)
+        manifest.spareDumps = results.flatMap(\.spareDumps).nonEmpty
+        manifest.images = results.flatMap(\.images)
+        manifest.hostPaths = results.flatMap(\.hostPaths).nonEmpty
+        var parts = manifest.images.map { (snapshot: $0.snapshot, size: $0.size) }
+        for saved in manifest.volumes {
+            parts.append((saved.snapshot, saved.size))
+            backup.volumes[saved.status.volume] = saved.size
+        }
+        for saved in manifest.dumps + (manifest.spareDumps ?? []) {
+            parts.append((saved.snapshot, saved.size))
+            backup.dumps[saved.replica] = saved.size
+        }
+        for saved in manifest.hostPaths ?? [] {
+            parts.append((saved.snapshot, saved.size))
+            backup.hostPaths[saved.source] = saved.size
+        }
+        backup.parts = Set(parts.map { BackupCatalog.shortID(of: $0.snapshot) })
+        backup.size = parts.reduce(0) { $0 &+ $1.size }
+        let failures = failures
+        backup.apps = apps.subtracting(failures.flatMap(\.apps))
+        backup.missing = failures.flatMap(\.parts)
+        backup.isComplete = failures.isEmpty && backup.scope == nil
+        backup.edition += 1
+        try await session.repository.save(manifest, of: backup)
     }
 }
 
 extension BackupContext {
-    /// The plan of each app, including removed apps that still have volumes.
-    fileprivate var plans: [(app: String, plan: BackupPlan)] {
-        let (cache, volumes) = (reconciler.cache, reconciler.cache.volumeCatalog())
+    /// The plan of one app, or with nil of each app. That includes removed apps that still have volumes.
+    fileprivate func plans(of scope: String?) -> [(app: String, desired: DesiredApp?, plan: BackupPlan)] {
+        let cache = reconciler.cache
+        let volumes = cache.volumeCatalog()
         let apps = cache.current.apps
-        return Set(apps.keys).union(volumes.volumes.filter(volumes.exists).map(\.app)).sorted().map {
-            ($0, BackupPlan(of: apps[$0], volumes: cache.volumeCatalog(of: $0)))
+        let hostPaths = scope == nil ? cluster.store.backupPreferences.hostPaths : []
+        let names = Set(apps.keys).union(volumes.volumes.filter(volumes.exists).map(\.app))
+        return names.filter { scope == nil || $0 == scope }.sorted().map {
+            ($0, apps[$0], BackupPlan(of: apps[$0], volumes: cache.volumeCatalog(of: $0), hostPaths: hostPaths))
         }
     }
 
-    var notCovered: [String] { plans.flatMap(\.plan.warnings) }
-}
-
-extension BackupPlan {
-    fileprivate var warnings: [String] { notCovered.map { "not backed up: \($0)" } }
+    var notCovered: [String] { plans(of: nil).flatMap(\.plan.notCovered).map { "not backed up: \($0)" } }
 }

@@ -33,13 +33,21 @@ struct RemoveStaleLocks: BackupTask {
 }
 
 extension BackupSession {
-    /// Runs a task on all reachable nodes, and returns the errors by node.
+    /// Twice the time after which restic gives up on a request.
+    private static let shortTaskLimit = ResticMonitor.retryLimit * 2
+
+    /// Runs a short task on all reachable nodes, and returns the errors by node.
     @discardableResult
     func performEverywhere(_ task: some BackupTask) async -> [(node: String, error: StellarError)] {
         await withTaskGroup(of: (node: String, error: StellarError)?.self) { group in
             for node in await context.cluster.nodes().availableIDs {
                 group.addTask {
-                    do { _ = try await perform(task, on: node) } catch { return (node, StellarError(of: error)) }
+                    let late = StellarError(.unavailable, "it did not answer in time; check the node and the storage")
+                    do {
+                        _ = try await context.clock.withTimeout(Self.shortTaskLimit, throwing: late) {
+                            try await perform(task, on: node)
+                        }
+                    } catch { return (node, StellarError(of: error)) }
                     return nil
                 }
             }
@@ -65,18 +73,53 @@ extension BackupContext {
     }
 
     /// Implements `Backups.Setup`. The settings change only if every test passes.
-    func setUp(_ storage: BackupStorage) async throws -> BackupSetupResponse {
+    func setUp(_ request: BackupSetupRequest) async throws -> BackupSetupResponse {
         try checkMayWrite()
+        let storage = request.storage
         guard storage.url != "off" else {
             var settings = try settings()
             settings.isOff = true
             try await publish([Tables.backupSettings.put(settings, at: .only)])
             return BackupSetupResponse()
         }
+        var response = BackupSetupResponse()
+        if storage.url.isEmpty {
+            try await publish(try await preferenceChanges(for: request, at: settings().location))
+        } else {
+            response = try await setLocation(request)
+        }
+        response.warnings += notCovered
+        response.options = cluster.store.backupPreferences.message
+        return response
+    }
+
+    private func preferenceChanges(
+        for request: BackupSetupRequest,
+        at location: BackupLocation
+    ) async throws -> [StoreChange] {
+        let current = cluster.store.backupPreferences
+        var preferences = current
+        try preferences.apply(request)
+        guard preferences != current else { return [] }
+        let added = preferences.hostPaths.filter { !current.hostPaths.contains($0) }
+        let available = await cluster.nodes().availableIDs
+        for path in added where !available.contains(path.node) {
+            throw StellarError(.notFound, "there is no reachable node \(quoted(path.node)) (see: sctl cluster nodes)")
+        }
+        // Version 0.4.0 fails this test. It would delete backups by the default rules.
+        if let (node, error) = try await session(at: location).performEverywhere(TestOptions(hostPaths: added)).first {
+            throw StellarError(error.code, "\(node) cannot use these options: \(error.message)")
+        }
+        return [Tables.backupPreferences.put(preferences, at: .only)]
+    }
+
+    private func setLocation(_ request: BackupSetupRequest) async throws -> BackupSetupResponse {
+        let storage = request.storage
         let (current, now) = (cluster.store.backupSettings, cluster.clock.unixSeconds)
         var settings = BackupSettings(location: BackupLocation(storage), series: current?.series ?? now)
         if storage.password.isEmpty { settings.location.password = try await defaultPassword(for: storage.url) }
-        let catalog = try await prepare(settings, isCurrent: current?.location.url == storage.url)
+        let changes = try await preferenceChanges(for: request, at: settings.location)
+        let (catalog, skipped) = try await prepare(settings, isCurrent: current?.location.url == storage.url)
         let backups = catalog.backups
         if current == nil { settings.series = catalog.nextSeries(now: now) }
 
@@ -84,17 +127,20 @@ extension BackupContext {
         outcomes[.success] = backups.last(where: \.isComplete).map { BackupOutcome(time: $0.time) }
         if !backups.isEmpty { outcomes[.damage] = cluster.store.backupOutcome(.damage) }
         try await publish(
-            [Tables.backupSettings.put(settings, at: .only)]
+            changes + [Tables.backupSettings.put(settings, at: .only)]
                 + BackupOutcome.Kind.allCases.map { Tables.backupOutcomes.put(outcomes[$0], at: $0.rawValue) }
         )
         let untested = await cluster.nodes().filter { !$0.isAvailable }.map {
             "not tested from \($0.id): \($0.standing)"
         }
-        return .with { ($0.password, $0.warnings) = (settings.location.password, untested + notCovered) }
+        return .with { ($0.password, $0.warnings) = (settings.location.password, untested + skipped) }
     }
 
     /// Creates the repository if necessary, tests it, and returns the backups that it has.
-    private func prepare(_ settings: BackupSettings, isCurrent: Bool) async throws -> BackupCatalog {
+    private func prepare(
+        _ settings: BackupSettings,
+        isCurrent: Bool
+    ) async throws -> (BackupCatalog, warnings: [String]) {
         let (session, url) = (try session(at: settings.location), settings.location.url)
         var id = try await session.repository.id()
         let catalog = id == nil ? BackupCatalog([]) : try await session.repository.catalog()
@@ -110,10 +156,12 @@ extension BackupContext {
             try await session.repository.create()
             id = try await session.repository.id()
         }
-        if let (node, error) = await session.performEverywhere(TestLocation(repository: id)).first {
+        let failures = await session.performEverywhere(TestLocation(repository: id))
+        // If this node can write, then the storage has room, and another node's full disk must not keep backups off.
+        if let (node, error) = failures.first(where: { $0.node == own || $0.error.code != .resourceExhausted }) {
             throw StellarError(error.code, "\(node) cannot use \(url): \(error.message)")
         }
-        return catalog
+        return (catalog, failures.map { "not tested from \($0.node): \($0.error.message)" })
     }
 
     private func defaultPassword(for url: String) async throws -> String {

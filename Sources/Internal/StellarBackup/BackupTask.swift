@@ -34,10 +34,12 @@ extension BackupSession {
 extension BackupContext {
     static let tasks: [any BackupTask.Type] = [
         TestLocation.self, RemoveStaleLocks.self, SaveVolumes.self, SaveDump.self, SaveImages.self, RestoreData.self,
+        TestOptions.self, SaveHostPath.self,
     ]
 
     /// Runs a task for another node, and returns its output as JSON.
     package func perform(_ request: PeerBackupTask, report: @escaping BackupReporter) async throws -> Data {
+        if request.kind == Self.fitnessQuery { return try JSONEncoder().encode(await canCoordinate()) }
         guard let type = Self.tasks.first(where: { $0.kind == request.kind }), request.json.count <= 2 << 20,
             let task = try? JSONDecoder().decode(type, from: request.json)
         else {

@@ -278,7 +278,7 @@ extension Alert {
     /// Critical. A volume is missing from its disk, or has conflicting primaries.
     static let volumeUnusable = "volume_unusable"
     /// Warning. The last backup was not complete, or the nightly maintenance failed. Critical if stored data is damaged, or
-    /// if no backup has completed for 36 hours.
+    /// if a complete backup is 12 hours late.
     static let backupFailed = "backup_failed"
     /// Warning. The file system of the data directory or of `/var/lib/containerd` has under 10% free space, or too
     /// little for a new build of the largest image in use. Critical under 3%.

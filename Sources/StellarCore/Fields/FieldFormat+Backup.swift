@@ -6,6 +6,7 @@ extension FieldFormat<BackupPolicy> {
             var members = ObjectBuilder()
             members.add("dump", .strings(commands.dump))
             members.add("restore", .strings(commands.restore))
+            if let volumes = commands.replaces { members.add("replaces", .strings(volumes)) }
             return members.node.value
         }
     }
@@ -24,7 +25,14 @@ extension AppSchema {
             (
                 "restore",
                 .anyOf(.string, .strings).described(
-                    "The command that reads the dump from standard input, after the service has started on empty volumes."
+                    "The command that reads the dump from standard input, after the service has started."
+                )
+            ),
+            (
+                "replaces",
+                JSONSchema.strings.described(
+                    "The service's volumes whose data is all in the dump, by name or mount path. Backups leave them out, and "
+                        + "a restore empties them. Without this list, a restore prefers the volumes' files to the dump."
                 )
             ),
         ]
@@ -49,7 +57,18 @@ extension AppDecoder {
         }
         let dump = backupCommand(inner, "dump", purpose: "writes the dump to standard output")
         let restore = backupCommand(inner, "restore", purpose: "reads the dump from standard input")
-        return .dump(.init(dump: dump, restore: restore))
+        guard inner.node("replaces") != nil else { return .dump(.init(dump: dump, restore: restore)) }
+        let entries = limitedStrings(inner, "replaces")
+        // A path may be that of a volume that the image declares, which is not known yet.
+        for (text, place) in entries
+        where PathRule.problem(with: text) != nil && service.volume(replacedAs: text) == nil {
+            reader.report(
+                place.path,
+                at: place.node.offset,
+                "the service does not write to a volume \(quoted(text)); use a volume's name or mount path"
+            )
+        }
+        return .dump(.init(dump: dump, restore: restore, replaces: entries.map(\.text)))
     }
 
     private mutating func backupCommand(_ fields: DocumentReader.Fields, _ name: String, purpose: String) -> [String] {

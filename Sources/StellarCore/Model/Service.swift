@@ -44,6 +44,8 @@ public struct Service: Sendable, Hashable {
     public var standby: StandbyPolicy?
     /// How backups save the service's data.
     public var backup = BackupPolicy.files
+    /// The absolute paths in the container that backups leave out of its volumes.
+    public var backupExclusions: [String] = []
     /// The ports that are published in DNS and, for HTTP, served by the proxy.
     public var endpoints: [Endpoint]
     /// The ports that are published on the nodes and forwarded to the replicas.

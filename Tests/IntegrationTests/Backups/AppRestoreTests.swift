@@ -88,6 +88,7 @@ private struct Shop {
         try await deploy(
             backup: """
                 {"dump": "{ pg_dump --schema-only; [ ! -e /gate/fail ] || exit 3; pg_dump --data-only; } | cat",
+                 "replaces": ["data"],
                  "restore": "touch /tmp/loading; while [ -e /gate/wait ]; do sleep 1; done; psql -v ON_ERROR_STOP=1"}
                 """
         )

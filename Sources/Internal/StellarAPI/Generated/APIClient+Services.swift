@@ -202,7 +202,7 @@ extension APIClient {
             try await client.call(StellarMethods.Backups.setup, request)
         }
 
-        /// Makes a backup, after any that is running. Fails unless the backup is complete.
+        /// Backs up the cluster, after any such backup that is running, or one app at once. Fails unless every part succeeded.
         public func run(_ request: BackupRunRequest, _ body: (BackupEvent) async throws -> Void) async throws {
             try await client.stream(StellarMethods.Backups.run, request, body)
         }

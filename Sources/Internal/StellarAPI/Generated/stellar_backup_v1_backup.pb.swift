@@ -49,6 +49,7 @@ public nonisolated struct BackupSetupRequest: Sendable {
   // methods supported on all messages.
 
   /// Without a password, the current one is kept, or one is generated. The URL "off" turns backups off.
+  /// Without a URL, only the options change.
   public var storage: BackupStorage {
     get {_storage ?? BackupStorage()}
     set {_storage = newValue}
@@ -58,11 +59,68 @@ public nonisolated struct BackupSetupRequest: Sendable {
   /// Clears the value of `storage`. Subsequent reads from it will return its default value.
   public mutating func clearStorage() {self._storage = nil}
 
+  /// The options to change. Those that are not set keep their values, and host paths are added.
+  public var options: BackupOptions {
+    get {_options ?? BackupOptions()}
+    set {_options = newValue}
+  }
+  /// Returns true if `options` has been explicitly set.
+  public var hasOptions: Bool {self._options != nil}
+  /// Clears the value of `options`. Subsequent reads from it will return its default value.
+  public mutating func clearOptions() {self._options = nil}
+
+  /// The host paths to stop backing up.
+  public var removeHostPaths: [String] = []
+
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
   public init() {}
 
   fileprivate var _storage: BackupStorage? = nil
+  fileprivate var _options: BackupOptions? = nil
+}
+
+/// When backups run, what they include, and how long they are kept.
+public nonisolated struct BackupOptions: Sendable {
+  // SwiftProtobuf.Message conformance is added in an extension below. See the
+  // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
+  // methods supported on all messages.
+
+  /// A cron schedule in UTC, of at most 256 bytes.
+  public var schedule: String = String()
+
+  /// How many backups to keep, up to 500 for each of last, hourly, daily, weekly, monthly and yearly.
+  public var keep: Dictionary<String,UInt32> = [:]
+
+  /// How long one app may take, up to 48 hours. 0 stands for half of the time between backups.
+  public var timeLimitSeconds: Int64 {
+    get {_timeLimitSeconds ?? 0}
+    set {_timeLimitSeconds = newValue}
+  }
+  /// Returns true if `timeLimitSeconds` has been explicitly set.
+  public var hasTimeLimitSeconds: Bool {self._timeLimitSeconds != nil}
+  /// Clears the value of `timeLimitSeconds`. Subsequent reads from it will return its default value.
+  public mutating func clearTimeLimitSeconds() {self._timeLimitSeconds = nil}
+
+  /// Whether the cluster never deletes a backup.
+  public var appendOnly: Bool {
+    get {_appendOnly ?? false}
+    set {_appendOnly = newValue}
+  }
+  /// Returns true if `appendOnly` has been explicitly set.
+  public var hasAppendOnly: Bool {self._appendOnly != nil}
+  /// Clears the value of `appendOnly`. Subsequent reads from it will return its default value.
+  public mutating func clearAppendOnly() {self._appendOnly = nil}
+
+  /// The directories to back up, as NODE:/PATH. At most 100.
+  public var hostPaths: [String] = []
+
+  public var unknownFields = SwiftProtobuf.UnknownStorage()
+
+  public init() {}
+
+  fileprivate var _timeLimitSeconds: Int64? = nil
+  fileprivate var _appendOnly: Bool? = nil
 }
 
 /// The response of Backups.Setup.
@@ -77,9 +135,21 @@ public nonisolated struct BackupSetupResponse: Sendable {
   /// What backups do not cover, and the nodes that could not be tested.
   public var warnings: [String] = []
 
+  /// The options that now apply. Version 0.4.0 has none.
+  public var options: BackupOptions {
+    get {_options ?? BackupOptions()}
+    set {_options = newValue}
+  }
+  /// Returns true if `options` has been explicitly set.
+  public var hasOptions: Bool {self._options != nil}
+  /// Clears the value of `options`. Subsequent reads from it will return its default value.
+  public mutating func clearOptions() {self._options = nil}
+
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
   public init() {}
+
+  fileprivate var _options: BackupOptions? = nil
 }
 
 /// The request for Backups.Run.
@@ -184,7 +254,7 @@ public nonisolated struct BackupInfo: Sendable {
   /// Clears the value of `time`. Subsequent reads from it will return its default value.
   public mutating func clearTime() {self._time = nil}
 
-  /// Whether every part succeeded.
+  /// Whether it is of the whole cluster, and every part succeeded.
   public var complete: Bool = false
 
   /// The apps that can be restored from it.
@@ -192,6 +262,18 @@ public nonisolated struct BackupInfo: Sendable {
 
   /// The size of its data in bytes, before compression and deduplication.
   public var size: UInt64 = 0
+
+  /// The data that it has. Version 0.4.0 recorded neither this nor the next two fields.
+  public var parts: [BackupPart] = []
+
+  /// The data that could not be saved, such as "volume shop.db".
+  public var missing: [String] = []
+
+  /// The data that was left out on purpose, with the reason.
+  public var omitted: [String] = []
+
+  /// The app, if only one app was backed up.
+  public var scope: String = String()
 
   /// Whether a node made it after being replaced or removed. Only its id selects it for a restore. Set by Backups.List.
   public var abandoned: Bool = false
@@ -201,6 +283,26 @@ public nonisolated struct BackupInfo: Sendable {
   public init() {}
 
   fileprivate var _time: SwiftProtobuf.Google_Protobuf_Timestamp? = nil
+}
+
+/// A piece of data in a backup.
+public nonisolated struct BackupPart: Sendable {
+  // SwiftProtobuf.Message conformance is added in an extension below. See the
+  // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
+  // methods supported on all messages.
+
+  /// "volume", "dump" or "host path".
+  public var kind: String = String()
+
+  /// The volume, the replica that made the dump, or NODE:/PATH.
+  public var name: String = String()
+
+  /// In bytes, before compression and deduplication.
+  public var size: UInt64 = 0
+
+  public var unknownFields = SwiftProtobuf.UnknownStorage()
+
+  public init() {}
 }
 
 /// The response of Backups.List.
@@ -218,9 +320,21 @@ public nonisolated struct BackupListResponse: Sendable {
   /// What backups do not cover, and why the last one failed.
   public var warnings: [String] = []
 
+  /// The current options. Version 0.4.0 has none.
+  public var options: BackupOptions {
+    get {_options ?? BackupOptions()}
+    set {_options = newValue}
+  }
+  /// Returns true if `options` has been explicitly set.
+  public var hasOptions: Bool {self._options != nil}
+  /// Clears the value of `options`. Subsequent reads from it will return its default value.
+  public mutating func clearOptions() {self._options = nil}
+
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
   public init() {}
+
+  fileprivate var _options: BackupOptions? = nil
 }
 
 /// The request for Backups.Restore.
@@ -411,7 +525,7 @@ nonisolated extension BackupStorage: SwiftProtobuf.Message, SwiftProtobuf._Messa
 
 nonisolated extension BackupSetupRequest: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".SetupRequest"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}storage\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}storage\0\u{1}options\0\u{3}remove_host_paths\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -420,6 +534,8 @@ nonisolated extension BackupSetupRequest: SwiftProtobuf.Message, SwiftProtobuf._
       // enabled. https://github.com/apple/swift-protobuf/issues/1034
       switch fieldNumber {
       case 1: try { try decoder.decodeSingularMessageField(value: &self._storage) }()
+      case 2: try { try decoder.decodeSingularMessageField(value: &self._options) }()
+      case 3: try { try decoder.decodeRepeatedStringField(value: &self.removeHostPaths) }()
       default: break
       }
     }
@@ -433,11 +549,73 @@ nonisolated extension BackupSetupRequest: SwiftProtobuf.Message, SwiftProtobuf._
     try { if let v = self._storage {
       try visitor.visitSingularMessageField(value: v, fieldNumber: 1)
     } }()
+    try { if let v = self._options {
+      try visitor.visitSingularMessageField(value: v, fieldNumber: 2)
+    } }()
+    if !self.removeHostPaths.isEmpty {
+      try visitor.visitRepeatedStringField(value: self.removeHostPaths, fieldNumber: 3)
+    }
     try unknownFields.traverse(visitor: &visitor)
   }
 
   public static func ==(lhs: BackupSetupRequest, rhs: BackupSetupRequest) -> Bool {
     if lhs._storage != rhs._storage {return false}
+    if lhs._options != rhs._options {return false}
+    if lhs.removeHostPaths != rhs.removeHostPaths {return false}
+    if lhs.unknownFields != rhs.unknownFields {return false}
+    return true
+  }
+}
+
+nonisolated extension BackupOptions: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
+  public static let protoMessageName: String = _protobuf_package + ".Options"
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}schedule\0\u{1}keep\0\u{3}time_limit_seconds\0\u{3}append_only\0\u{3}host_paths\0")
+
+  public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
+    while let fieldNumber = try decoder.nextFieldNumber() {
+      // The use of inline closures is to circumvent an issue where the compiler
+      // allocates stack space for every case branch when no optimizations are
+      // enabled. https://github.com/apple/swift-protobuf/issues/1034
+      switch fieldNumber {
+      case 1: try { try decoder.decodeSingularStringField(value: &self.schedule) }()
+      case 2: try { try decoder.decodeMapField(fieldType: SwiftProtobuf._ProtobufMap<SwiftProtobuf.ProtobufString,SwiftProtobuf.ProtobufUInt32>.self, value: &self.keep) }()
+      case 3: try { try decoder.decodeSingularInt64Field(value: &self._timeLimitSeconds) }()
+      case 4: try { try decoder.decodeSingularBoolField(value: &self._appendOnly) }()
+      case 5: try { try decoder.decodeRepeatedStringField(value: &self.hostPaths) }()
+      default: break
+      }
+    }
+  }
+
+  public func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
+    // The use of inline closures is to circumvent an issue where the compiler
+    // allocates stack space for every if/case branch local when no optimizations
+    // are enabled. https://github.com/apple/swift-protobuf/issues/1034 and
+    // https://github.com/apple/swift-protobuf/issues/1182
+    if !self.schedule.isEmpty {
+      try visitor.visitSingularStringField(value: self.schedule, fieldNumber: 1)
+    }
+    if !self.keep.isEmpty {
+      try visitor.visitMapField(fieldType: SwiftProtobuf._ProtobufMap<SwiftProtobuf.ProtobufString,SwiftProtobuf.ProtobufUInt32>.self, value: self.keep, fieldNumber: 2)
+    }
+    try { if let v = self._timeLimitSeconds {
+      try visitor.visitSingularInt64Field(value: v, fieldNumber: 3)
+    } }()
+    try { if let v = self._appendOnly {
+      try visitor.visitSingularBoolField(value: v, fieldNumber: 4)
+    } }()
+    if !self.hostPaths.isEmpty {
+      try visitor.visitRepeatedStringField(value: self.hostPaths, fieldNumber: 5)
+    }
+    try unknownFields.traverse(visitor: &visitor)
+  }
+
+  public static func ==(lhs: BackupOptions, rhs: BackupOptions) -> Bool {
+    if lhs.schedule != rhs.schedule {return false}
+    if lhs.keep != rhs.keep {return false}
+    if lhs._timeLimitSeconds != rhs._timeLimitSeconds {return false}
+    if lhs._appendOnly != rhs._appendOnly {return false}
+    if lhs.hostPaths != rhs.hostPaths {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }
@@ -445,7 +623,7 @@ nonisolated extension BackupSetupRequest: SwiftProtobuf.Message, SwiftProtobuf._
 
 nonisolated extension BackupSetupResponse: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".SetupResponse"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}password\0\u{1}warnings\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}password\0\u{1}warnings\0\u{1}options\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -455,24 +633,33 @@ nonisolated extension BackupSetupResponse: SwiftProtobuf.Message, SwiftProtobuf.
       switch fieldNumber {
       case 1: try { try decoder.decodeSingularStringField(value: &self.password) }()
       case 2: try { try decoder.decodeRepeatedStringField(value: &self.warnings) }()
+      case 3: try { try decoder.decodeSingularMessageField(value: &self._options) }()
       default: break
       }
     }
   }
 
   public func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
+    // The use of inline closures is to circumvent an issue where the compiler
+    // allocates stack space for every if/case branch local when no optimizations
+    // are enabled. https://github.com/apple/swift-protobuf/issues/1034 and
+    // https://github.com/apple/swift-protobuf/issues/1182
     if !self.password.isEmpty {
       try visitor.visitSingularStringField(value: self.password, fieldNumber: 1)
     }
     if !self.warnings.isEmpty {
       try visitor.visitRepeatedStringField(value: self.warnings, fieldNumber: 2)
     }
+    try { if let v = self._options {
+      try visitor.visitSingularMessageField(value: v, fieldNumber: 3)
+    } }()
     try unknownFields.traverse(visitor: &visitor)
   }
 
   public static func ==(lhs: BackupSetupResponse, rhs: BackupSetupResponse) -> Bool {
     if lhs.password != rhs.password {return false}
     if lhs.warnings != rhs.warnings {return false}
+    if lhs._options != rhs._options {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }
@@ -629,7 +816,7 @@ nonisolated extension BackupEvent: SwiftProtobuf.Message, SwiftProtobuf._Message
 
 nonisolated extension BackupInfo: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".Info"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}id\0\u{1}time\0\u{1}complete\0\u{1}apps\0\u{1}size\0\u{2}\u{a}abandoned\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}id\0\u{1}time\0\u{1}complete\0\u{1}apps\0\u{1}size\0\u{1}parts\0\u{1}missing\0\u{1}omitted\0\u{1}scope\0\u{2}\u{6}abandoned\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -642,6 +829,10 @@ nonisolated extension BackupInfo: SwiftProtobuf.Message, SwiftProtobuf._MessageI
       case 3: try { try decoder.decodeSingularBoolField(value: &self.complete) }()
       case 4: try { try decoder.decodeRepeatedStringField(value: &self.apps) }()
       case 5: try { try decoder.decodeSingularUInt64Field(value: &self.size) }()
+      case 6: try { try decoder.decodeRepeatedMessageField(value: &self.parts) }()
+      case 7: try { try decoder.decodeRepeatedStringField(value: &self.missing) }()
+      case 8: try { try decoder.decodeRepeatedStringField(value: &self.omitted) }()
+      case 9: try { try decoder.decodeSingularStringField(value: &self.scope) }()
       case 15: try { try decoder.decodeSingularBoolField(value: &self.abandoned) }()
       default: break
       }
@@ -668,6 +859,18 @@ nonisolated extension BackupInfo: SwiftProtobuf.Message, SwiftProtobuf._MessageI
     if self.size != 0 {
       try visitor.visitSingularUInt64Field(value: self.size, fieldNumber: 5)
     }
+    if !self.parts.isEmpty {
+      try visitor.visitRepeatedMessageField(value: self.parts, fieldNumber: 6)
+    }
+    if !self.missing.isEmpty {
+      try visitor.visitRepeatedStringField(value: self.missing, fieldNumber: 7)
+    }
+    if !self.omitted.isEmpty {
+      try visitor.visitRepeatedStringField(value: self.omitted, fieldNumber: 8)
+    }
+    if !self.scope.isEmpty {
+      try visitor.visitSingularStringField(value: self.scope, fieldNumber: 9)
+    }
     if self.abandoned != false {
       try visitor.visitSingularBoolField(value: self.abandoned, fieldNumber: 15)
     }
@@ -680,7 +883,51 @@ nonisolated extension BackupInfo: SwiftProtobuf.Message, SwiftProtobuf._MessageI
     if lhs.complete != rhs.complete {return false}
     if lhs.apps != rhs.apps {return false}
     if lhs.size != rhs.size {return false}
+    if lhs.parts != rhs.parts {return false}
+    if lhs.missing != rhs.missing {return false}
+    if lhs.omitted != rhs.omitted {return false}
+    if lhs.scope != rhs.scope {return false}
     if lhs.abandoned != rhs.abandoned {return false}
+    if lhs.unknownFields != rhs.unknownFields {return false}
+    return true
+  }
+}
+
+nonisolated extension BackupPart: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
+  public static let protoMessageName: String = _protobuf_package + ".Part"
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}kind\0\u{1}name\0\u{1}size\0")
+
+  public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
+    while let fieldNumber = try decoder.nextFieldNumber() {
+      // The use of inline closures is to circumvent an issue where the compiler
+      // allocates stack space for every case branch when no optimizations are
+      // enabled. https://github.com/apple/swift-protobuf/issues/1034
+      switch fieldNumber {
+      case 1: try { try decoder.decodeSingularStringField(value: &self.kind) }()
+      case 2: try { try decoder.decodeSingularStringField(value: &self.name) }()
+      case 3: try { try decoder.decodeSingularUInt64Field(value: &self.size) }()
+      default: break
+      }
+    }
+  }
+
+  public func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
+    if !self.kind.isEmpty {
+      try visitor.visitSingularStringField(value: self.kind, fieldNumber: 1)
+    }
+    if !self.name.isEmpty {
+      try visitor.visitSingularStringField(value: self.name, fieldNumber: 2)
+    }
+    if self.size != 0 {
+      try visitor.visitSingularUInt64Field(value: self.size, fieldNumber: 3)
+    }
+    try unknownFields.traverse(visitor: &visitor)
+  }
+
+  public static func ==(lhs: BackupPart, rhs: BackupPart) -> Bool {
+    if lhs.kind != rhs.kind {return false}
+    if lhs.name != rhs.name {return false}
+    if lhs.size != rhs.size {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }
@@ -688,7 +935,7 @@ nonisolated extension BackupInfo: SwiftProtobuf.Message, SwiftProtobuf._MessageI
 
 nonisolated extension BackupListResponse: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".ListResponse"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}url\0\u{1}backups\0\u{1}warnings\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}url\0\u{1}backups\0\u{1}warnings\0\u{1}options\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -699,12 +946,17 @@ nonisolated extension BackupListResponse: SwiftProtobuf.Message, SwiftProtobuf._
       case 1: try { try decoder.decodeSingularStringField(value: &self.url) }()
       case 2: try { try decoder.decodeRepeatedMessageField(value: &self.backups) }()
       case 3: try { try decoder.decodeRepeatedStringField(value: &self.warnings) }()
+      case 4: try { try decoder.decodeSingularMessageField(value: &self._options) }()
       default: break
       }
     }
   }
 
   public func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
+    // The use of inline closures is to circumvent an issue where the compiler
+    // allocates stack space for every if/case branch local when no optimizations
+    // are enabled. https://github.com/apple/swift-protobuf/issues/1034 and
+    // https://github.com/apple/swift-protobuf/issues/1182
     if !self.url.isEmpty {
       try visitor.visitSingularStringField(value: self.url, fieldNumber: 1)
     }
@@ -714,6 +966,9 @@ nonisolated extension BackupListResponse: SwiftProtobuf.Message, SwiftProtobuf._
     if !self.warnings.isEmpty {
       try visitor.visitRepeatedStringField(value: self.warnings, fieldNumber: 3)
     }
+    try { if let v = self._options {
+      try visitor.visitSingularMessageField(value: v, fieldNumber: 4)
+    } }()
     try unknownFields.traverse(visitor: &visitor)
   }
 
@@ -721,6 +976,7 @@ nonisolated extension BackupListResponse: SwiftProtobuf.Message, SwiftProtobuf._
     if lhs.url != rhs.url {return false}
     if lhs.backups != rhs.backups {return false}
     if lhs.warnings != rhs.warnings {return false}
+    if lhs._options != rhs._options {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }

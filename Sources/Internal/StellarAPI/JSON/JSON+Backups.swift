@@ -2,8 +2,16 @@
 
 extension BackupInfo: JSONMessage {
     package var members: KeyValuePairs<String, any JSONValue> {
-        ["id": id, "time": time, "complete": complete, "abandoned": abandoned, "apps": apps, "size": size]
+        [
+            "id": id, "time": time, "complete": complete, "abandoned": abandoned, "apps": apps, "size": size,
+            "parts": parts,
+            "missing": missing, "omitted": omitted, "scope": scope,
+        ]
     }
+}
+
+extension BackupPart: JSONMessage {
+    package var members: KeyValuePairs<String, any JSONValue> { ["kind": kind, "name": name, "size": size] }
 }
 
 extension BackupSetupResponse: JSONMessage {

@@ -2,6 +2,7 @@ package import StellarCore
 package import StellarHost
 package import StellarState
 package import StellarStore
+import StellarSystem
 package import StellarVolumes
 
 /// The real host: restic, the volumes directory and containerd.
@@ -31,6 +32,26 @@ package struct LocalBackupHost: BackupHost {
 
     package func repository(at location: BackupLocation) throws -> any BackupRepository {
         try ResticRepository(location, node: node, directory: "\(dataDirectory)/backups")
+    }
+
+    package func checkDirectory(_ path: String, savedTo location: BackupLocation) async throws {
+        try await blocking {
+            func refusal(_ reason: String) -> StellarError { StellarError(.failedPrecondition, "\(path) \(reason)") }
+            let real = RepositoryDirectory.resolved(path)
+            // A container that can write to a parent could point a link at any directory of the node.
+            guard real == path.pathParts else { throw refusal("leads through a symbolic link; use the real path") }
+            guard VolumeFolders.isDirectory(path), !path.isKernelPath else {
+                throw refusal("is not a directory with data")
+            }
+            guard try RepositoryDirectory.isSharedWithHost(path) else {
+                throw refusal("is hidden from the daemon; move the data elsewhere")
+            }
+            var reserved = [dataDirectory]
+            if case .directory(let storage) = try StorageURL(location.url) { reserved.append(storage) }
+            for other in reserved where zip(real, RepositoryDirectory.resolved(other)).allSatisfy({ $0 == $1 }) {
+                throw refusal("overlaps \(other), which Stellar writes to; choose another directory")
+            }
+        }
     }
 
     package func container(of replica: ContainerID) -> any DumpTarget {

@@ -2,6 +2,7 @@ import FoundationEssentials
 import StellarAgent
 import StellarCore
 import StellarState
+import StellarStore
 import StellarVolumes
 import Synchronization
 
@@ -41,7 +42,9 @@ struct VolumeSaver {
                 atomically: false,
                 encoding: .utf8
             )
-            saved.append(SavedVolume(status: status, snapshot: summary.snapshot, size: summary.size))
+            var volume = SavedVolume(status: status, snapshot: summary.snapshot, size: summary.size)
+            volume.excluded = task.excluded?[status.volume]
+            saved.append(volume)
         }
         return saved
     }
@@ -58,7 +61,7 @@ struct VolumeSaver {
             try await session.repository.save(
                 directories: directories(of: volume, in: folders.home(volume)),
                 tags: [task.tag],
-                options: options,
+                options: options + exclusions(of: volume),
                 progress: progress
             )
         }
@@ -96,11 +99,20 @@ struct VolumeSaver {
             }
         } catch {
             // No manifest will name the snapshot, but its tag would mislead a user of plain restic.
-            if let snapshot = written.withLock({ $0 }) {
+            if let snapshot = written.withLock({ $0 }), !session.context.cluster.store.backupPreferences.isAppendOnly {
                 try? await session.repository.forget([snapshot], prune: false)
             }
             let cause = StellarError(of: error)
             throw StellarError(cause.code, cause.message + (first.unreadable.map { " (\($0))" } ?? ""))
+        }
+    }
+
+    /// An excluded directory is saved empty, because apps expect it to exist with its owner and mode.
+    private func exclusions(of volume: VolumeID) -> [String] {
+        (task.excluded?[volume] ?? []).map { path in
+            let isDirectory = VolumeFolders.isDirectory("\(folders.home(volume))/data/\(path)")
+            let literal = path.replacing(/[*?\[\\]/) { "\\\($0.output)" }
+            return "--exclude=/\(volume)/data/\(literal)" + (isDirectory ? "/*" : "")
         }
     }
 

@@ -9,6 +9,8 @@ package protocol BackupHost: Sendable {
 
     /// Throws if the location is invalid. It does not connect yet.
     func repository(at location: BackupLocation) throws -> any BackupRepository
+    /// Throws unless `path` is a directory of the host that can be backed up.
+    func checkDirectory(_ path: String, savedTo location: BackupLocation) async throws
     func container(of replica: ContainerID) -> any DumpTarget
 }
 

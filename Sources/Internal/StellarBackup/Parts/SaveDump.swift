@@ -22,7 +22,7 @@ package struct SavedDump: Sendable, Codable {
 struct SaveDump: BackupTask {
     static let kind = "SaveDump"
 
-    /// How long a dump may print nothing. Without a limit, a command that hangs would block all later backups.
+    /// How long a dump may print nothing.
     private static let stallLimit = Duration.seconds(3600)
 
     var backup: String

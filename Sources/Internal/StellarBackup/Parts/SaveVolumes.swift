@@ -8,14 +8,14 @@ package struct SavedVolume: Sendable, Codable {
     package var snapshot: String
     /// The sum of the file sizes, in bytes.
     var size: UInt64
+    /// The paths in the volume that were left out on purpose.
+    var excluded: [String]?
 
     package init(status: VolumeStatus, snapshot: String, size: UInt64) {
         self.status = status
         self.snapshot = snapshot
         self.size = size
     }
-    /// The paths in the volume that were left out on purpose.
-    var excluded: [String]?
 }
 
 /// Backs up volumes of one app as they were at one instant. Runs on the node that has their primaries.
@@ -24,6 +24,8 @@ package struct SaveVolumes: BackupTask {
 
     var backup: String
     var volumes: [VolumeID]
+    /// The paths to leave out of each volume. Version 0.4.0 saves them anyway.
+    var excluded: [VolumeID: [String]]?
 
     /// The tag that each snapshot needs.
     package var tag: String { BackupCatalog.tag(of: backup) }

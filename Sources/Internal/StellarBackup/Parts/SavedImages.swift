@@ -71,9 +71,14 @@ extension ClusterState {
 
 extension BackupSession {
     /// Backs up the pushed images, from whichever nodes have them.
-    func saveImages(of state: ClusterState, backup: String) async -> (saved: [SavedImages], failures: [BackupFailure]) {
+    func saveImages(
+        of state: ClusterState,
+        only app: String? = nil,
+        backup: String
+    ) async -> (saved: [SavedImages], failures: [BackupFailure]) {
         let needed = state.neededImages
         var missing = Set(needed.pushed + state.retainedImages).sorted { $0.description < $1.description }
+        if let app { missing.removeAll { !needed.users(of: $0).contains(app) } }
         var saved: [SavedImages] = []
         var problems: [String] = []
         // A fixed order gives each node the same file as in the last backup.
@@ -95,6 +100,15 @@ extension BackupSession {
         let images = "\(first.unpinned)" + (missing.count > 1 ? " and \(missing.count - 1) more" : "")
         let cause = problems.isEmpty ? "no node has it; push it again" : problems.joined(separator: "; ")
         let apps = Set(missing.flatMap(needed.users)).sorted()
-        return (saved, [BackupFailure(apps: apps, reason: "cannot back up the image \(images): \(cause)")])
+        return (
+            saved,
+            [
+                BackupFailure(
+                    apps: apps,
+                    parts: missing.map { "image \($0.unpinned)" },
+                    reason: "cannot back up the image \(images): \(cause)"
+                )
+            ]
+        )
     }
 }

@@ -24,6 +24,9 @@ struct ResticRepository: BackupRepository {
     /// Keeps the command line well below the kernel's limit.
     private static let snapshotsPerCommand = 10_000
 
+    /// How many times larger than its disk data may be, thanks to compression, hard links and holes.
+    private static let maximumExpansion: UInt64 = 4
+
     var runner: ResticRunner
     var location: BackupLocation { runner.location }
 
@@ -197,6 +200,7 @@ struct ResticRepository: BackupRepository {
         command.access = .write
         var lines = OutputLines()
         var status, summary: Message?
+        let limit = try await blocking { sizeLimit(of: source) }
         let end = try await runner.run(command) { bytes in
             let before = status
             for line in lines.add(bytes) {
@@ -204,6 +208,15 @@ struct ResticRepository: BackupRepository {
                 let message = try? Self.decode(Message.self, from: Data(line.utf8.drop { $0 != UInt8(ascii: "{") }))
                 if message?.messageType == "summary" { summary = message }
                 if message?.messageType == "status" { status = message }
+            }
+            guard max(status?.bytesDone ?? 0, status?.totalBytes ?? 0) <= limit else {
+                let advice =
+                    source.input == nil
+                    ? "delete any huge sparse file, or list it in backup_exclude" : "check that the dump command ends"
+                throw StellarError(
+                    .outOfRange,
+                    "it has more than \(HumanSize.format(limit)), far more than its disk holds; \(advice)"
+                )
             }
             if status != before { progress(status?.bytesDone ?? 0, status?.totalBytes ?? 0) }
             return status != before
@@ -219,6 +232,14 @@ struct ResticRepository: BackupRepository {
             filesUnmodified: summary.filesUnmodified ?? 0,
             unreadable: end.status == 3 ? end.monitor.detail : nil
         )
+    }
+
+    /// The most bytes in one snapshot. restic reads the holes of a sparse file, and an endless dump would fill the storage.
+    private func sizeLimit(of command: ResticCommand) -> UInt64 {
+        let data = Disk.parent(of: runner.workspace.directory)
+        let paths: [String] = [data, "\(data)/volumes"] + command.readable.values
+        let disk: UInt64 = paths.compactMap { DiskRoom(at: $0)?.totalBytes }.max() ?? .max
+        return min(disk, .max / Self.maximumExpansion) * Self.maximumExpansion
     }
 
     /// Runs a command that must succeed.

@@ -95,7 +95,7 @@ struct RepositoryDirectory {
         guard !Self.resolved(existing).starts(with: Self.resolved(dataDirectory)) else {
             throw StellarError(.invalidArgument, "\(path) is inside Stellar's data directory; \(remedy)")
         }
-        guard try HostMounts.run({ Self.identity(of: existing) }) == Self.identity(of: existing) else {
+        guard try Self.isSharedWithHost(existing) else {
             throw StellarError(.invalidArgument, "the daemon sees only a temporary, private \(existing); \(remedy)")
         }
         // The storage server could otherwise have any of this node's directories mounted in the sandbox.
@@ -110,6 +110,11 @@ struct RepositoryDirectory {
         if parts.contains("config") { for name in Self.entries.dropFirst() { mkdir("\(path)/\(name)", 0o700) } }
     }
 
+    /// Whether the daemon sees the same file as the host. Its `/tmp`, for example, is private.
+    static func isSharedWithHost(_ path: String) throws -> Bool {
+        try HostMounts.run { identity(of: path) } == identity(of: path)
+    }
+
     private static func isLink(_ path: String) -> Bool {
         var status = stat()
         return lstat(path, &status) == 0 && status.st_mode & S_IFMT == S_IFLNK
@@ -120,7 +125,7 @@ struct RepositoryDirectory {
         return stat(path, &status) == 0 ? [UInt(status.st_dev), UInt(status.st_ino)] : nil
     }
 
-    private static func resolved(_ path: String) -> [String] {
+    static func resolved(_ path: String) -> [String] {
         guard let real = realpath(path, nil) else { return path.pathParts }
         defer { free(real) }
         return String(cString: real).pathParts

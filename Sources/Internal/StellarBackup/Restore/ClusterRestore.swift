@@ -152,6 +152,12 @@ private struct ClusterRestore {
             for part in source.olderParts { session.warn("\(part), because the later backups lack it") }
             if let loss = source.loss { session.warn(loss) }
         }
+        for path in backup.hostPaths.keys.map(\.description).sorted() {
+            session.warn(
+                "host path \(path) is not restored. Afterwards, run 'sctl backups restore \(path) --as APP.VOLUME' and "
+                    + "'sctl backups setup --remove-host-path \(path)'"
+            )
+        }
         if !request.rehearsal { session.step("  Once all data is back, the old servers are told to refuse changes") }
         guard request.at.isEmpty else { return }
         let later = catalog.backups.drop { $0.id != backup.id }

@@ -69,12 +69,28 @@ struct RestorePlan: Sendable {
                 "the dump of \(dump.replica) is not loaded, because the app no longer has that replica"
             )
         }
+        // A declaration also applies to the dumps that were made before it was deployed.
+        let isDeclared = desired.app.replacingServices(among: Set(desired.app.services.map(\.name))).contains(
+            service.name
+        )
+        var emptied = Set(service.writtenVolumes(of: replica)).subtracting(volumes)
+        if dump.commands.replaces != nil, let replaced = dump.replaces {
+            emptied = Set(replaced.map { $0.moved(to: name) })
+        } else if isDeclared, let mounts = service.replacedMounts {
+            emptied = Set(mounts.map { $0.id(for: replica) })
+        } else if dump.replaces != nil,
+            desired.app.mayDuplicate(dumpOf: service.name, in: parts.values.flatMap(\.volumes).compactMap(\.saved))
+        {
+            return warnings.append(
+                "the dump of \(dump.replica) is not loaded, because the restored files may have the same data. To load it, "
+                    + "list the volumes that it replaces in backup.replaces, deploy, and restore again"
+            )
+        }
         var dump = dump
         dump.commands = service.backup.commands ?? dump.commands
         self[node].dumps.append(dump)
-        for id in Set(service.writtenVolumes(of: replica)).subtracting(volumes).sorted() {
-            self[node].volumes.append(.init(id: id))
-        }
+        for node in parts.keys { self[node].volumes.removeAll { emptied.contains($0.id) } }
+        self[node].volumes += emptied.sorted().map { RestoreData.Volume(id: $0) }
     }
 
     /// Loads a dump into the app as it is deployed now.
@@ -324,7 +340,7 @@ struct RestorePlan: Sendable {
             // A read-only path is often a file, which a new directory cannot stand in for.
             if mount.isReadOnly { service.mounts.remove(at: index) } else { service.mounts[index].createsSource = true }
             warnings.append(
-                "host path \(mount.normalSource) is not in the backup or on any available node, so \(name).\(service.name) "
+                "host path \(mount.normalSource) is not on any available node, so \(name).\(service.name) "
                     + (mount.isReadOnly ? "runs without it" : "gets an empty directory")
             )
         }

@@ -9,8 +9,13 @@ import StellarSystem
 extension BackupSession {
     /// Plans a restore or an undo, makes its checks, and reports the plan.
     func prepare(_ request: BackupRestoreRequest) async throws -> AppRestore {
-        let names = try RestoreNames(request)
-        var restore = request.undo ? try await undo(of: names.app) : try await restore(names, request)
+        var restore: AppRestore
+        if let path = NodePath(request.name) {
+            restore = try await self.restore(ofHostPath: path, request)
+        } else {
+            let names = try RestoreNames(request)
+            restore = request.undo ? try await undo(of: names.app) : try await self.restore(names, request)
+        }
         try await restore.check(mayDiscard: request.discardCurrent)
         var event = BackupEvent()
         event.plan = await restore.summary()

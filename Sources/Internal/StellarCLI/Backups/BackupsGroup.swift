@@ -17,30 +17,47 @@ struct BackupsSetup: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "setup",
         abstract: "Turn on nightly encrypted backups.",
-        usage: "sctl [global options] backups setup <url> [--password-file <file>]",
+        usage: "sctl [global options] backups setup [<url>] [options]",
         discussion: """
             Tests the location from every node, and prints what you need to restore the cluster. Unless you supply a \
             password, one is generated. S3 credentials come from AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. Run the \
-            command again to change the location or its credentials.
+            command again to change the location or its credentials. Options that you leave out keep their values.
 
             EXAMPLES:
               sctl backups setup s3:https://s3.example.com/bucket/prod
               sctl backups setup /mnt/nas/stellar
+              sctl backups setup --schedule @hourly --keep hourly=24
+              sctl backups setup --host-path node-1:/srv/media
               sctl backups setup off
             """
     )
 
-    @Argument(help: "An S3 or SFTP location, a directory that all nodes share, or 'off'.") var url: String
+    @Argument(help: "An S3 or SFTP location, a directory that all nodes share, or 'off'.") var url: String?
+    @OptionGroup var preferences: BackupPreferenceOptions
     @OptionGroup var options: BackupStorageOptions
     @OptionGroup(title: "Global options") var globals: GlobalOptions
 
     func run() async throws {
         let isOff = url == "off"
-        let storage = isOff ? .with { $0.url = url } : try options.storage(at: url, needsPassword: false)
-        if !isOff { console.note("Testing the location") }
-        let response = try await withClient(limit: nil) { try await $0.backups.setup(.with { $0.storage = storage }) }
+        var request = try preferences.request()
+        let hasOptions = request != BackupSetupRequest()
+        guard url != nil || hasOptions else {
+            throw Failure("specify a location, or an option to change (see: sctl backups setup --help)")
+        }
+        guard !isOff || !hasOptions else { throw Failure("'off' takes no options") }
+        if let url {
+            request.storage = isOff ? .with { $0.url = url } : try options.storage(at: url, needsPassword: false)
+            if !isOff { console.note("Testing the location") }
+        } else if [options.passwordFile, options.certificateAuthority, options.sftpKey, options.sftpHostKey].contains(
+            where: { $0 != nil })
+        {
+            throw Failure("to change the credentials, also specify the location")
+        }
+        let storage = request.storage
+        let response = try await withClient(limit: nil) { [request] in try await $0.backups.setup(request) }
         guard !isOff else { return report("", "disabled", "Nightly backups are off. The existing ones were kept.") }
         for warning in response.warnings { console.warn(warning) }
+        guard url != nil else { return render(response) { response.options.summary + "\n" } }
         let isDirectory = storage.url.hasPrefix("/")
         if isDirectory { console.note("Unless this directory is on another machine, it is lost with the server.") }
         let files = [("--sftp-key", options.sftpKey), ("--s3-ca", options.certificateAuthority)]
@@ -48,7 +65,8 @@ struct BackupsSetup: Verb {
         let credentials = options.sftpKey.map { "SSH key: \($0.singleLine)" } ?? "Your credentials for the storage"
         render(response) {
             """
-            Backups run every night at 03:00 UTC. To make one now: sctl backups run
+            \(response.options.summary)
+            To make a backup now: sctl backups run
 
             Keep these outside the cluster and this machine. Without them, nobody can restore a backup.
 
@@ -59,6 +77,11 @@ struct BackupsSetup: Verb {
 
             """
         }
+        if hasOptions, !response.hasOptions {
+            throw Failure(
+                "the location is set, but the node ignored the other options; run 'sctl cluster upgrade' and try again"
+            )
+        }
     }
 }
 
@@ -66,50 +89,19 @@ struct BackupsRun: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "run",
         abstract: "Make a backup now.",
-        usage: "sctl [global options] backups run",
+        usage: "sctl [global options] backups run [<app>]",
         discussion: """
-            Exits with 0 only if every part succeeded. Otherwise the backup is partial, and the apps that it has in \
-            full can still be restored. Ctrl-C cancels the backup.
+            Exits with 0 only if every part succeeded. Otherwise the backup is partial, and the data that it has \
+            can still be restored. Ctrl-C cancels the backup.
             """
     )
 
+    @Argument(help: "Back up only this app.") var app: String?
     @OptionGroup(title: "Global options") var globals: GlobalOptions
 
     func run() async throws {
-        let backup = try await followBackup { try await $0.run(.init(), $1) }
+        let backup = try await followBackup { try await $0.run(.with { $0.app = app ?? "" }, $1) }
         render(backup) { "Backup \(backup.id.singleLine) is complete (\(HumanSize.format(backup.size))).\n" }
-    }
-}
-
-struct BackupsList: Verb {
-    static let configuration = CommandConfiguration.verb(
-        commandName: "list",
-        abstract: "List the backups, and what they do not cover.",
-        usage: "sctl [global options] backups list",
-        discussion:
-            "APPS shows the apps that can be restored from a backup. SIZE is before compression and deduplication."
-    )
-
-    @OptionGroup(title: "Global options") var globals: GlobalOptions
-
-    func run() async throws {
-        let response = try await withClient(limit: nil) { try await $0.backups.list() }
-        var table = Table(["ID", "TIME", "AGE", "STATUS", "SIZE", "APPS"], minimumWidth: 0)
-        for backup in response.backups {
-            table.add(
-                backup.id,
-                backup.time.text,
-                backup.time.age(now: Int64(time(nil))),
-                backup.abandoned ? "abandoned" : backup.complete ? "complete" : "partial",
-                HumanSize.format(backup.size),
-                backup.apps.joined(separator: ", ")
-            )
-        }
-        console.note("Location: \(response.url)".singleLine)
-        render(response.backups) {
-            response.backups.isEmpty ? "No backups yet. Make one with: sctl backups run\n" : table.text
-        }
-        for warning in response.warnings { console.warn(warning) }
     }
 }
 

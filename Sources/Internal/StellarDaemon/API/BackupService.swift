@@ -9,6 +9,9 @@ import SwiftProtobuf
 
 /// Implements the gRPC services `stellar.services.backup.v1.Backups` and `io.stellar.peer.v1.Backups`.
 struct BackupService: Sendable {
+    /// Marks a call that another node has forwarded to its choice of a coordinator.
+    private static let forwardedHeader = "stellar-backup-forwarded"
+
     var backups: BackupCoordinator
     var cluster: ClusterOperations
     var permissions: Permissions
@@ -17,14 +20,12 @@ struct BackupService: Sendable {
         RPCService(
             name: StellarMethods.Backups.serviceName,
             methods: [
-                .unary(StellarMethods.Backups.setup, checkedBy: permissions) {
-                    (request: BackupSetupRequest, _) -> BackupSetupResponse in
-                    if let other = try await activeNode() { return try await other.backups.setup(request) }
-                    return try await backups.setUp(request.storage)
+                .unary(StellarMethods.Backups.setup.name) { (request: BackupSetupRequest, call: RPCServerCall) in
+                    try await withStatus { try await setUp(request, for: call) }
                 },
                 .unary(StellarMethods.Backups.list) { (_: Google_Protobuf_Empty, _) in try await backups.list() },
-                coordinated(StellarMethods.Backups.run) { (_: Google_Protobuf_Empty, report) in
-                    try await backups.backUp(report: report)
+                coordinated(StellarMethods.Backups.run) { (request: BackupRunRequest, report) in
+                    try await backups.backUp(request, report: report)
                 },
                 coordinated(StellarMethods.Backups.verify) { (_: Google_Protobuf_Empty, report) in
                     try await backups.verify(report: report)
@@ -51,10 +52,22 @@ struct BackupService: Sendable {
         return RPCService(name: StellarMethods.PeerBackups.serviceName, methods: [perform])
     }
 
-    /// The node to forward a call to; nil for this one. Forwarding cannot loop, because it leads to ever better ranks.
-    private func activeNode() async throws -> APIClient? {
+    private func setUp(_ request: BackupSetupRequest, for call: RPCServerCall) async throws -> BackupSetupResponse {
+        try call.accept(request)
+        return try await permissions.acting(for: call) {
+            if let other = try await activeNode(for: call) { return try await other.backups.setup(request) }
+            return try await backups.setUp(request)
+        }
+    }
+
+    /// The node to forward a call to; nil for this one. A call is forwarded only once, because nodes can disagree.
+    private func activeNode(for call: RPCServerCall) async throws -> APIClient? {
+        guard call.metadata[Self.forwardedHeader] == nil else { return nil }
         let node = await backups.activeNode()
-        return node == cluster.own.id ? nil : try await cluster.client(of: node)
+        guard node != cluster.own.id else { return nil }
+        var client = try await cluster.client(of: node)
+        client.options.metadata[Self.forwardedHeader] = "1"
+        return client
     }
 
     private func local<Request: Message>(
@@ -74,7 +87,7 @@ struct BackupService: Sendable {
     ) -> RPCMethodHandler {
         .serverStreaming(method) { (request: Request, writer: RPCResponseWriter<BackupEvent>, call) in
             try await permissions.acting(for: call) {
-                guard let other = try await activeNode() else {
+                guard let other = try await activeNode(for: call) else {
                     return try await ProgressRelay.run({ try await body(request, $0) }) { try await writer.send($0) }
                 }
                 try await other.rpc.withCall(

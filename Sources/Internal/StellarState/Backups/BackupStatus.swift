@@ -29,20 +29,22 @@ package struct BackupOutcome: Sendable, Hashable, Codable {
     }
 }
 
-/// The state of a cluster's nightly backups, and their schedule. Times are in seconds since 1970.
+/// The state of a cluster's scheduled backups, and their schedule. Times are in seconds since 1970.
 package struct BackupStatus: Sendable {
     private static let hour: Int64 = 3600
     private static let day = 24 * hour
 
     package var outcomes: [BackupOutcome.Kind: BackupOutcome]
+    package var preferences = BackupPreferences()
     private var predatesRotation = false
 
     package init(outcomes: [BackupOutcome.Kind: BackupOutcome]) { self.outcomes = outcomes }
 
-    /// Returns nil if the cluster makes no nightly backups.
+    /// Returns nil if the cluster makes no scheduled backups.
     package init?(in store: any StoreBackend) {
         guard let settings = store.backupSettings, !settings.isOff, !settings.isRehearsal else { return nil }
         outcomes = [.setup: BackupOutcome(time: settings.series)]
+        preferences = store.backupPreferences
         predatesRotation = settings.predatesRotation
         for kind in BackupOutcome.Kind.allCases { outcomes[kind] = store.backupOutcome(kind) ?? outcomes[kind] }
     }
@@ -54,27 +56,29 @@ package struct BackupStatus: Sendable {
         outcomes[kind].flatMap { (0...now + Self.hour).contains($0.time) ? $0.time : nil }
     }
 
-    /// The first 03:00 UTC after a time.
-    private static func night(after time: Int64) -> Int64 { (time + 21 * hour) / day * day + 3 * hour }
-
     /// The first backup starts 10 minutes after setup. Retries wait 15 minutes at first, and up to 8 hours.
     package func isBackupDue(now: Int64) -> Bool {
         guard !predatesRotation else { return false }
         let success = time(of: .success, now: now)
         if let start = time(of: .start, now: now), start > success ?? 0 {
             let attempts = min(max(outcomes[.start]?.count ?? 1, 1), 6)
-            return now >= min(start + Self.hour / 4 * (1 << (attempts - 1)), Self.night(after: start))
+            return now >= min(start + Self.hour / 4 * (1 << (attempts - 1)), preferences.next(after: start))
         }
-        return now >= success.map(Self.night(after:)) ?? (time(of: .setup, now: now) ?? 0) + 600
+        return now >= success.map(preferences.next(after:)) ?? (time(of: .setup, now: now) ?? 0) + 600
     }
 
-    /// Maintenance follows the night's backup even if that failed, because it may free the space that was missing.
+    /// Maintenance follows the day's first scheduled backup even if that failed, because it may free the space that was missing.
+    /// It goes before the retries, which may never end.
     package func isMaintenanceDue(now: Int64) -> Bool {
-        now >= Self.night(after: time(of: .maintenance, now: now) ?? time(of: .setup, now: now) ?? 0)
+        let last = time(of: .maintenance, now: now) ?? time(of: .setup, now: now) ?? 0
+        let due = preferences.next(after: (last / Self.day + 1) * Self.day - 1)
+        return now >= due && (!isBackupDue(now: now) || time(of: .start, now: now) ?? 0 >= due)
     }
 
+    /// Whether a complete backup is 12 hours late, which for nightly backups is 36 hours after the last one.
     package func isOverdue(now: Int64) -> Bool {
-        now - (time(of: .success, now: now) ?? time(of: .setup, now: now) ?? 0) > 36 * Self.hour
+        let last = time(of: .success, now: now) ?? time(of: .setup, now: now) ?? 0
+        return now - last > preferences.interval(after: last) + 12 * Self.hour
     }
 
     /// One sentence with the age of the last success.
@@ -89,7 +93,7 @@ package struct BackupStatus: Sendable {
         if predatesRotation { return "Backups are paused, because the cluster's keys were rotated." }
         if outcomes[.damage] != nil { return "The stored backups are damaged." }
         if outcomes[.backup]?.errors.isEmpty == false { return "The last backup failed." }
-        if isOverdue(now: now) { return "The nightly backup is overdue." }
+        if isOverdue(now: now) { return "The scheduled backup is overdue." }
         if outcomes[.maintenance]?.errors.isEmpty == false { return "Old backups could not be deleted or read back." }
         return nil
     }

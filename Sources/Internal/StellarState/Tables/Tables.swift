@@ -29,7 +29,7 @@ package enum Tables {
         imageUpdates.layout, alertReceivers.layout, sentAlerts.layout, deliveryErrors.layout, lowDiskSpace.layout,
         crashLoops.layout, restorePoints.layout,
         backupKeys.layout, backupSettings.layout, backupOutcomes.layout, generatedBackupPassword.layout,
-        retirements.layout, reinstatements.layout,
+        retirements.layout, reinstatements.layout, backupPreferences.layout,
     ]
 
     // MARK: Apps
@@ -289,6 +289,12 @@ package enum Tables {
     )
 
     package static let backupSettings: Table<SingleKey, BackupSettings> = accessTable("backup-settings", codec: .json)
+    /// Its key does not start with `backup-`, because backups leave those records out.
+    package static let backupPreferences: Table<SingleKey, BackupPreferences> = accessTable(
+        "preferences/backups",
+        codec: .json,
+        rebuild: .fromLatestBackup
+    )
     /// By ``BackupOutcome/Kind``.
     package static let backupOutcomes: Table<String, BackupOutcome> = accessTable("backup-outcome/", codec: .json)
     package static let volumeBackups: Table<VolumeID, VolumeBackup> = accessTable("backup-volume/", codec: .json)

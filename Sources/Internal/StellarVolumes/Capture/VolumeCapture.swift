@@ -47,14 +47,16 @@ package actor VolumeCapture {
     /// - Parameter isForBackup: restic cannot be told which files to read, and the first pass may have stored a half-written
     ///   file under its final times. So each copy gets the next modification time, usually 1 ns later, for the second pass.
     ///   Its original gets a new change time, for the next backup.
+    /// - Parameter excluded: the files to ignore, and the directories to treat as empty, by their paths in the volume.
     package static func with<Result>(
         _ volumes: [VolumeID],
         in folders: VolumeFolders,
         isForBackup: Bool = false,
+        excluding excluded: [VolumeID: [String]] = [:],
         _ body: (VolumeCapture) async throws -> Result
     ) async throws -> Result {
         let capture = VolumeCapture(folders: folders)
-        try await capture.recordBaseline(of: volumes, isForBackup: isForBackup)
+        try await capture.recordBaseline(of: volumes, isForBackup: isForBackup, excluding: excluded)
         let result: Swift.Result<Result, any Error>
         do { result = .success(try await body(capture)) } catch { result = .failure(error) }
         // The daemon also empties the staging area when it starts.
@@ -62,13 +64,18 @@ package actor VolumeCapture {
         return try result.get()
     }
 
-    private func recordBaseline(of volumes: [VolumeID], isForBackup: Bool) async throws {
+    private func recordBaseline(
+        of volumes: [VolumeID],
+        isForBackup: Bool,
+        excluding excluded: [VolumeID: [String]]
+    ) async throws {
         var wait = Duration.zero
         for volume in volumes {
             mirrors[volume] = VolumeMirror(
                 of: folders.home(volume),
                 in: "\(directory)/\(volume)",
                 isForBackup: isForBackup,
+                excluding: excluded[volume] ?? [],
                 cancellation: cancellation
             )
             wait = max(wait, try await withMirror(of: volume) { try $0.recordBaseline() })

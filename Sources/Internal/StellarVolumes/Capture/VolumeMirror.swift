@@ -46,6 +46,8 @@ final class VolumeMirror {
     private let home: String
     private let directory: String
     private let isForBackup: Bool
+    /// The path hashes of the files to ignore, and of the directories to treat as empty.
+    private let excluded: Set<Int>
     private let cancellation: CancellationFlag
     /// The versions of all files and directories before the first pass.
     private var baseline: Set<Int> = []
@@ -64,7 +66,14 @@ final class VolumeMirror {
 
     var tree: String { "\(directory)/tree" }
 
-    init(of home: String, in directory: String, isForBackup: Bool, cancellation: CancellationFlag) {
+    init(
+        of home: String,
+        in directory: String,
+        isForBackup: Bool,
+        excluding paths: [String],
+        cancellation: CancellationFlag
+    ) {
+        excluded = Set(paths.map { FileList.hash(ofPath: ArraySlice($0.utf8)) })
         self.home = home
         self.directory = directory
         self.isForBackup = isForBackup
@@ -114,13 +123,19 @@ final class VolumeMirror {
         missed: () -> Void = {}
     ) throws {
         try parent.forEachEntry { name, status in
-            guard let place = place.child(name) else { return }
+            guard let place = included(name, status: status, in: place) else { return }
             try checkLimits(at: place)
             try visit(parent, name, status, place)
             guard status.kind == S_IFDIR else { return }
             guard let child = try parent.entry(name, listedAs: status) else { return missed() }
             try walk(child, at: place, visit: visit, missed: missed)
         }
+    }
+
+    /// The place of a directory's entry; nil if it is not captured.
+    private func included(_ name: InodeHandle.Name, status: stat, in parent: Place) -> Place? {
+        guard !excluded.contains(parent.hash), let child = parent.child(name) else { return nil }
+        return status.kind != S_IFDIR && excluded.contains(child.hash) ? nil : child
     }
 
     private func checkLimits(at place: Place) throws {
@@ -162,7 +177,7 @@ final class VolumeMirror {
         var isExact = source.status.isSettled
         var isStale = entries[place.hash]?.version != version
         try source.forEachEntry { name, status in
-            guard var child = place.child(name) else { return }
+            guard var child = included(name, status: status, in: place) else { return }
             try checkLimits(at: child)
             let isDirectory = status.kind == S_IFDIR
             let version = status.version(at: child.hash)

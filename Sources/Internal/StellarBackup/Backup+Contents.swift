@@ -1,0 +1,77 @@
+import StellarAPI
+import StellarCore
+import SwiftProtobuf
+
+/// The lists of what a backup has and lacks, as tags of its manifest. Tags appear on restic's command line, so they never quote
+/// an error, which could contain an app's output.
+extension BackupCatalog.Backup {
+    /// With ``maximumNoteLength``, this keeps the command line well below the kernel's limit.
+    private static let maximumNotes = 200
+    private static let maximumNoteLength = 600
+
+    var contentTags: [String] {
+        var tags: [String] = volumes.map { "volume=\($1):\($0)" }
+        tags += dumps.map { "dump=\($1):\($0)" }
+        tags += hostPaths.map { "host-path=\($1):\($0)" }
+        tags.sort()
+        for (name, notes) in [("missing", missing), ("omitted", omitted)] {
+            tags += notes.prefix(Self.maximumNotes).map {
+                "\(name)=\(String(decoding: $0.utf8.prefix(Self.maximumNoteLength), as: UTF8.self))"
+            }
+            if notes.count > Self.maximumNotes { tags.append("\(name)=\(notes.count - Self.maximumNotes) more") }
+        }
+        tags.append("edition=\(edition)")
+        if let scope { tags.append("scope=\(scope)") }
+        return tags.map(Self.escaped)
+    }
+
+    /// restic splits tags at commas, even before a combining mark. A path could otherwise add tags of its own.
+    private static func escaped(_ tag: String) -> String {
+        tag.unicodeScalars.map { $0 == "%" ? "%25" : $0 == "," ? "%2C" : String($0) }.joined()
+    }
+
+    mutating func readContents(from snapshot: RepositorySnapshot) {
+        func texts(_ name: String) -> [String] {
+            snapshot.values(of: name).map { $0.replacing("%2C", with: ",").replacing("%25", with: "%") }
+        }
+        func sizes<Key: Hashable>(_ name: String, key: (String) -> Key?) -> [Key: UInt64] {
+            var sizes: [Key: UInt64] = [:]
+            for text in texts(name) {
+                let size = text.prefix { $0 != ":" }
+                if let key = key(String(text[size.endIndex...].dropFirst())) { sizes[key] = UInt64(size) }
+            }
+            return sizes
+        }
+        volumes = sizes("volume") { VolumeID($0) }
+        dumps = sizes("dump") { ContainerID($0) }
+        hostPaths = sizes("host-path") { NodePath($0) }
+        missing = texts("missing")
+        omitted = texts("omitted")
+        edition = texts("edition").first.flatMap { Int($0) } ?? 0
+        scope = texts("scope").first
+    }
+
+    /// The volumes, dumps and host paths.
+    var contents: [BackupPart] {
+        func parts<Key>(_ sizes: [Key: UInt64], kind: String) -> [BackupPart] {
+            sizes.map { key, size in BackupPart.with { ($0.kind, $0.name, $0.size) = (kind, "\(key)", size) } }.sorted {
+                $0.name < $1.name
+            }
+        }
+        return parts(volumes, kind: "volume") + parts(dumps, kind: "dump") + parts(hostPaths, kind: "host path")
+    }
+
+    var info: BackupInfo {
+        var info = BackupInfo()
+        info.id = id
+        info.time.seconds = time
+        info.complete = isComplete
+        info.apps = apps.sorted()
+        info.size = size
+        info.parts = contents
+        info.missing = missing
+        info.omitted = omitted
+        info.scope = scope ?? ""
+        return info
+    }
+}

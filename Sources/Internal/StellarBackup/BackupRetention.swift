@@ -1,0 +1,46 @@
+import StellarAPI
+import StellarState
+
+/// Decides which backups to keep.
+struct BackupRetention: Sendable {
+    private static let day: Int64 = 86_400
+    /// The period of each rule, in seconds. A rule keeps the last backup of each of the latest periods that have one.
+    static let periods: [String: Int64] = [
+        "last": 1, "hourly": 3600, "daily": day, "weekly": 7 * day, "monthly": 30 * day, "yearly": 365 * day,
+    ]
+    /// How many backups of a single app are kept, and for how long. They exist to undo recent deploys.
+    private static let countPerApp = 5
+    private static let agePerApp = 30 * day
+
+    /// The number of periods for each rule.
+    var counts = BackupPreferences().keep
+
+    /// Returns the ids to keep. `backups` starts with the oldest.
+    func kept(of backups: [BackupCatalog.Backup], now: Int64) -> Set<String> {
+        let whole = backups.filter { $0.scope == nil }
+        // Partial backups never displace complete ones, nor the newest copy of any data that has been failing since.
+        var kept = matchingRules(whole).union(matchingRules(whole.filter(\.isComplete)))
+        var seen = Set<String>()
+        for backup in backups.reversed().prefix(while: { !$0.isComplete }) {
+            let names = backup.apps.union(backup.contents.map(\.name))
+            if !names.isSubset(of: seen) { kept.insert(backup.id) }
+            seen.formUnion(names)
+        }
+        for case (let app?, let own) in Dictionary(grouping: backups, by: \.scope) {
+            let usable = own.filter { $0.apps.contains(app) && $0.time >= now - Self.agePerApp }
+            kept.formUnion(usable.suffix(Self.countPerApp).map(\.id))
+        }
+        return kept
+    }
+
+    private func matchingRules(_ backups: [BackupCatalog.Backup]) -> Set<String> {
+        var kept = Set(backups.suffix(1).map(\.id))
+        for (rule, period) in Self.periods {
+            var periods = Set<Int64>()
+            for backup in backups.reversed() where periods.count < counts[rule] ?? 0 {
+                if periods.insert(backup.time / period).inserted { kept.insert(backup.id) }
+            }
+        }
+        return kept
+    }
+}

@@ -1,0 +1,93 @@
+import StellarAPI
+import StellarAgent
+import StellarCore
+import StellarOrchestrator
+import StellarState
+import StellarStore
+
+/// A node's directory in a backup. Its snapshot looks like that of a volume, so that it can be restored as one.
+struct SavedHostPath: Sendable, Codable {
+    var source: NodePath
+    var snapshot: String
+    var size: UInt64
+}
+
+extension NodePath {
+    /// The name in the snapshot. It differs for each directory, because restic builds on the last snapshot with the same paths.
+    fileprivate var volume: VolumeID { VolumeID(app: "host-path", name: "p" + fingerprint(of: description)) }
+}
+
+/// Checks that a node knows about backup options, and can read those of the directories that are on it.
+struct TestOptions: BackupTask {
+    static let kind = "TestOptions"
+
+    var hostPaths: [NodePath]
+
+    func run(in session: BackupSession) async throws -> Bool {
+        for source in hostPaths where source.node == session.context.own {
+            try await session.context.host.checkDirectory(source.path, savedTo: session.repository.location)
+        }
+        return true
+    }
+}
+
+/// Backs up a directory while it is in use. Runs on its node.
+struct SaveHostPath: BackupTask {
+    static let kind = "SaveHostPath"
+
+    var backup: String
+    var source: NodePath
+
+    func run(in session: BackupSession) async throws -> SavedHostPath {
+        guard source.node == session.context.own,
+            session.context.cluster.store.backupPreferences.hostPaths.contains(source)
+        else {
+            throw StellarError(.failedPrecondition, "\(session.context.own) does not have this setting yet")
+        }
+        try await session.context.host.checkDirectory(source.path, savedTo: session.repository.location)
+        let summary = try await session.repository.save(
+            directories: ["/\(source.volume)/data": source.path],
+            tags: [BackupCatalog.tag(of: backup)],
+            options: [],
+            progress: session.step("Backing up \(source)")
+        )
+        if let reason = summary.unreadable { throw StellarError(.dataLoss, "cannot read all files: \(reason)") }
+        return SavedHostPath(source: source, snapshot: summary.snapshot, size: summary.size)
+    }
+}
+
+extension BackupSession {
+    /// Restores a host path as a new volume that only admins can use. Stellar never writes to the host's directory, which has no
+    /// trash, and may be in use by programs that Stellar cannot stop.
+    func restore(ofHostPath source: NodePath, _ request: BackupRestoreRequest) async throws -> AppRestore {
+        guard let target = VolumeID(request.newName), !request.undo, !request.beforeDeploy, !request.discardCurrent
+        else {
+            throw StellarError(.invalidArgument, "a host path is only restored as a new volume; use --as APP.VOLUME")
+        }
+        step("Reading the backup")
+        let settings = try context.settings()
+        let catalog = try await catalog()
+        let candidates = try catalog.candidates(at: request.at, for: settings.isRehearsal ? nil : settings.series)
+        guard let index = candidates.lastIndex(where: { $0.hostPaths[source] != nil }),
+            case let backup = candidates[index],
+            let saved = try await repository.manifest(of: backup).hostPaths?.first(where: { $0.source == source })
+        else { throw StellarError(.notFound, "there is no such backup of \(source) (see: sctl backups list)") }
+        try catalog.checkNoneIsHidden(after: backup, at: request.at)
+
+        let claim = VolumeClaim(volume: source.volume, id: backup.id, epoch: 0, generation: 1, node: source.node)
+        var status = VolumeStatus(claim: claim, role: .primary, createdAt: 0)
+        status.needsAdmin = true
+        let current = await context.apps.commands.latest(target.app)
+        let input = await context.apps.placementInput(restoring: App(name: target.app))
+        var plan = RestorePlan(for: target.app, attempt: context.randomNumber(), input: input)
+        try plan.add(SavedVolume(status: status, snapshot: saved.snapshot, size: saved.size), as: target, in: current)
+        plan.warnings += candidates[(index + 1)...].filter { $0.scope == nil }.map {
+            "the newer \($0.title) lacks \(source)"
+        }
+        var restore = AppRestore(session: self, plan: plan, source: "\(source)", current: current)
+        restore.isCopy = true
+        restore.keepsPoint = false
+        restore.backup = backup
+        return restore
+    }
+}

@@ -1,0 +1,106 @@
+import ArgumentParser
+import StellarAPI
+import StellarCore
+import StellarPlatform
+import SwiftProtobuf
+
+struct BackupsList: Verb {
+    static let configuration = CommandConfiguration.verb(
+        commandName: "list",
+        abstract: "List the backups, with what they have and lack.",
+        usage: "sctl [global options] backups list [<name>]",
+        discussion: """
+            APPS shows the apps that a backup has in full. The second table shows the latest backup of each volume, dump \
+            and host path. SIZE is before compression and deduplication.
+
+            EXAMPLES:
+              sctl backups list
+              sctl backups list shop.data  # Every backup of one volume
+              sctl backups list k3vq7d2a   # What one backup has and lacks
+            """
+    )
+
+    @Argument(help: "An app, a volume, a host path or a backup's ID.") var name: String?
+    @OptionGroup(title: "Global options") var globals: GlobalOptions
+
+    func run() async throws {
+        let response = try await withClient(limit: nil) { try await $0.backups.list() }
+        let backups = response.backups.compactMap(selection)
+        if let name, backups.isEmpty {
+            throw Failure("no backup lists \(name.singleLine) (see: sctl backups list)", status: .notFound)
+        }
+        console.note("Location: \(response.url)".singleLine)
+        if name == nil { console.note(response.options.summary) }
+        render(backups) {
+            guard !backups.isEmpty else { return "No backups yet. Make one with: sctl backups run\n" }
+            return [overview(of: backups), contents(of: backups), gaps(in: backups)].filter { !$0.isEmpty }.joined(
+                separator: "\n"
+            )
+        }
+        for warning in response.warnings { console.warn(warning) }
+    }
+
+    /// The entries of a backup that concern `name`; nil if there are none.
+    private func selection(from backup: BackupInfo) -> BackupInfo? {
+        guard let name, name != backup.id else { return backup }
+        func mentions(_ text: String) -> Bool { " \(text) ".contains(" \(name) ") || " \(text)".contains(" \(name).") }
+        var selected = backup
+        selected.parts = backup.parts.filter { mentions($0.name) }
+        selected.missing = backup.missing.filter(mentions)
+        selected.omitted = backup.omitted.filter(mentions)
+        let isEmpty = selected.parts.isEmpty && selected.missing.isEmpty && selected.omitted.isEmpty
+        return isEmpty && !backup.apps.contains(name) ? nil : selected
+    }
+
+    private func overview(of backups: [BackupInfo]) -> String {
+        var table = Table(["ID", "TIME", "AGE", "STATUS", "SIZE", "APPS"], minimumWidth: 0)
+        for backup in backups {
+            table.add(
+                backup.id,
+                backup.time.text,
+                backup.time.age(now: Int64(time(nil))),
+                status(of: backup),
+                HumanSize.format(backup.size),
+                backup.apps.joined(separator: ", ")
+            )
+        }
+        return table.text
+    }
+
+    private func status(of backup: BackupInfo) -> String {
+        if backup.abandoned { return "abandoned" }
+        if backup.complete { return "complete" }
+        return !backup.scope.isEmpty && backup.missing.isEmpty ? "one app" : "partial"
+    }
+
+    private func contents(of backups: [BackupInfo]) -> String {
+        let rows = backups.filter { name != nil || !$0.abandoned }.flatMap { backup in
+            backup.parts.map { (part: $0, backup: backup) }
+        }
+        var table = Table(["NAME", "KIND", "SIZE", name == nil ? "LATEST" : "BACKUP", "AGE"], minimumWidth: 0)
+        for (_, history) in Dictionary(grouping: rows, by: \.part.name).sorted(by: { $0.key < $1.key }) {
+            for (part, backup) in history.suffix(name == nil ? 1 : history.count) {
+                table.add(
+                    part.name,
+                    part.kind,
+                    HumanSize.format(part.size),
+                    backup.id,
+                    backup.time.age(now: Int64(time(nil)))
+                )
+            }
+        }
+        return rows.isEmpty ? "" : table.text
+    }
+
+    /// Without a name, the warnings already say what backups leave out on purpose.
+    private func gaps(in backups: [BackupInfo]) -> String {
+        var lines: [String] = []
+        for backup in backups {
+            if !backup.missing.isEmpty {
+                lines.append("Backup \(backup.id) lacks \(backup.missing.joined(separator: ", ")).")
+            }
+            if name != nil { lines += backup.omitted.map { "Backup \(backup.id) leaves out \($0)." } }
+        }
+        return lines.map { $0.singleLine + "\n" }.joined()
+    }
+}
