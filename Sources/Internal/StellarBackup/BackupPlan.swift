@@ -48,7 +48,7 @@ struct BackupPlan: Sendable {
 
     private mutating func add(_ volume: VolumeID, of app: App) {
         let users = app.services(using: volume)
-        let saving = users.filter { $0.backup != .disabled && !$0.excludedPaths(in: volume).contains("") }
+        let saving = users.filter { $0.backsUp(volume) }
         // The project's files are stored only in their volume, and the service cannot start without them.
         guard users.isEmpty || !saving.isEmpty || app.seededVolumes[volume] != nil else {
             let reason = users.allSatisfy { $0.backup == .disabled } ? "\"backup\" is false" : "backup_exclude"
@@ -95,6 +95,9 @@ extension Service {
         let mounts = entries.compactMap { volume(replacedAs: $0) }
         return mounts.count == entries.count ? mounts : nil
     }
+
+    /// Whether the service wants a volume that it mounts to be saved, as files or as a dump.
+    func backsUp(_ volume: VolumeID) -> Bool { backup != .disabled && !excludedPaths(in: volume).contains("") }
 
     /// The excluded paths, relative to a volume that the service mounts. An empty path is the whole volume.
     fileprivate func excludedPaths(in volume: VolumeID) -> [String] {

@@ -39,7 +39,9 @@ struct AppSource: Sendable {
         }
         for dump in dumps where !base.manifest.dumps.contains(where: { $0.replica == dump.replica }) {
             // A dump must not be loaded on top of newer files.
-            guard !missing.isDisjoint(with: Self.volumes(replacedBy: dump, in: desired)) else { continue }
+            let replaced = Self.volumes(replacedBy: dump, in: desired)
+            let standsAlone = replaced.isEmpty && base.backup.missing.contains("dump \(dump.replica)")
+            guard standsAlone || !missing.isDisjoint(with: replaced) else { continue }
             base.manifest.dumps.append(dump)
             olderParts.append("the dump of \(dump.replica) comes from \(backup.title)")
         }
@@ -61,7 +63,7 @@ struct AppSource: Sendable {
         let desired = desired
         let expected = base.manifest.state.volumesWithData.filter { volume in
             let users = desired?.app.services(using: volume) ?? []
-            return volume.app == app && (users.isEmpty || users.contains { $0.backup != .disabled })
+            return volume.app == app && (users.isEmpty || users.contains { $0.backsUp(volume) })
         }
         return expected.subtracting(base.manifest.volumes.map(\.status.volume))
             .subtracting(base.manifest.dumps.flatMap { Self.volumes(replacedBy: $0, in: desired) })

@@ -79,10 +79,14 @@ struct RestorePlan: Sendable {
         } else if isDeclared, let mounts = service.replacedMounts {
             emptied = Set(mounts.map { $0.id(for: replica) })
         } else if dump.replaces != nil,
-            desired.app.mayDuplicate(dumpOf: service.name, in: parts.values.flatMap(\.volumes).compactMap(\.saved))
+            !emptied.isEmpty
+                || desired.app.mayDuplicate(
+                    dumpOf: service.name,
+                    in: parts.values.flatMap(\.volumes).compactMap(\.saved)
+                )
         {
             return warnings.append(
-                "the dump of \(dump.replica) is not loaded, because the restored files may have the same data. To load it, "
+                "the dump of \(dump.replica) is not loaded, because the volumes may have the same data. To load it, "
                     + "list the volumes that it replaces in backup.replaces, deploy, and restore again"
             )
         }
