@@ -354,7 +354,7 @@ import Testing
             try await expectEqual(contents(target), contents(source))
             let attribute = #"python3 -c 'import os; print(os.getxattr("small", "trusted.test"))'"#
             try await expectEqual(shell(in: target.folders.data(id), attribute), "b'x'\n")
-            try await expectOrder(target.size(id), <, 20_000_000)
+            try await expectOrder(VolumeFolders.size(ofDirectory: target.folders.data(id)), <, 20_000_000)
         }
     }
 

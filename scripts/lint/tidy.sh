@@ -44,6 +44,9 @@ grep -nE '\bassert(ionFailure)?\(' "${sources[@]}" | breach 'CI tests the releas
 wc -l "${sources[@]}" | awk '$2 != "total" && $1 > 700 {print $2 ": " $1 " lines"}' |
     breach 'no source file over 700 lines'
 
+grep -nE '["/]\.(staging|trash)["/]' "${sources[@]}" | grep -v '^Sources/Internal/StellarVolumes/' |
+    breach 'only StellarVolumes knows the layout of the volumes directory; use VolumeFolders'
+
 # StellarCore is for embedders and does no I/O.
 imports '[A-Z_][A-Za-z0-9_]*' -r Sources/StellarCore --include='*.swift' | grep -vE 'import FoundationEssentials$' |
     breach 'StellarCore imports nothing but the standard library and FoundationEssentials'

@@ -188,6 +188,7 @@ package final class BackupCoordinator: Sendable {
         )
         try checkNoRotation(since: settings)
         let backup = try await run.run()
+        await context.recordVolumes(of: backup, dumps: run.dumps, at: settings.location, after: catalog)
         if run.isOutdated, mayRepeat {
             session.step("Backing up again, because an app was deployed meanwhile")
             return try await makeBackup(of: app, with: settings, mayRepeat: false, report: report)

@@ -33,6 +33,8 @@ struct BackupRun {
     /// Whether an app failed because it was deployed during the backup.
     var isOutdated: Bool { results.contains(where: \.isOutdated) }
 
+    var dumps: [SavedDump] { results.flatMap(\.dumps) }
+
     var failures: [BackupFailure] {
         // restic does not upload data again that the repository seems to have.
         let damage = context.cluster.store.backupOutcome(.damage)?.errors ?? []

@@ -98,6 +98,11 @@ private struct Shop {
         try await ChildProcess.check("touch", ["\(gate)/fail"])
         try await node.refuses("backups", "run", saying: "the dump command of shop.db.0 exited with status 3")
         try FileManager.default.removeItem(atPath: "\(gate)/fail")
+        try await eventually("the volume shows its last successful backup") {
+            try await spare.sctl("volumes", "list", "shop.data", "-o", "json").replacing(" ", with: "").contains(
+                #""dump":true"#
+            )
+        }
         return time
     }
 

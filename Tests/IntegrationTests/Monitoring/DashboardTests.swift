@@ -65,6 +65,7 @@ struct DashboardTests {
                 try await readMarkup(browser)
                 try await findTheLogOfAFailedDeploy(browser, on: nodes[0])
                 try await checkPages(browser)
+                try await watchBackup(browser, on: nodes[0])
                 try await tryOtherOrigins(browser, dashboard: String(link.prefix { $0 != "#" }), from: laptop)
                 try await useViewLogin(browser, grantedBy: nodes[1])
 
@@ -195,6 +196,14 @@ struct DashboardTests {
                 try await browser.checkAccessibility()
             }
         }
+    }
+
+    private func watchBackup(_ browser: Browser, on node: Node) async throws {
+        try await node.sctl("exec", "shop.db", "--", "sh", "-c", "head -c 3072 /dev/urandom > /data/file")
+        try await node.sctl("backups", "setup", "\(node.directory)/repository")
+        try await node.sctl("backups", "run")
+        try await browser.waitFor("shop.data Recent writes are lost", "You can restore its backup", "ago, 3 KiB")
+        try await expectValue(browser.text()) { !$0.contains("Data is lost") }
     }
 
     /// A deployed app's page must not reach the API, even if it has a valid token.
