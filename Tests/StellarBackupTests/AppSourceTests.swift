@@ -46,7 +46,7 @@ struct AppSourceTests {
         #expect(
             source.manifest.volumes.map { "\($0.status.volume) \($0.snapshot)" } == ["shop.data b1", "shop.uploads b2"]
         )
-        #expect(source.backup.id == "b1" && source.olderParts.count == 1 && source.loss == nil)
+        #expect(source.backup.id == "b1" && source.warnings.last?.hasSuffix("--at b2") == true && source.loss == nil)
     }
 
     @Test func aVolumeThatNoBackupHasStopsOnlyTheServicesThatNeedIt() throws {

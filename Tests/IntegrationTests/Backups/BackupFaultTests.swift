@@ -89,7 +89,11 @@ struct BackupFaultTests {
             try await first.sctl("backups", "setup", url, "--password-file", password)
 
             let killed = try await backUp(from: first, to: url) { first.kill() }
+            // Storage that is down when a node starts does not stop changes.
+            try await ChildProcess.check("mv", [url, url + "-away"])
             try await first.start()
+            try await first.sctl("exec", "shop.db", "--", "true")
+            try await ChildProcess.check("mv", [url + "-away", url])
             #expect(killed.status != 0)
             try await expectValue(first.sctl("backups", "list")) { $0.contains("No backups yet") }
             try await first.sctl("backups", "run")

@@ -73,9 +73,21 @@ struct ClusterRestoreTests {
         let script = """
             export STELLAR_ADDR=\(node.socket)
             printf first | sctl secrets set notes.key; sctl deploy -f notes.json; printf second | sctl secrets set notes.key
-            sctl exec notes.db -- sh -c 'echo saved > /db/row'
+            sctl exec notes.db -- sh -c 'echo older > /db/row'
             """
         try await expectStatus(node.asUser(script), 0)
+    }
+
+    /// The newest row is only in a backup of one app. Returns a login for CI.
+    private func backUpAndDropImage(on old: StellarCluster.Node, in cluster: StellarCluster) async throws -> String {
+        try await old.sctl("backups", "setup", "--schedule", "7 4 * * *", "--keep", "daily=30")
+        let login = try await old.sctl("cluster", "access", "grant", "ci", "--role", "deploy")
+        try await old.sctl("backups", "run")
+        try await old.sctl("exec", "notes.db", "--", "sh", "-c", "echo saved > /db/row")
+        try await old.sctl("backups", "run", "notes")
+        let registry = try #require(cluster.registry).storage
+        try await ChildProcess.check("rm", ["-r", "\(registry)/docker/registry/v2/repositories/dropped"])
+        return login
     }
 
     /// The old server starts again, and CI deploys at once with a login that lists it first.
@@ -85,6 +97,10 @@ struct ClusterRestoreTests {
         login: String,
         in cluster: StellarCluster
     ) async throws {
+        let options = try await APIClient.connected(to: StellarEndpoint(new.socket)) {
+            try await $0.backups.list().options
+        }
+        #expect(options.schedule == "7 4 * * *" && options.keep["daily"] == 30)
         let runner = cluster.nodes[1]
         let file = try runner.file("notes.json", notes(image: await cluster.push("busybox", .busybox())))
         _ = try runner.file("ci", login + "\naddress: \(new.address):9000\n")
@@ -102,7 +118,7 @@ struct ClusterRestoreTests {
         try await old.sctl("exec", "notes.db", "--", "sh", "-c", "echo stale > /db/row")
         try await old.sctl("backups", "run", "notes")
         old.kill()
-        try await new.sctl("backups", "restore", "notes", "--yes")
+        try await new.sctl("backups", "restore", "notes.data", "--yes")
         try await expectEqual(new.sctl("exec", "notes.db", "--", "cat", "/db/row"), "saved\n")
     }
 
@@ -135,10 +151,7 @@ struct ClusterRestoreTests {
             try await expectEqual(old.inside(listing).output, files)
             try await expectEqual(old.listed().count, 1)
             try await deployNotes(on: old, image: cluster.push("dropped", .busybox()))
-            let login = try await old.sctl("cluster", "access", "grant", "ci", "--role", "deploy")
-            try await old.sctl("backups", "run")
-            let registry = try #require(cluster.registry).storage
-            try await ChildProcess.check("rm", ["-r", "\(registry)/docker/registry/v2/repositories/dropped"])
+            let login = try await backUpAndDropImage(on: old, in: cluster)
 
             for node in [old, copy] { node.kill() }
             try await expectValue(restore(url, on: new)) { $0.hasPrefix("notes: ") && $0.contains("deploy") }

@@ -128,9 +128,8 @@ struct AppRestore: Sendable {
             if canLoadDumps { return }
         } catch is StartFailure {}
         let dumped = Set(plan.volumes).subtracting(reduced.plan.volumes + plan.missing).sorted()
-        throw StellarError(
-            .failedPrecondition,
-            "the \(canLoadDumps ? "data" : "files") and secrets of \(plan.name) are restored, but \(problem). "
+        throw MissingImage(
+            message: "the \(canLoadDumps ? "data" : "files") and secrets of \(plan.name) are restored, but \(problem). "
                 + "To finish, deploy it with an image that exists: sctl deploy --pull \(service)"
                 + (canLoadDumps ? "" : ". Then load the dump of \(dumped.names): \(restoreVolume)")
         )
@@ -349,5 +348,11 @@ struct AppRestore: Sendable {
 /// The data is in place and the hold has ended, but the app does not serve.
 private struct StartFailure: DaemonError {
     var code: StellarError.Code
+    var message: String
+}
+
+/// The restore went as far as it can until the operator deploys another image.
+struct MissingImage: DaemonError {
+    let code = StellarError.Code.failedPrecondition
     var message: String
 }

@@ -10,8 +10,10 @@ struct AppSource: Sendable {
     private var hasData = false
     /// Whether a backup had all of the app, so that older ones have nothing to add.
     private var isDone = false
-    /// Describes each part that comes from an older backup than the settings.
-    private(set) var olderParts: [String] = []
+    /// Says which parts come from an older backup than the settings, and how to get a consistent state instead.
+    private(set) var warnings: [String] = []
+    /// The older backup that a dump comes from.
+    private(set) var dumpBackup: BackupCatalog.Backup?
 
     init(of app: String, in backup: BackupCatalog.Backup, manifest: BackupManifest) {
         self.app = app
@@ -35,20 +37,26 @@ struct AppSource: Sendable {
         let (missing, desired) = (missingVolumes, desired)
         for volume in volumes where missing.contains(volume.status.volume) {
             base.manifest.volumes.append(volume)
-            olderParts.append("volume \(volume.status.volume) comes from \(backup.title)")
+            warnings.append("volume \(volume.status.volume) comes from \(backup.title), because later ones lack it")
         }
-        for dump in dumps where !base.manifest.dumps.contains(where: { $0.replica == dump.replica }) {
+        let dumped = (base.manifest.dumps + (base.manifest.spareDumps ?? [])).map(\.replica)
+        for dump in dumps where !dumped.contains(dump.replica) {
             // A dump must not be loaded on top of newer files.
             let replaced = Self.volumes(replacedBy: dump, in: desired)
             let standsAlone = replaced.isEmpty && base.backup.missing.contains("dump \(dump.replica)")
             guard standsAlone || !missing.isDisjoint(with: replaced) else { continue }
             base.manifest.dumps.append(dump)
-            olderParts.append("the dump of \(dump.replica) comes from \(backup.title)")
+            warnings.append("the dump of \(dump.replica) comes from \(backup.title), because later ones lack it")
         }
         for var saved in manifest.images {
             saved.images = saved.images.filter { name, _ in !base.manifest.images.contains { $0.images[name] != nil } }
             if !saved.images.isEmpty { base.manifest.images.append(saved) }
         }
+        guard isDone else { return }
+        warnings.append(
+            "\(base.backup.title) does not have all of \(app), so its parts may not fit together. For an older but "
+                + "consistent state, run afterwards: sctl backups restore \(app) --at \(backup.id)"
+        )
     }
 
     private var desired: DesiredApp? { base.manifest.state.desiredApps.first { $0.app.name == app } }
@@ -69,29 +77,31 @@ struct AppSource: Sendable {
             .subtracting(base.manifest.dumps.flatMap { Self.volumes(replacedBy: $0, in: desired) })
     }
 
-    /// The services that need a missing volume, and so must wait for the operator. Those that load a dump have to run.
+    /// The services that need a missing volume, and so must wait for the operator.
     var stoppedServices: [String] {
         guard case let missing = missingVolumes, !missing.isEmpty, let spec = desired?.app else { return [] }
         let users = missing.flatMap { spec.services(using: $0) }.map(\.name)
-        let loading = base.manifest.dumps.filter { $0.replica.app == app }.flatMap {
-            spec.requirements(of: $0.replica.service)
-        }
         return spec.services.filter { $0.replicas > 0 && !$0.isGlobal }.map(\.name).filter {
-            !loading.contains($0) && !spec.requirements(of: $0).isDisjoint(with: users)
+            !spec.requirements(of: $0).isDisjoint(with: users)
         }
     }
 
     /// The manifest to restore the app from.
     var manifest: BackupManifest {
         guard case let stopped = stoppedServices, !stopped.isEmpty, var desired else { return base.manifest }
-        for service in stopped {
-            desired.stopped[service] = desired.app.service(named: service)?.replicas
+        for service in stopped { desired.stopped[service] = desired.app.service(named: service)?.replicas }
+        // The restore stops the others once their dumps are loaded.
+        let loading = base.manifest.dumps.filter { $0.replica.app == app }.flatMap {
+            desired.app.requirements(of: $0.replica.service)
+        }
+        let idle = stopped.filter { !loading.contains($0) }
+        for service in idle {
             desired.app.setReplicas(of: service, to: 0)
             for index in desired.rollout?.former.indices ?? 0..<0 {
                 desired.rollout?.former[index].app.setReplicas(of: service, to: 0)
             }
         }
-        for (id, _) in desired.assignment.entries where stopped.contains(id.service) { desired.assignment[id] = nil }
+        for (id, _) in desired.assignment.entries where idle.contains(id.service) { desired.assignment[id] = nil }
         var manifest = base.manifest
         manifest.state.replace(desired)
         return manifest

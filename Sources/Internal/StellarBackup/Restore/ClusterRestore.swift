@@ -59,7 +59,9 @@ private struct ClusterRestore {
             }
             session.warn("an earlier run finished this restore, so this run changed nothing")
             let idle = try store.keys(in: Tables.apps).filter { try !earlier.restored.contains($0) && !isRunning($0) }
-            return result(backup, notRunning: idle.map { "\($0): \(Self.notRunning($0).message)" })
+            var reasons = (earlier.advice ?? [:]).filter { !isDeployed($0.key) }
+            for app in idle { reasons[app] = Self.notRunning(app).message }
+            return result(backup, notRunning: reasons.sorted(by: <).map { "\($0): \($1)" })
         }
         let manifest = try await session.repository.manifest(of: backup)
         var status = earlier ?? ClusterRestoreStatus(backup: backup.id, cluster: manifest.state.cluster)
@@ -149,7 +151,7 @@ private struct ClusterRestore {
         session.step("Plan: restore the cluster on \(context.own) from \(backup.title)")
         for source in sources {
             session.step("  \(source.summary)")
-            for part in source.olderParts { session.warn("\(part), because the later backups lack it") }
+            source.warnings.forEach(session.warn)
             if let loss = source.loss { session.warn(loss) }
         }
         for path in backup.hostPaths.keys.map(\.description).sorted() {
@@ -313,7 +315,7 @@ private struct ClusterRestore {
 
     // MARK: Images and apps
 
-    /// Throws unless all saved data is back.
+    /// Throws if running the restore again could bring more data back.
     ///
     /// - Returns: An explanation for each app that does not run as it did.
     private func restoreData(
@@ -327,25 +329,24 @@ private struct ClusterRestore {
         } catch {
             failures.append("pushed images: \(StellarError(of: error).message)")
         }
+        var lackingImages: [String] = []
         var queue = RestoreQueue(sources.map(\.app).filter { !status.restored.contains($0) })
         while let app = queue.next(), let source = sources.first(where: { $0.app == app }) {
             try Task.checkCancellation()
             do {
-                if hasData(app) {
-                    try await waitUntilRunning(app)
-                } else {
-                    try await session.restoreApp(app, as: app, from: source.manifest)
-                }
+                try await restore(source, status: &status)
                 status.restored.insert(app)
                 try await store.update(.only, in: Tables.clusterRestore, to: status)
                 queue.succeeded()
+            } catch let error as MissingImage {
+                lackingImages.append("\(app): \(error.message)")
             } catch {
                 queue.failed(app, reason: StellarError(of: error).message)
             }
         }
         try Task.checkCancellation()
-        let reasons = queue.failures.map { "\($0.app): \($0.reason)" }
-        if failures.isEmpty, queue.failures.map(\.app).allSatisfy(hasData) {
+        let reasons = lackingImages + queue.failures.map { "\($0.app): \($0.reason)" }
+        if failures.isEmpty, queue.failures.map(\.app).allSatisfy(isDeployed) {
             return reasons + sources.compactMap(\.loss)
         }
         let advice =
@@ -359,8 +360,28 @@ private struct ClusterRestore {
         )
     }
 
-    /// An app without a hold has its data, and may have taken writes since.
-    private func hasData(_ app: String) -> Bool {
+    private func restore(_ source: AppSource, status: inout ClusterRestoreStatus) async throws {
+        let app = source.app
+        guard !isDeployed(app) else {
+            if let advice = status.advice?[app] { throw StellarError(.failedPrecondition, advice) }
+            return try await waitUntilRunning(app)
+        }
+        status.advice?[app] = nil
+        try await store.update(.only, in: Tables.clusterRestore, to: status)
+        do {
+            try await session.restoreApp(app, as: app, from: source.manifest, of: source.dumpBackup ?? source.backup)
+        } catch  where !isDeployed(app) {
+            let advice =
+                (error as? MissingImage)?.message
+                ?? "it was deployed before its data was restored; run: sctl backups restore \(app) --at \(source.backup.id)"
+            status.advice = (status.advice ?? [:]).merging([app: advice]) { $1 }
+            try await store.update(.only, in: Tables.clusterRestore, to: status)
+            throw error
+        }
+    }
+
+    /// Whether an app exists without a hold. It may have taken writes since, so its data must not be replaced.
+    private func isDeployed(_ app: String) -> Bool {
         (try? store.records(of: app)?.merged()).map { $0.restore == nil } ?? false
     }
 

@@ -24,9 +24,17 @@ extension BackupSession {
     }
 
     /// Restores an app in a cluster that has none of the old nodes. A removed app only gets its volumes and secrets back.
-    func restoreApp(_ app: String, as name: String, from manifest: BackupManifest) async throws {
+    ///
+    /// - Parameter backup: the backup that errors name.
+    func restoreApp(
+        _ app: String,
+        as name: String,
+        from manifest: BackupManifest,
+        of backup: BackupCatalog.Backup? = nil
+    ) async throws {
         var restore = try await restore(ofApp: app, as: name, from: manifest, isPartial: false)
         restore.keepsPoint = false
+        restore.backup = backup
         try await restore.check(mayDiscard: false)
         restore.plan.warnings.forEach(warn)
         try await restore.run()
