@@ -103,6 +103,7 @@ sim:
 	@STELLAR_CHECK_INVARIANTS=1 scripts/test/gossip-sim.sh run $(if $(SEEDS),--seeds $(SEEDS)) $(if $(NODES),--nodes $(NODES))
 	@scripts/test/daemon-sim.sh $(SEEDS)
 	@scripts/test/daemon-sim.sh "$(SEEDS)" --volumes
+	@scripts/test/daemon-sim.sh "$(SEEDS)" --backups
 
 sim-report:
 	@scripts/test/gossip-sim.sh report Docs/Internals

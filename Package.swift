@@ -305,10 +305,9 @@ let internalLibraries = [
         "StellarSimulator",
         in: tools,
         [
-            "SeededRandom", "SimulatedGossip", "StellarAPI", "StellarAgent", "StellarCore", "StellarDaemon",
-            "StellarGossip",
-            "StellarNet", "StellarOrchestrator", "StellarPeers", "StellarProxy", "StellarState", "StellarStore",
-            "StellarSystem", logging,
+            "SeededRandom", "SimulatedGossip", "StellarAPI", "StellarAgent", "StellarBackup", "StellarCore",
+            "StellarDaemon", "StellarGossip", "StellarNet", "StellarOrchestrator", "StellarPeers", "StellarProxy",
+            "StellarState", "StellarStore", "StellarSystem", logging, nioCore, protobuf,
         ]
     ),
     library("SeededRandom", in: tools, []),

@@ -32,6 +32,8 @@ final class ClusterSimulation: @unchecked Sendable {  // why: one thread runs a 
     var crashes: [(count: Int, node: Int)] = []
     var ledger = CommandLedger()
     var volumeLedger = VolumeLedger()
+    /// The backup location; nil unless backups are simulated. With one, containers write only when the scenario says so.
+    var storage: SimulatedStorage?
     /// The leases that each node has granted, keyed by node index.
     var grants: [Int: LeaseGrants] = [:]
     /// When each node's daemon last started or resumes from a pause, keyed by node index.
@@ -153,6 +155,7 @@ final class ClusterSimulation: @unchecked Sendable {  // why: one thread runs a 
             do {
                 let daemon = try await SimulatedDaemon(life, in: self)
                 life.daemon = daemon
+                self.startBackups(of: daemon, as: life)
                 self.lastDaemons[index] = daemon
                 await daemon.run(as: life, in: self)
             } catch {
@@ -250,11 +253,14 @@ final class ClusterSimulation: @unchecked Sendable {  // why: one thread runs a 
         return configuration
     }
 
+    /// Moves all clocks forward, without firing any timers.
+    func pass(days: Int64) { passed += days * 24 * 3600 }
+
     /// Moves all clocks forward by 80 days, so that running nodes purge old tombstones and forget failed nodes.
     func passMonths() {
         if !gossip.network.groups.isEmpty { wasSplitForMonths = true }
         for _ in 0..<2 {
-            passed += 40 * 24 * 3600
+            pass(days: 40)
             run(for: Self.storeConfiguration.purgeInterval + .seconds(10))
         }
     }

@@ -5,7 +5,7 @@ enum HostStep: Sendable {
     case makeNamespace, attach, address, isAttached, detach, attachedIDs
     case prepareFiles, removeFiles, listFiles
     case readVolumes, writeVolume, installVolume, trashVolume, purgeVolume
-    case freeze, firstPass, finalPass, receiveVolume, discardStaging
+    case freeze, firstPass, finalPass, receiveVolume, discardStaging, loadDump
 
     /// Whether a ``NumberedFault`` counts the step. Digest lookups come before the agent's work begins, and the volumes are read
     /// in the background.

@@ -1,5 +1,6 @@
 import Logging
 import StellarAgent
+import StellarBackup
 import StellarCore
 import StellarDaemon
 import StellarOrchestrator
@@ -143,6 +144,7 @@ final class SimulatedLife: @unchecked Sendable {  // why: one thread runs a simu
     /// The daemon, or nil until it has loaded its state from disk.
     var daemon: SimulatedDaemon?
     var database: Database?
+    var backups: BackupCoordinator?
     var report: (@Sendable (StoreGossipEvent) -> Void)?
     /// Tells the orchestrator that gossip's member list has changed.
     let nodeChanges = AsyncStream<Void>.makeStream(bufferingPolicy: .bufferingNewest(1))

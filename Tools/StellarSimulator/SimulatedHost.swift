@@ -470,6 +470,10 @@ final class SimulatedHost: RuntimeBackend, NetworkBackend, FilesBackend, Process
 
     func imageDiskShortage() -> String? { self.isImageDiskFull ? "the disk with the images is full" : nil }
 
+    func shortage() async -> String? {
+        self.disk.isFull && self.simulation?.cluster.storage != nil ? "the disk is full" : nil
+    }
+
     func prepareSandbox(for slot: Slot) {}
 
     // MARK: ProbeBackend

@@ -14,10 +14,12 @@ struct SimulateCommand: AsyncParsableCommand {
     @Flag(help: "Each run has 20 short schedules of rollouts, splits and kills.") var rollouts = false
     @Flag(help: "Each run has 20 short schedules of volume commands, partitions, crashes and lost disks.")
     var volumes = false
+    @Flag(help: "Each run is a year of deploys, backups, restores and undos, compared with a model.")
+    var backups = false
 
     func validate() throws {
-        guard !(rollouts && volumes) else {
-            throw ValidationError("use at most one of --rollouts and --volumes")
+        guard [rollouts, volumes, backups].count(where: { $0 }) <= 1 else {
+            throw ValidationError("use at most one of --rollouts, --volumes and --backups")
         }
     }
 
@@ -27,7 +29,7 @@ struct SimulateCommand: AsyncParsableCommand {
             setenv("SWIFT_DETERMINISTIC_HASHING", "1", 1)
             execv("/proc/self/exe", CommandLine.unsafeArgv)
         }
-        let focus: DaemonScenario.Focus = volumes ? .volumes : rollouts ? .rollouts : .everything
+        let focus: DaemonScenario.Focus = backups ? .backups : volumes ? .volumes : rollouts ? .rollouts : .everything
         if try await !Simulator.check(seeds: seeds, focus: focus, report: { print($0) }) {
             throw ExitCode.failure
         }

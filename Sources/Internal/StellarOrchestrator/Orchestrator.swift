@@ -104,6 +104,7 @@ package final class OrchestratorContext: Sendable {
     let jobs: JobQueue
     let events: EventLog
     let clock: HostClock
+    let random: RandomSource
     let logger: Logger
     /// See ``backUpApps(with:)``.
     let appBackup = Mutex<(@Sendable (String) async throws -> String)?>(nil)
@@ -117,6 +118,7 @@ package final class OrchestratorContext: Sendable {
         environment: any OrchestratorEnvironment,
         jobs: JobQueue,
         events: EventLog,
+        random: RandomSource,
         clock: HostClock,
         logger: Logger
     ) {
@@ -126,6 +128,7 @@ package final class OrchestratorContext: Sendable {
         self.environment = environment
         self.jobs = jobs
         self.events = events
+        self.random = random
         self.clock = clock
         self.logger = logger
     }

@@ -12,7 +12,9 @@ import Testing
 /// They run in the simulator's binary. `make sim` runs many more seeds.
 @Suite(.tags(.full, .soak))
 struct DaemonSeedTests {
-    @Test(arguments: [(Soak.either(24, long: 100), [String]()), (4, ["--rollouts"]), (6, ["--volumes"])])
+    @Test(arguments: [
+        (Soak.either(24, long: 100), [String]()), (4, ["--rollouts"]), (6, ["--volumes"]), (12, ["--backups"]),
+    ])
     func invariantsHold(seeds: Int, focus: [String]) async throws {
         let output = try await ChildProcess.check(
             BuiltProduct.path("stellar-simulator"),

@@ -50,12 +50,12 @@ extension ClusterSimulation {
     }
 
     /// Whether all daemons run and see each other.
-    private var isConnected: Bool {
+    var isConnected: Bool {
         up.count == count && up.allSatisfy { views(of: $0).count(where: \.isAvailable) == count }
     }
 
     /// Whether the app caches agree and no command, move or rollout is running. A cheap precheck for ``differences()``.
-    private var isQuiet: Bool {
+    var isQuiet: Bool {
         let caches = lives.map { $0?.daemon?.reconciler.cache.current }
         return ledger.pending.isEmpty
             && caches.allSatisfy { cache in
@@ -142,7 +142,7 @@ extension ClusterSimulation {
 
     /// Returns the entries that must be equal in all stores. Tombstones are left out once ``passMonths()`` has run,
     /// because nodes purge them at different times.
-    private func entries(_ daemon: SimulatedDaemon) -> [StoreEntry] {
+    func entries(_ daemon: SimulatedDaemon) -> [StoreEntry] {
         passed == 0 ? daemon.store.everything : daemon.store.everything.filter { $0.value != nil }
     }
 

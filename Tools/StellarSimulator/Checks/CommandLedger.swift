@@ -176,6 +176,7 @@ struct CommandLedger {
             case staleData = "a replica runs on empty or older data"
             case lostWrite = "an acknowledged write is lost"
             case tornCopy = "a copy was made of data that was changing"
+            case unexpected = "an app is not as its operator expects"
             case standby = "a standby copy is not updated"
         }
 

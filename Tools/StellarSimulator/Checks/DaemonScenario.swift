@@ -16,6 +16,8 @@ package struct DaemonScenario: Sendable {
         case rollouts
         /// ``VolumeSchedules`` instead of episodes.
         case volumes
+        /// An ``OperatorYear`` instead of episodes.
+        case backups
     }
 
     /// The number of episodes in a ``Focus/rollouts`` scenario. They share one cluster startup and one final check.
@@ -52,10 +54,12 @@ package struct DaemonScenario: Sendable {
         (self.seed, self.focus) = (seed, focus)
         // Salt the seed so that the random sequence differs from those of the gossip and store simulations.
         var random = SplitMix64(seed: seed ^ 0x4441_454D_4F4E)
-        let count = Int.random(in: focus == .everything ? 2...5 : 2...4, using: &random)
+        let count = Int.random(in: focus == .everything ? 2...5 : focus == .backups ? 2...3 : 2...4, using: &random)
         nodes = count
         var network = SimulatedNetwork()
         network.loss = [0, 0, 0.01, 0.05].randomElement(using: &random) ?? 0
+        // Without a fault, each of the operator's commands must succeed.
+        if focus == .backups { network.loss = 0 }
         network.latency = .microseconds(Int64.random(in: 50...5000, using: &random))
         network.jitter = .microseconds(Int64.random(in: 0...20_000, using: &random))
         self.network = network
@@ -64,7 +68,7 @@ package struct DaemonScenario: Sendable {
             case .everything:
                 (0..<Int.random(in: 1...3, using: &random)).map { _ in DaemonEpisode(nodes: count, using: &random) }
             case .rollouts: (0..<Self.shortEpisodes).map { _ in DaemonEpisode(shortOn: count, using: &random) }
-            case .volumes: []
+            case .volumes, .backups: []
             }
         self.random = random
     }
@@ -78,12 +82,14 @@ package struct DaemonScenario: Sendable {
         var random = random
         let cluster = ClusterSimulation(seed: random.next(), directory: directory)
         cluster.gossip.network = network
+        if focus == .backups { cluster.storage = SimulatedStorage() }
         // Leases require the nodes' clock rates to be within 10% of each other (Docs/Internals/Protocols.md).
         var machines = SplitMix64(seed: seed)
         for _ in 0..<nodes { cluster.add(rate: .random(in: 0.96...1.04, using: &machines)) }
         var clients = SimulatedClients(seed: random.next(), focus: focus)
         for host in cluster.hosts { host.volumeDefect = defect }
         cluster.run(for: .seconds(2))
+        if focus == .backups { OperatorYear(cluster, seed: random.next()).run() }
         if focus == .volumes {
             var schedules = VolumeSchedules(cluster, seed: random.next())
             while schedules.count < Self.volumeSchedules, cluster.ledger.violations.isEmpty {
@@ -118,7 +124,7 @@ package struct DaemonScenario: Sendable {
 extension DaemonScenario: CustomStringConvertible {
     /// A summary of the scenario, for failure reports.
     package var description: String {
-        let steps = focus == .volumes ? "volume schedules" : episodes.map { "\($0)" }.joined(separator: "; ")
+        let steps = episodes.isEmpty ? "\(focus)" : episodes.map { "\($0)" }.joined(separator: "; ")
         return "seed \(seed): daemons on \(nodes) nodes, \(Int(network.loss * 100)) % loss; \(steps)"
     }
 }

@@ -13,6 +13,8 @@ struct VolumeContents: Sendable, Hashable {
     var writes: [Int: Int] = [:]
     /// Whether the data changed while it was copied, so that a database could not start from it.
     var isTorn = false
+    /// The data that an ``OperatorYear`` has written, which takes the place of ``writes``.
+    var rows: [Int] = []
 
     var writeCount: Int { writes.values.reduce(0, +) }
 
@@ -40,7 +42,11 @@ struct SimulatedDisk: Sendable {
     var history: Set<String> = []
     /// When each volume was last written, in milliseconds since 1970.
     var lastWrites: [VolumeID: Int64] = [:]
+    /// The dumps that restores have downloaded, by token and file name.
+    var downloads: [String: [String: [UInt8]]] = [:]
     var isFull = false
+    /// Whether restored data fits only after the current data has been deleted.
+    var isTight = false
     var lastInode = 0
 
     func contents(of volume: VolumeID) -> VolumeContents? { volumes[volume].flatMap { contents[$0.inode] } }
@@ -62,7 +68,7 @@ extension SimulatedHost.State {
     ///
     /// The host calls this before each of its steps, so no two steps are too close together for a write to come between them.
     mutating func writeToVolumes() {
-        guard let (cluster, life) = simulation, disk.lastInode > 0 else { return }
+        guard let (cluster, life) = simulation, disk.lastInode > 0, cluster.storage == nil else { return }
         for (id, container) in containers where container.isRunning && !frozen.contains(id) {
             for (volume, inode) in container.mounts {
                 cluster.recordWrite(to: &disk.contents[inode], of: volume, by: id, on: life.index)

@@ -59,7 +59,10 @@ struct SimulatedVolumes: VolumeBackend {
     }
 
     func discardStaging(token: String) async {
-        try? await host.step(.discardStaging) { $0.disk.staging[token] = nil }
+        try? await host.step(.discardStaging) { state in
+            state.disk.staging[token] = nil
+            state.disk.downloads[token] = nil
+        }
     }
 
     func trash(_ item: TrashedVolume) async throws { try await host.step(.trashVolume) { try $0.moveToTrash(item) } }

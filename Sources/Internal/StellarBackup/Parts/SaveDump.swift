@@ -1,4 +1,4 @@
-import StellarCore
+package import StellarCore
 import StellarOrchestrator
 import StellarState
 
@@ -6,7 +6,7 @@ package struct SavedDump: Sendable, Codable {
     var replica: ContainerID
     package var snapshot: String
     var size: UInt64
-    var commands: BackupPolicy.Commands
+    package var commands: BackupPolicy.Commands
     /// The TCP ports on which the replica accepted connections from other hosts.
     var ports: Set<UInt16>
     /// The volumes that a restore empties before it loads the dump. If nil, all that the replica writes to.

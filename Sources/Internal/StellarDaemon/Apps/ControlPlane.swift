@@ -66,6 +66,7 @@ package struct ControlPlane: Sendable {
             environment: environment,
             jobs: agent.queue,
             events: events,
+            random: random,
             clock: clock,
             logger: logger("apps")
         )

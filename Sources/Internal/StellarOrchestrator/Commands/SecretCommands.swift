@@ -22,7 +22,7 @@ package struct SecretCommands: Sendable {
                 let advice = "to replace it, add --force"
                 throw AppError(.alreadyExists, "secret \(app).\(name) already has a value; \(advice)")
             }
-            var random = RandomSource.system
+            var random = context.random
             try secrets.set(name, to: value, now: context.clock.unixSeconds, random: &random)
             guard let pinned = context.cache.current.apps[app]?.app.secretVersions[name],
                 let version = secrets.versions[name], version != pinned
@@ -34,7 +34,7 @@ package struct SecretCommands: Sendable {
     /// Deletes a secret that no service uses.
     package func delete(_ name: String, of app: String) async throws {
         try await change(app) { secrets in
-            var random = RandomSource.system
+            var random = context.random
             try secrets.delete(name, random: &random)
         }
     }

@@ -1,0 +1,426 @@
+import SeededRandom
+import SimulatedGossip
+import StellarAPI
+import StellarBackup
+import StellarCore
+import StellarOrchestrator
+import StellarState
+import StellarStore
+import StellarSystem
+import SwiftProtobuf
+import Synchronization
+
+/// A year of an operator's life: a few random commands and faults in each month, each compared with an ``OperatorModel``.
+///
+/// After each command, the running services write a numbered row to their volumes. The idle weeks are skipped, not simulated.
+final class OperatorYear {
+    private typealias Fault = OperatorTerminal.Fault
+    private typealias Violation = OperatorTerminal.Violation
+
+    /// Long enough for a rollout's progress deadline and for the restart delay of a process.
+    private static let settleLimit = Duration.seconds(400)
+    /// Long enough for the schedule to make a backup and delete the expired ones.
+    private static let night = Duration.seconds(125)
+
+    private let cluster: ClusterSimulation
+    private let shop: SimulatedShop
+    private let terminal: OperatorTerminal
+    private var random: SplitMix64
+    /// The models that agree with everything so far. Never empty.
+    private var models = [OperatorModel()]
+    /// The last number that was used for a row, a version or a secret.
+    private var counter = 0
+
+    private var state: OperatorModel.State { models[0].state }
+
+    init(_ cluster: ClusterSimulation, seed: UInt64) {
+        var random = SplitMix64(seed: seed)
+        let commands = BackupPolicy.Commands(
+            dump: ["dump", "data"],
+            restore: ["load", "data"],
+            replaces: random.chance(0.75) ? ["data"] : nil
+        )
+        shop = SimulatedShop(
+            cluster: cluster,
+            policy: random.chance(0.6) ? .dump(commands) : .files,
+            hasStandby: random.chance(0.3),
+            hasDependency: random.chance(0.3)
+        )
+        terminal = OperatorTerminal(cluster)
+        self.cluster = cluster
+        self.random = random
+    }
+
+    /// Runs the year, and adds the first broken rule to the cluster's ledger.
+    func run() {
+        terminal.history = [
+            "dump: \(shop.policy != .files), replaces data: \(shop.usesDump), standby: \(shop.hasStandby), depends_on: \(shop.hasDependency)"
+        ]
+        do {
+            try settle()
+            try insist("backups setup", fault: nil) { _, backups in
+                _ = try await backups.setUp(.with { $0.storage.url = "/mnt/backups" })
+            }
+            try rotateSecret()
+            try deploy()
+            for month in 1...12 {
+                for _ in 0..<pick([1, 1, 2, 6]) {
+                    try compareAndWrite()
+                    try act()
+                }
+                try compareAndWrite()
+                terminal.history.append("month \(month) ends")
+                cluster.pass(days: 30)
+                expect { $0.undo?.isPromised = false }
+            }
+        } catch {
+            let text = (error as? Violation)?.text ?? "\(error)"
+            cluster.ledger.add(
+                .unexpected,
+                at: cluster.time,
+                (["after:"] + terminal.history + ["but \(text)"]).joined(separator: "\n  ")
+            )
+        }
+    }
+
+    private func act() throws {
+        if models[0].undo?.isPromised == true, random.chance(0.3) { return try restore(.undo) }
+        let isDeployed = state.code != nil
+        switch Int.random(in: 0..<40, using: &random) {
+        case 0..<4: try deploy()
+        case 4..<12: try backUp()
+        case 12..<15: try rotateSecret()
+        case 15..<19 where isDeployed: try stopOrStart()
+        case 19..<21 where isDeployed: try remove()
+        case 21..<24 where isDeployed: try move()
+        case 24 where isDeployed: try promote()
+        case 25 where isDeployed: try rollBack()
+        case 26..<28 where isDeployed: try restore(.beforeDeploy)
+        case 28..<32 where isDeployed: try restore(anyBackup(of: pick(OperatorModel.volumes)))
+        case 32: try restore(.undo)
+        case 33: try loseDisk()
+        default: try restore(anyBackup(of: nil))
+        }
+    }
+
+    // MARK: Changing the app
+
+    private func deploy() throws {
+        counter += 1
+        let app = shop.app(version: counter)
+        try insist("deploy version \(counter)", fault: anyFault()) { daemon, _ in
+            try await daemon.apps.create(app) { _ in }
+        }
+        try listBackups()
+        expect { $0.deploy(counter) }
+    }
+
+    private func rollBack() throws {
+        let found = try terminal.run(nil) { daemon, _ in
+            try await daemon.apps.commands.rollbackCommand(for: SimulatedShop.name, to: "")
+        }
+        guard case .success(let command) = found, case .rollback(let app, _, _) = command else { return }
+        let version = SimulatedShop.version(of: app.services[0])
+        try insist("rollback to version \(version)", fault: anyFault()) { daemon, _ in
+            try await daemon.apps.commands.run(command) { _ in }
+        }
+        expect { $0.state.code = Int(version) }
+    }
+
+    private func rotateSecret() throws {
+        counter += 1
+        let value = Array("\(counter)".utf8)
+        try insist("secrets set key \(counter)", fault: anyFault()) { daemon, _ in
+            let command = try await daemon.apps.secrets.set(
+                SimulatedShop.secret,
+                of: SimulatedShop.name,
+                to: value,
+                replaces: true
+            )
+            if let command { try await daemon.apps.commands.run(command) { _ in } }
+        }
+        expect { $0.state.secret = counter }
+    }
+
+    private func stopOrStart() throws {
+        let service = pick(OperatorModel.services.keys.sorted() + state.stopped.sorted())
+        let isStart = state.stopped.contains(service)
+        let name = "\(SimulatedShop.name).\(service)"
+        try insist("\(isStart ? "start" : "stop") \(name)", fault: anyFault()) { daemon, _ in
+            guard await (daemon.apps.commands.latest(SimulatedShop.name)?.stopped[service] != nil) == isStart else {
+                return
+            }
+            try await daemon.apps.commands.run(isStart ? .start(name) : .stop(name)) { _ in }
+        }
+        expect { $0.state.stopped.formSymmetricDifference([service]) }
+    }
+
+    private func remove() throws {
+        try insist("rm shop", fault: anyFault()) { daemon, _ in
+            guard await daemon.apps.commands.latest(SimulatedShop.name) != nil else { return }
+            try await daemon.apps.delete(SimulatedShop.name) { _ in }
+        }
+        expect { $0.remove() }
+    }
+
+    /// Runs a command. If a fault makes it fail, the command must work when it is repeated.
+    private func insist(_ text: String, fault: Fault?, _ command: @escaping OperatorTerminal.Command<Void>) throws {
+        let result = try terminal.run(text, fault: fault, command)
+        try settle()
+        guard case .failure = result else { return }
+        guard fault != nil else { throw Violation(text: "that command should have worked") }
+        try insist(text, fault: nil, command)
+        guard shop.desired?.rollout != nil else { return }
+        try insist("apps rollout resume shop", fault: nil) { daemon, _ in
+            try await daemon.apps.rollout(SimulatedShop.name, .resume) { _ in }
+        }
+    }
+
+    // MARK: Volumes
+
+    /// Chooses the volumes of a service, and another node that can take them.
+    private func prepareTransfer() throws -> (volumes: [String], source: Int, target: String) {
+        let volumes = OperatorModel.services[pick(["db", "web"])] ?? []
+        let source = cluster.up.first { shop.volumes(on: $0).contains(volumes[0]) } ?? 0
+        let target = pick(cluster.up.filter { $0 != source })
+        for volume in shop.volumes(on: target, as: .diverged) where volumes.contains(volume) {
+            _ = try terminal.run("volumes delete shop.\(volume) --node n\(target)") { daemon, _ in
+                try await daemon.apps.volumes.delete("shop.\(volume)", on: "n\(target)")
+            }
+        }
+        // The undo of one volume refuses to separate it from another.
+        expect { if $0.undo?.volume != nil { $0.undo?.isPromised = false } }
+        return (volumes, source, "n\(target)")
+    }
+
+    /// Whether or not a move succeeds, it changes no data.
+    private func move() throws {
+        let (volumes, _, target) = try prepareTransfer()
+        _ = try terminal.run("volumes move shop.\(volumes[0]) --to \(target)", fault: anyFault()) { daemon, _ in
+            try await daemon.apps.volumes.move("shop.\(volumes[0])", to: target) { _ in }
+        }
+    }
+
+    private func promote() throws {
+        let (volumes, source, target) = try prepareTransfer()
+        let name = "shop.\(volumes[0])"
+        try insist("volumes copy \(name) --to \(target)", fault: nil) { daemon, _ in
+            _ = try await daemon.apps.volumes.copy(name, to: target) { _ in }
+        }
+        let copied = state.data
+        if !shop.hasStandby { try compareAndWrite() }
+        _ = try terminal.run("volumes promote \(name) --node \(target)", fault: Fault(kind: .outage, node: source)) {
+            daemon,
+            _ in
+            try await daemon.apps.volumes.promote(name, on: target, isConfirmed: true)
+        }
+        expect { for volume in volumes { $0.state.data[volume] = copied[volume] } }
+    }
+
+    private func loseDisk() throws {
+        let latest = OperatorModel.Restore.backup(id: nil, volume: nil)
+        guard models[0].target(of: latest) != nil else { return }
+        let node = pick(cluster.up)
+        let lost = shop.volumes(on: node)
+        terminal.history.append("n\(node) loses its volumes \(lost)")
+        cluster.loseVolumes(of: node)
+        cluster.run(for: .seconds(1))
+        cluster.restart(node)
+        expect { model in
+            for volume in lost { model.state.data[volume] = nil }
+            model.undo = nil
+        }
+        try compareAndWrite()
+        try restore(latest)
+    }
+
+    // MARK: Backups and restores
+
+    private func backUp() throws {
+        if random.chance(0.05) {
+            _ = try terminal.run("(the schedule runs)", isCoordinated: true) { [cluster] daemon, backups in
+                guard let life = cluster.lives[cluster.index(of: daemon.store.node)] else { return }
+                try? await cluster.clock(of: life).withTimeout(Self.night) { await backups.run() }
+            }
+            try listBackups()
+            return
+        }
+        let fault = anyFault(among: [.crash, .partition, .outage, .outage, .fullDisk, .flakyHost, .storageDown])
+        // A node that is already off or full must not hold up the volumes of the others.
+        let isSteady = fault.map { $0.milliseconds == 0 && [.outage, .fullDisk].contains($0.kind) } ?? true
+        let due = cluster.up.filter { isSteady && $0 != fault?.node }.flatMap { shop.volumes(on: $0) }
+        let result = try terminal.run("backups run", fault: fault, isCoordinated: true) { try await $1.backUp { _ in } }
+        try settle()
+        let saved = try listBackups().last.map { $0.only ?? Set(OperatorModel.volumes) } ?? []
+        let expected = if case .success = result { OperatorModel.volumes } else { due }
+        guard saved.isSuperset(of: expected) else { throw Violation(text: "the backup should have \(expected)") }
+    }
+
+    /// Tells the models which backups exist, and returns the new ones. Those must have the current state.
+    @discardableResult
+    private func listBackups() throws -> [OperatorModel.Backup] {
+        let listed = try terminal.run(nil) { try await $1.list().backups }.get()
+        let known = Set(models[0].backups.map(\.id))
+        expect { model in
+            model.backups.removeAll { backup in !listed.contains { $0.id == backup.id } }
+            for info in listed where !known.contains(info.id) {
+                let volumes = info.parts.compactMap {
+                    $0.kind == "volume" ? VolumeID($0.name)?.name : shop.usesDump ? "data" : nil
+                }
+                model.backups.append(
+                    .init(id: info.id, state: model.state, only: info.missing.isEmpty ? nil : Set(volumes))
+                )
+            }
+        }
+        let new = models[0].backups.filter { !known.contains($0.id) }
+        terminal.history += new.map { "    made backup \($0.id)" + ($0.only.map { " of only \($0.sorted())" } ?? "") }
+        return new
+    }
+
+    private func anyBackup(of volume: String?) -> OperatorModel.Restore {
+        let named = models[0].backups.map { OperatorModel.Restore.backup(id: $0.id, volume: volume) }.filter {
+            models[0].target(of: $0) != nil
+        }
+        return named.isEmpty || random.chance(0.6) ? .backup(id: nil, volume: volume) : pick(named)
+    }
+
+    /// Restores, and after each failure either tries again or gives up with an undo.
+    private func restore(_ first: OperatorModel.Restore) throws {
+        var next = first
+        while true {
+            let answer = try attempt(next)
+            if answer == .succeeded || answer == .refused && next == first { break }
+            try compareAndWrite()
+            let canUndo = models.allSatisfy { $0.undo?.isPromised == true }
+            if next == .undo, answer != .refused { continue }
+            next = answer != .refused && canUndo && random.chance(0.4) ? .undo : first
+        }
+        try settle()
+        guard shop.desired?.restore == nil else { throw Violation(text: "the app is still held") }
+    }
+
+    private func attempt(_ restore: OperatorModel.Restore) throws -> OperatorModel.Answer {
+        let fault = anyFault(among: Fault.Kind.allCases + [.crash, .crash, .badDump], probability: 0.45)
+        let isTight = restore != .undo && random.chance(0.05)
+        for host in cluster.hosts { host.disk.isTight = isTight }
+        let (text, request) = restore.command(discardsCurrent: isTight)
+        let plan = Mutex<BackupRestoreSummary?>(nil)
+        let result = try terminal.run(text, fault: fault, isCoordinated: true) { _, backups in
+            try await backups.restore(request) { event in if event.hasPlan { plan.withLock { $0 = event.plan } } }
+        }
+        let obstacle = plan.withLock { $0?.irreversible } ?? ""
+        if !obstacle.isEmpty { terminal.history.append("    no undo: \(obstacle)") }
+        let answer = OperatorModel.Answer(result, hadFault: fault != nil)
+        let keepsTrash = obstacle.isEmpty && fault?.kind != .fullDisk
+        let replaced = models[0].held == nil && keepsTrash ? state.data : [:]
+        var seen = Set<OperatorModel>()
+        let outcomes = models.flatMap { $0.outcomes(of: restore, answer, isReversible: keepsTrash) }.filter {
+            seen.insert($0).inserted
+        }
+        guard !outcomes.isEmpty else {
+            throw Violation(text: "that command should have \(answer == .succeeded ? "been refused" : "worked")")
+        }
+        models = outcomes
+        guard answer == .succeeded else { return answer }
+        guard !terminal.startedBadProcess,
+            fault != nil || models.contains(where: { Set(shop.facts).isSuperset(of: $0.state.facts) })
+        else {
+            throw Violation(text: "the app does not serve the restored data\(differences)")
+        }
+        for (volume, rows) in replaced where !shop.keeps(rows, of: volume) {
+            throw Violation(text: "no trash has the replaced rows of \(volume)")
+        }
+        return answer
+    }
+
+    // MARK: Comparing
+
+    private func expect(_ change: (inout OperatorModel) -> Void) {
+        models = models.map { model in
+            var model = model
+            change(&model)
+            return model
+        }
+    }
+
+    private func settle() throws {
+        guard cluster.run(within: Self.settleLimit, until: { shop.isSettled }) else {
+            throw Violation(text: "the cluster does not settle")
+        }
+    }
+
+    /// Waits until the hosts agree with a model, drops the other models, and lets the services write.
+    private func compareAndWrite() throws {
+        guard cluster.run(within: Self.settleLimit, until: { models.contains(where: shop.agrees) && shop.isSettled })
+        else {
+            throw Violation(text: (shop.isSettled ? "the hosts differ" : "the cluster does not settle") + differences)
+        }
+        models = models.filter(shop.agrees)
+        guard models[0].held == nil, shop.desired?.rollout == nil else { return }
+        counter += 1
+        shop.write(counter)
+        expect { $0.write(counter) }
+        terminal.history[terminal.history.count - 1] += "  (then row \(counter))"
+    }
+
+    /// Compares the hosts with the closest model.
+    private var differences: String {
+        let found = Set(shop.facts)
+        let expected =
+            models.map { Set($0.state.facts) }.min {
+                $0.symmetricDifference(found).count < $1.symmetricDifference(found).count
+            } ?? []
+        var lines =
+            expected.subtracting(found).map { "expected: \($0)" }
+            + found.subtracting(expected).map { "found:    \($0)" }
+        if shop.desired?.restore != nil { lines.append("found:    a restore holds the app") }
+        return lines.sorted().map { "\n    \($0)" }.joined()
+    }
+
+    // MARK: Choosing
+
+    private func anyFault(
+        among kinds: [Fault.Kind] = [.crash, .reboot, .partition, .storageDown],
+        probability: Double = 0.25
+    ) -> Fault? {
+        guard random.chance(probability) else { return nil }
+        var fault = Fault(kind: pick(kinds), node: pick(cluster.up))
+        let isEarly =
+            [.outage, .badDump, .badStart].contains(fault.kind) || fault.kind == .fullDisk && random.chance(0.5)
+        if !isEarly { fault.milliseconds = .random(in: 1...pick([500, 1500, 4000]), using: &random) }
+        // A node with a full disk empties its trash.
+        if fault.kind == .fullDisk { expect { $0.undo?.isPromised = false } }
+        return fault
+    }
+
+    private func pick<Value>(_ values: [Value]) -> Value { values[.random(in: values.indices, using: &random)] }
+}
+
+extension OperatorModel.Restore {
+    fileprivate func command(discardsCurrent: Bool) -> (text: String, request: BackupRestoreRequest) {
+        var request = BackupRestoreRequest()
+        request.name = SimulatedShop.name
+        request.undo = self == .undo
+        request.beforeDeploy = self == .beforeDeploy
+        request.discardCurrent = discardsCurrent
+        var text = request.undo ? "backups restore shop --undo" : "rollback shop --with-data"
+        if case .backup(let id, let volume) = self {
+            request.name += volume.map { ".\($0)" } ?? ""
+            request.at = id ?? ""
+            text = "backups restore \(request.name)" + (id.map { " --at \($0)" } ?? "")
+        }
+        return (text + (discardsCurrent ? " --discard-current" : ""), request)
+    }
+}
+
+extension OperatorModel.Answer {
+    /// Reads an error as the operator would.
+    fileprivate init(_ result: Result<Void, StellarError>, hadFault: Bool) {
+        switch result {
+        case .success: self = .succeeded
+        case .failure where !hadFault: self = .refused
+        case .failure(let error) where error.message.contains("nothing was changed"): self = .unchanged
+        case .failure(let error): self = error.message.contains("before the restore: sctl") ? .undoable : .interrupted
+        }
+    }
+}
