@@ -52,6 +52,18 @@ struct BackupContentsTests {
         #expect(saved.has(data) && !saved.has(VolumeID(app: "a", name: "logs")))
     }
 
+    @Test func oneAppCannotFillTheListing() {
+        var saved = backup(on: 1, scope: "a")
+        saved.omitted = Array(repeating: String(repeating: "<", count: 4000), count: 200)
+        #expect(saved.tags.joined().utf8.count < 9000 && saved.tags.contains("omitted=187 more"))
+        func isCrowded(by count: Int, tags: [String]) -> Bool {
+            let snapshot = RepositorySnapshot(id: "1", time: 0, paths: [], tags: tags)
+            return BackupCatalog(Array(repeating: snapshot, count: count)).isCrowded
+        }
+        #expect(!isCrowded(by: 20_000, tags: []) && isCrowded(by: 40_000, tags: []))
+        #expect(isCrowded(by: 30_000, tags: [String(repeating: "<", count: 30)]))
+    }
+
     @Test func theLastManifestOfASlowBackupCounts() {
         var last = backup(on: 1, isComplete: true)
         last.edition = 1

@@ -45,6 +45,24 @@ struct ResticRepositoryTests {
         }
     }
 
+    @Test func exclusionsAreNeitherExpandedNorListed() async throws {
+        try await ResticBench.with { bench in
+            try await bench.prepare()
+            try await bench.shell("cd source; mkdir cache; touch cache/x correct-horse '$RESTIC_PASSWORD' 'file '")
+            let repository = try bench.repository()
+            let saved = try await repository.save(
+                directories: ["/v": "\(bench.directory)/source"],
+                tags: [],
+                options: ["cache/*", "$RESTIC_PASSWORD", "file ", "x\nfile"].map { "--exclude=/v/\($0)" }
+            ) { _, _ in }
+            let restic = "RESTIC_PASSWORD=correct-horse restic -r storage --no-cache --no-lock"
+            let files = try await bench.shell("\(restic) ls \(saved.snapshot) | grep ^/v/")
+            #expect(files.split(separator: "\n") == ["/v/cache", "/v/correct-horse", "/v/file"])
+            let listing = try await bench.shell("\(restic) snapshots --json")
+            #expect(!listing.contains("/v/cache"))
+        }
+    }
+
     @Test func fullDisksFailAndLoseNothing() async throws {
         try await ResticBench.with { bench in
             try await MemoryDisk.with(at: "\(bench.directory)/storage", kibibytes: 500) { disk in

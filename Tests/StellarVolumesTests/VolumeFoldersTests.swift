@@ -11,6 +11,14 @@ import Testing
 
 @Suite(.requires(.root))
 struct VolumeFoldersTests {
+    @Test func aPathBelowAVolumeIsNotResolvedThroughLinks() async throws {
+        try await TemporaryDirectory.with { root in
+            try await ChildProcess.check("sh", ["-ec", "cd \(root); mkdir -p a/b; touch file; ln -s / host"])
+            let paths = ["a/b", "a/c", "file", "host", "host/etc", ".."]
+            #expect(paths.filter { VolumeFolders.isDirectory($0, below: root) } == ["a/b"])
+        }
+    }
+
     private let replica = ContainerID(app: "shop", service: "db", replica: 0)
 
     /// A two-layer image and the volumes directory.

@@ -5,8 +5,8 @@ import SwiftProtobuf
 /// The lists of what a backup has and lacks, as tags of its manifest. Tags appear on restic's command line, so they never quote
 /// an error, which could contain an app's output.
 extension BackupCatalog.Backup {
-    /// With ``maximumNoteLength``, this keeps the command line well below the kernel's limit.
-    private static let maximumNotes = 200
+    /// The bytes in each list of notes. Apps choose their paths, and every listing of the snapshots repeats them.
+    private static let maximumNotesSize = 8 << 10
     private static let maximumNoteLength = 600
 
     var contentTags: [String] {
@@ -15,10 +15,16 @@ extension BackupCatalog.Backup {
         tags += hostPaths.map { "host-path=\($1):\($0)" }
         tags.sort()
         for (name, notes) in [("missing", missing), ("omitted", omitted)] {
-            tags += notes.prefix(Self.maximumNotes).map {
-                "\(name)=\(String(decoding: $0.utf8.prefix(Self.maximumNoteLength), as: UTF8.self))"
+            var size = 0
+            for (index, note) in notes.enumerated() {
+                let text = note.utf8.prefix(Self.maximumNoteLength)
+                size += text.count
+                guard size <= Self.maximumNotesSize else {
+                    tags.append("\(name)=\(notes.count - index) more")
+                    break
+                }
+                tags.append("\(name)=\(String(decoding: text, as: UTF8.self))")
             }
-            if notes.count > Self.maximumNotes { tags.append("\(name)=\(notes.count - Self.maximumNotes) more") }
         }
         tags.append("edition=\(edition)")
         if let scope { tags.append("scope=\(scope)") }

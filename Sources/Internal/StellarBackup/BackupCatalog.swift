@@ -47,6 +47,11 @@ struct BackupCatalog: Sendable {
 
     private static let day: Int64 = 86_400
 
+    /// In bytes of JSON. Enough to list about 50,000 snapshots.
+    static let maximumListingSize = 64 << 20
+    /// The bytes of a snapshot's entry, apart from its tags.
+    private static let entrySize = 1000
+
     /// Far more than a cluster records. It bounds the work that forged records can cause.
     private static let maximumRetirements = 10_000
 
@@ -71,6 +76,19 @@ struct BackupCatalog: Sendable {
     /// The tag of every snapshot that belongs to a backup. They are deleted with it.
     static func tag(of id: String) -> String { "backup=\(id)" }
     static func shortID(of snapshot: String) -> String { String(snapshot.prefix(8)) }
+
+    /// Whether the snapshots fill about half of the largest listing. Beyond that limit, no backup can be restored or deleted.
+    var isCrowded: Bool {
+        var size = snapshots.count * Self.entrySize
+        for tag in snapshots.lazy.flatMap(\.tags) {
+            // JSON may write such a byte as \u003c.
+            let escaped = tag.utf8.count { (byte: UInt8) in
+                !(0x20..<0x80).contains(byte) || "<>&\"\\".utf8.contains(byte)
+            }
+            size += tag.utf8.count + 5 * escaped
+        }
+        return size > Self.maximumListingSize / 2
+    }
 
     /// The backups that refer to a snapshot that is gone.
     var broken: [Backup] {

@@ -223,6 +223,14 @@ package final class BackupCoordinator: Sendable {
             throw StellarError(.failedPrecondition, "\(problem); choose another location with: sctl backups setup URL")
         }
         if isForOneApp {
+            // Anyone who can deploy can ask for any number of these.
+            guard !catalog.isCrowded else {
+                throw StellarError(
+                    .resourceExhausted,
+                    "the backup location has too many snapshots for a backup of one app; wait until old backups are "
+                        + "deleted, or choose a new location with: sctl backups setup URL"
+                )
+            }
             try? await session.repository.removeStaleLocks()
         } else {
             await session.performEverywhere(RemoveStaleLocks())

@@ -101,8 +101,11 @@ extension Service {
 
     /// The excluded paths, relative to a volume that the service mounts. An empty path is the whole volume.
     fileprivate func excludedPaths(in volume: VolumeID) -> [String] {
-        backupExclusions.compactMap { path in
+        let own = volumes.filter { $0.name == volume.name }.map(\.destination.pathParts)
+        return backupExclusions.compactMap { path in
             let parts = path.pathParts.filter { $0 != "." }
+            // Without this shortcut, a service with many volumes and exclusions would stall every backup.
+            guard own.contains(where: { parts.starts(with: $0) }) else { return nil }
             let enclosing = volumes.filter { parts.starts(with: $0.destination.pathParts) }
             guard let mount = enclosing.max(by: { $0.destination.pathParts.count < $1.destination.pathParts.count }),
                 mount.name == volume.name

@@ -7,6 +7,20 @@ import Testing
 
 /// Ways in which a database could start on empty or older data. The simulator also checks every write in these tests.
 struct VolumeSafetyTests {
+    @Test func onlyAnAdminSeesWhyTheBackupOfADeployFailed() async throws {
+        try await DatabaseCluster.with(DatabaseCluster.shop()) { test in
+            let cases = [(Requester(), "failed: nas.example"), (.restricted, "failed (an admin can see why")]
+            for (requester, text) in cases {
+                test.run(refusal: text) { apps in
+                    apps.context.backUpApps { _ in throw StellarError(.unavailable, "nas.example is down") }
+                    _ = try await Requester.$current.withValue(requester) {
+                        try await apps.context.backUp("shop", reason: "as requested") { _ in }
+                    }
+                }
+            }
+        }
+    }
+
     @Test func aDeployOrRollbackDoesNotStartOnACopy() async throws {
         try await DatabaseCluster.with(DatabaseCluster.shop { $0.node = "n1" }) { test in
             test.deploy(DatabaseCluster.shop())

@@ -110,7 +110,7 @@ struct VolumeSaver {
     /// An excluded directory is saved empty, because apps expect it to exist with its owner and mode.
     private func exclusions(of volume: VolumeID) -> [String] {
         (task.excluded?[volume] ?? []).map { path in
-            let isDirectory = VolumeFolders.isDirectory("\(folders.home(volume))/data/\(path)")
+            let isDirectory = VolumeFolders.isDirectory(path, below: folders.data(volume))
             let literal = path.replacing(/[*?\[\\]/) { "\\\($0.output)" }
             return "--exclude=/\(volume)/data/\(literal)" + (isDirectory ? "/*" : "")
         }

@@ -19,8 +19,6 @@ struct ResticRepository: BackupRepository {
 
     /// The host of all snapshots, so that a volume's history continues when it moves.
     private static let host = "stellar"
-    /// Enough to list about 50,000 snapshots.
-    private static let maximumOutput = 64 << 20
     /// Keeps the command line well below the kernel's limit.
     private static let snapshotsPerCommand = 10_000
 
@@ -95,8 +93,10 @@ struct ResticRepository: BackupRepository {
         options: [String] = [],
         progress: @escaping Progress
     ) async throws -> Summary {
-        let arguments = options + ["--"] + directories.keys.sorted()
-        let command = ResticCommand(arguments: arguments, readable: directories, isBackground: true)
+        let exclude = "--exclude="
+        let arguments = options.filter { !$0.hasPrefix(exclude) } + ["--"] + directories.keys.sorted()
+        let excluded = options.filter { $0.hasPrefix(exclude) }.map { String($0.dropFirst(exclude.count)) }
+        let command = ResticCommand(arguments: arguments, readable: directories, excluded: excluded, isBackground: true)
         return try await retryingStaleLocks { try await save(command, tags: tags, progress: progress) }
     }
 
@@ -247,7 +247,7 @@ struct ResticRepository: BackupRepository {
     private func run(_ command: ResticCommand) async throws -> (output: Data, end: ResticRunner.End) {
         var output = Data()
         let end = try await runner.run(command) { bytes in
-            if output.count < Self.maximumOutput { output.append(contentsOf: bytes.readableBytesView) }
+            if output.count < BackupCatalog.maximumListingSize { output.append(contentsOf: bytes.readableBytesView) }
             return false
         }
         guard end.status == 0 else { throw end.monitor.failure }

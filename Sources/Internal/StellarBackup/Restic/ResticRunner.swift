@@ -22,6 +22,8 @@ struct ResticCommand: Sendable {
     /// The host's path for each path in the sandbox.
     var readable: [String: String] = [:]
     var writable: [String: String] = [:]
+    /// The patterns of the files that a backup leaves out.
+    var excluded: [String] = []
     var isBackground = false
     var stallLimit = ResticMonitor.stallLimit
     var input: (@Sendable (@escaping ResticRepository.Sink) async throws -> Void)?
@@ -174,8 +176,24 @@ struct ResticRunner: Sendable {
         }
         if !workspace.hasRoomForCache { client.arguments.append("--no-cache") }
         try connect(&client, for: command.access)
-        client.arguments += command.arguments
+        client.arguments += command.arguments.prefix(1)
+        client.arguments += try options(excluding: command.excluded)
+        client.arguments += command.arguments.dropFirst()
         return client
+    }
+
+    /// restic copies `--exclude` patterns into each snapshot, so one app could make the snapshots too large to list.
+    private func options(excluding patterns: [String]) throws -> [String] {
+        guard !patterns.isEmpty else { return [] }
+        var text = ""
+        for pattern in patterns where !pattern.unicodeScalars.contains("\n") {
+            // In a file, restic expands variables such as $RESTIC_PASSWORD. The slash keeps it from trimming spaces.
+            for scalar in pattern.unicodeScalars { text += scalar == "$" ? "$$" : String(scalar) }
+            text += "/\n"
+        }
+        let name = "exclude-\(UInt64.random(in: 0 ... .max))"
+        try Disk.replace("\(workspace.temporary)/\(name)", with: text)
+        return ["--exclude-file=\(Self.home)/tmp/\(name)"]
     }
 
     private func connect(_ client: inout StorageClient, for access: ResticCommand.Access) throws {

@@ -48,9 +48,13 @@ extension OrchestratorContext {
             progress(SlotProgress(.note(note), app: app))
             return id
         } catch  where !Task.isCancelled {
+            // The cause can name the storage's address and user.
+            let cause =
+                Requester.current.isAdmin
+                ? ": \(StellarError(of: error).message)" : " (an admin can see why with: sctl backups run \(app))"
             throw AppError(
                 .failedPrecondition,
-                "\(app) was not changed, because its backup failed: \(StellarError(of: error).message). "
+                "\(app) was not changed, because its backup failed\(cause). "
                     + "To deploy without one, add --no-backup"
             )
         }
