@@ -46,6 +46,7 @@ struct AppSource: Sendable {
             let standsAlone = replaced.isEmpty && base.backup.missing.contains("dump \(dump.replica)")
             guard standsAlone || !missing.isDisjoint(with: replaced) else { continue }
             base.manifest.dumps.append(dump)
+            dumpBackup = backup
             warnings.append("the dump of \(dump.replica) comes from \(backup.title), because later ones lack it")
         }
         for var saved in manifest.images {
