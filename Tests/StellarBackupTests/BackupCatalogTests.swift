@@ -133,3 +133,13 @@ struct BackupScheduleTests {
         #expect(status.isBackupDue(now: night + day) && status.isOverdue(now: night + 2 * day))
     }
 }
+
+extension BackupCatalog {
+    /// The newest candidate that has all of an app.
+    func backup(at: String, of app: String, for series: Int64? = nil) throws -> Backup {
+        guard let backup = try candidates(at: at, for: series).last(where: { $0.apps.contains(app) }) else {
+            throw StellarError(.notFound, "no candidate has \(app)")
+        }
+        return backup
+    }
+}

@@ -49,7 +49,7 @@ struct BackupContentsTests {
         saved.missing = ["volume a.logs"]
         saved.omitted = ["x,complete"]
         #expect(catalog(saved).backups == [saved])
-        #expect(saved.has(data) && !saved.has(VolumeID(app: "a", name: "logs")))
+        #expect(saved.volumes[data] != nil && saved.volumes[VolumeID(app: "a", name: "logs")] == nil)
     }
 
     @Test func oneAppCannotFillTheListing() {

@@ -39,10 +39,6 @@ struct BackupCatalog: Sendable {
         /// The app, if only one app was backed up. Such a backup is never complete.
         var scope: String?
 
-        /// Whether the backup has a volume's files. If it records no volumes, only its manifest can tell for sure.
-        func has(_ volume: VolumeID) -> Bool {
-            volumes.isEmpty && dumps.isEmpty && omitted.isEmpty ? apps.contains(volume.app) : volumes[volume] != nil
-        }
     }
 
     private static let day: Int64 = 86_400
@@ -96,17 +92,12 @@ struct BackupCatalog: Sendable {
         return backups.filter { !$0.parts.isSubset(of: present) }
     }
 
-    /// The backup with the id `at`, or the last one up to the time `at` (empty: now). With `app`, it must have all of that app.
-    ///
-    /// - Parameter series: the cluster that asks. Only an id selects a backup from outside its history.
-    func backup(at: String, of app: String? = nil, for series: Int64? = nil) throws -> Backup {
-        var candidates = try candidates(at: at, for: series)
-        if app == nil, candidates.contains(where: { $0.scope == nil }) { candidates.removeAll { $0.scope != nil } }
-        let scope =
-            at.isEmpty ? "at this location" : candidates.first?.id == at ? "with the id \(at)" : "from \(at) or earlier"
-        guard let backup = candidates.last(where: { app.map($0.apps.contains) ?? true }) else {
-            let subject = app.map { " of \($0)" } ?? ""
-            throw StellarError(.notFound, "there is no backup\(subject) \(scope) (see: sctl backups list)")
+    /// The backup with the id `at`, or the last one of the whole cluster up to the time `at` (empty: now).
+    func backup(at: String) throws -> Backup {
+        let candidates = try candidates(at: at, for: nil)
+        guard let backup = candidates.last(where: { $0.scope == nil }) ?? candidates.last else {
+            let scope = at.isEmpty ? "at this location" : "from \(at) or earlier"
+            throw StellarError(.notFound, "there is no backup \(scope) (see: sctl backups list)")
         }
         try checkNoneIsHidden(after: backup, at: at)
         return backup

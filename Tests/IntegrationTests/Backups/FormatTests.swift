@@ -86,7 +86,7 @@ struct FormatTests {
             }
             try await expectValue(node.sctl("nameserver", "list")) { $0.contains("10.0.1.9") }
             try await expectValue(node.sctl("cluster", "access", "list")) { $0.contains("alice") }
-            try await node.sctl("deploy", "-f", node.file("shop.json", app(image, greeting: "third")))
+            try await node.sctl("deploy", "--no-backup", "-f", node.file("shop.json", app(image, greeting: "third")))
             try await node.sctl("start", "shop")
             let script = "cat /data/row; stat -c %u /data/row; cat /run/secrets/pw"
             try await expectEqual(node.sctl("exec", "shop.db", "--", "sh", "-c", script), "saved row\n70\nopen sesame")

@@ -91,7 +91,7 @@ extension SimulatedBackupHost: BackupDisk {
         return saved
     }
 
-    func shortage(for bytes: UInt64, without volumes: [VolumeID]) -> String? {
+    func shortage(for bytes: UInt64, without volumes: [VolumeID], staged tokens: [String]) -> String? {
         host.disk.isFull || host.disk.isTight && volumes.isEmpty ? "the disk is too full" : nil
     }
 

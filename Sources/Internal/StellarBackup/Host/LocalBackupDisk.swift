@@ -23,11 +23,15 @@ struct LocalBackupDisk: BackupDisk {
         }
     }
 
-    func shortage(for bytes: UInt64, without volumes: [VolumeID]) async throws -> String? {
+    func shortage(for bytes: UInt64, without volumes: [VolumeID], staged tokens: [String]) async throws -> String? {
         let trash = try await host.trashed().filter { volumes.contains($0.status.volume) }
         let sizes = try await host.sizes(of: Set(volumes.map(\.description) + trash.map(\.id)), isEstimate: false)
         var room = try await blocking { folders.room }
         room?.freeBytes += sizes.values.reduce(0, +)
+        for token in tokens {
+            let size = try? await folders.stagedSize(token: token)
+            room?.freeBytes += size ?? 0
+        }
         return room?.shortage(for: bytes)
     }
 

@@ -23,8 +23,8 @@ package protocol BackupDisk: Sendable {
         in session: BackupSession
     ) async throws -> [SavedVolume]
 
-    /// Explains why `bytes` would not fit after deleting the data and trash of `volumes`; nil if they would.
-    func shortage(for bytes: UInt64, without volumes: [VolumeID]) async throws -> String?
+    /// Explains why `bytes` would not fit after deleting the data and trash of `volumes`, and these staging areas; nil if they would.
+    func shortage(for bytes: UInt64, without volumes: [VolumeID], staged tokens: [String]) async throws -> String?
     /// Runs `body` if `bytes` fit on the disk, and cancels it if the disk fills up.
     func withRoom(
         for bytes: UInt64,

@@ -19,7 +19,9 @@ extension AppRestore {
         summary.changes = serviceChanges + secretChanges
         summary.warnings = plan.warnings + dataWarnings
         let replaced = undone?.volumes.map(\.id) ?? plan.volumes
-        summary.discardsWrites = replaced.contains { catalog.claims(of: $0).contains(where: \.hasData) }
+        summary.discardsWrites =
+            replaced.contains { catalog.claims(of: $0).contains(where: \.hasData) }
+            || !isCopy && !plan.dumpsWithoutVolumes.isEmpty
         summary.irreversible = point?.obstacle ?? ""
         guard undone == nil, let point, point.obstacle == nil else { return summary }
         let nodes = Set(point.volumes.compactMap(\.claim?.node))
@@ -75,7 +77,9 @@ extension AppRestore {
             lines += after.changeSummary(since: current).map { "Changes to \(name).\($0)" }
         }
         for service in after.app.services.map(\.name) where after.isTurnedOff(service) {
-            let loads = plan.dumpedServices.contains(service) ? "runs to load its dump, and then " : ""
+            let loads =
+                plan.definition?.app.service(named: service)?.replicas ?? 0 > 0
+                ? "runs while a dump loads, and then " : ""
             lines.append("\(name).\(service) \(loads)stays stopped. To start it: \(after.commandToStart(service))")
         }
         return lines

@@ -40,6 +40,13 @@ struct AppRestore: Sendable {
     /// Makes the checks that need no download.
     mutating func check(mayDiscard: Bool) async throws {
         try await checkTarget()
+        if current != nil, current?.restore == nil, plan.possiblyEmpty.contains(where: catalog.exists) {
+            throw StellarError(
+                .failedPrecondition,
+                "this backup does not say which of \(plan.possiblyEmpty.names) its dump has, so the others would be emptied. "
+                    + "List the right ones in backup.replaces, deploy, and try again"
+            )
+        }
         if let definition = plan.definition { try await apps.checkRestore(of: definition) }
         guard undone == nil else {
             try await unchanged { try await perform(.findOriginals) }
@@ -78,7 +85,7 @@ struct AppRestore: Sendable {
         }
         if saved == nil, !isCopy { try latest?.checkNoUpdate() }
         guard isCopy, plan.definition == nil || latest?.restore?.source != source else { return }
-        guard isVolumeCopy && VolumeID(source) != nil || latest == nil else {
+        guard isVolumeCopy && Name.problem(with: source) != nil || latest == nil else {
             throw StellarError(.alreadyExists, "app \(plan.name) already exists; choose another name")
         }
         if let volume = (isVolumeCopy ? plan.volumes : catalog.volumes).first(where: catalog.exists) {
@@ -155,7 +162,8 @@ struct AppRestore: Sendable {
     private func replace() async throws {
         try await checkTarget()
         var point = await restorePoint()
-        let hold = RestoreHold(id: plan.attempt, source: source, services: affectedServices)
+        var hold = RestoreHold(id: plan.attempt, source: source, services: affectedServices)
+        hold.copy = isCopy ? plan.name : undone == nil ? nil : current?.restore?.copy
         let holdsApp = plan.definition != nil || current != nil && !isCopy
         let canUndo = undone == nil && point != nil && point?.obstacle == nil
         let undo =
@@ -266,6 +274,9 @@ struct AppRestore: Sendable {
             }
         }
         let erased = erasing.flatMap { plan.parts[$0]?.volumes ?? [] }.map(\.id).sorted()
+        if let replica = plan.dumpsWithoutVolumes.first, !isCopy {
+            point.obstacle = "the dump of \(replica) overwrites a database that is in none of the replaced volumes"
+        }
         if !erased.isEmpty { point.obstacle = "the data and trash of \(erased.names) are deleted to make room" }
         return point
     }

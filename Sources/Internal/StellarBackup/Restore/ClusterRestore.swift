@@ -369,7 +369,7 @@ private struct ClusterRestore {
         status.advice?[app] = nil
         try await store.update(.only, in: Tables.clusterRestore, to: status)
         do {
-            try await session.restoreApp(app, as: app, from: source.manifest, of: source.dumpBackup ?? source.backup)
+            try await session.restoreApp(app, from: source.manifest, of: source.dumpBackup ?? source.backup)
         } catch  where !isDeployed(app) {
             let advice =
                 (error as? MissingImage)?.message

@@ -87,7 +87,8 @@ struct RestoreData: BackupTask {
 
     private func checkRoom(_ context: BackupContext, discarding: Bool) async throws {
         let deleted = discarding ? volumes.map(\.id) : []
-        guard let reason = try await context.host.disk.shortage(for: size, without: deleted) else { return }
+        guard let reason = try await context.host.disk.shortage(for: size, without: deleted, staged: downloads(context))
+        else { return }
         throw StellarError(
             .resourceExhausted,
             "not enough disk space for the restore of \(app) on \(context.own): \(reason)"
@@ -105,12 +106,19 @@ struct RestoreData: BackupTask {
 
     // MARK: Downloading
 
+    /// The staging areas of all attempts to restore the app.
+    private func downloads(_ context: BackupContext) async throws -> [String] {
+        try await context.host.disk.stagingTokens().filter { $0.hasPrefix(tokenPrefix) }
+    }
+
+    private func discardDownloads(_ context: BackupContext) async throws {
+        for name in try await downloads(context) { await context.volumes.discardStaging(token: name) }
+    }
+
     private func download(in session: BackupSession) async throws {
         let context = session.context
         let disk = context.host.disk
-        for name in try await disk.stagingTokens() where name.hasPrefix(tokenPrefix) {
-            await context.volumes.discardStaging(token: name)
-        }
+        try await discardDownloads(context)
         let saved: [VolumeID: SavedVolume] = volumes.reduce(into: [:]) { $0[$1.id] = $1.saved }
         do {
             try await disk.withRoom(for: size, describedAs: "the restore of \(app) on \(context.own)") {
@@ -170,6 +178,7 @@ struct RestoreData: BackupTask {
         var claims: [VolumeClaim] = []
         for volume in volumes {
             if let original = volume.original {
+                try await discardDownloads(context)
                 claims.append(
                     try await context.reconciler.volumes.recover(original, known: known.claims(of: volume.id))
                 )

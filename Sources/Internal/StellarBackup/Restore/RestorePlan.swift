@@ -16,6 +16,10 @@ struct RestorePlan: Sendable {
     private(set) var reruns: Set<String> = []
     /// The volumes that the app uses, but that the backup does not have.
     private(set) var missing: [VolumeID] = []
+    /// The volumes that are emptied for a dump of version 0.4.0, which probably has the data of only one.
+    private(set) var possiblyEmpty: [VolumeID] = []
+    /// The replicas whose dumps are loaded into an existing database.
+    private(set) var dumpsWithoutVolumes: [ContainerID] = []
     /// The differences from the backup.
     var warnings: [String] = []
 
@@ -89,7 +93,13 @@ struct RestorePlan: Sendable {
                 "the dump of \(dump.replica) is not loaded, because the volumes may have the same data. To load it, "
                     + "list the volumes that it replaces in backup.replaces, deploy, and restore again"
             )
+        } else if emptied.count > 1 {
+            possiblyEmpty += emptied.sorted()
+            warnings.append(
+                "of \(emptied.sorted().names), those that are not in the dump of \(dump.replica) start empty"
+            )
         }
+        if emptied.isEmpty { dumpsWithoutVolumes.append(replica) }
         var dump = dump
         dump.commands = service.backup.commands ?? dump.commands
         self[node].dumps.append(dump)
@@ -97,15 +107,16 @@ struct RestorePlan: Sendable {
         self[node].volumes += emptied.sorted().map { RestoreData.Volume(id: $0) }
     }
 
-    /// Loads a dump into the app as it is deployed now.
+    /// Loads dumps into the app as it is deployed now.
     mutating func add(
-        _ dump: SavedDump,
+        _ dumps: [SavedDump],
         to settings: DesiredApp,
         replacing current: DesiredApp,
         finished: Set<String>
     ) throws {
-        try keep(settings, replacing: current, finished: finished, loading: [dump.replica.service])
-        if let definition { add(dump, in: definition) }
+        try keep(settings, replacing: current, finished: finished, loading: dumps.map(\.replica.service))
+        guard let definition else { return }
+        for dump in dumps { add(dump, in: definition) }
     }
 
     /// Returns to the state before a restore.
@@ -359,16 +370,16 @@ extension DesiredApp {
 
     /// Keeps what the operator has started, stopped and scaled since this state was saved.
     ///
-    /// - Parameter dumped: the services that must run to load a dump. ``stoppingLoaders`` stops them afterwards.
+    /// - Parameter dumped: the services that must run, with their dependencies, to load a dump. ``stoppingLoaders`` stops them afterwards.
     fileprivate mutating func keepReplicaCounts(of current: DesiredApp?, loading dumped: [String]) {
-        let loaders = dumped + dumped.compactMap { app.service(named: $0)?.networkOwner }
+        let loaders = dumped.flatMap(app.requirements(of:)).filter { app.service(named: $0)?.job == nil }
         for service in app.services where !service.isGlobal {
             let name = service.name
             guard let current, current.app.service(named: name)?.isGlobal == false,
                 let wanted = current.wantedReplicas(of: name), var count = wantedReplicas(of: name)
             else { continue }
             // Replicas that have their own data come back in the number that was saved.
-            let hasOwnData = loaders.contains(name) || wanted > 0 && service.volumes.contains { $0.scope == .replica }
+            let hasOwnData = dumped.contains(name) || wanted > 0 && service.volumes.contains { $0.scope == .replica }
             if count == 0 && scaled.contains(name) || current.scaled.contains(name) && !hasOwnData {
                 count = wanted
                 scaled.insert(name)

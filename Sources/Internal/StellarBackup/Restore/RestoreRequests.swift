@@ -14,7 +14,9 @@ extension BackupSession {
             restore = try await self.restore(ofHostPath: path, request)
         } else {
             let names = try RestoreNames(request)
-            restore = request.undo ? try await undo(of: names.app) : try await self.restore(names, request)
+            restore =
+                request.undo
+                ? try await undo(of: names.app, volume: names.volume) : try await self.restore(names, request)
         }
         try await restore.check(mayDiscard: request.discardCurrent)
         var event = BackupEvent()
@@ -28,11 +30,10 @@ extension BackupSession {
     /// - Parameter backup: the backup that errors name.
     func restoreApp(
         _ app: String,
-        as name: String,
         from manifest: BackupManifest,
-        of backup: BackupCatalog.Backup? = nil
+        of backup: BackupCatalog.Backup
     ) async throws {
-        var restore = try await restore(ofApp: app, as: name, from: manifest, isPartial: false)
+        var restore = try await restore(ofApp: app, as: app, from: manifest, isPartial: false)
         restore.keepsPoint = false
         restore.backup = backup
         try await restore.check(mayDiscard: false)
@@ -49,7 +50,7 @@ extension BackupSession {
                     + "sctl backups restore \(names.app) --at ID (see: sctl backups list)"
             )
         }
-        let (backup, manifest, skipped) = try await chooseBackup(for: names, at: at, needsSettings: current == nil)
+        let (backup, manifest, skipped) = try await chooseBackup(for: names, at: at, isDeployed: current != nil)
         var restore: AppRestore
         if let volume = names.volume, let target = names.target {
             restore = try await self.restore(of: volume, as: target, from: manifest)
@@ -73,7 +74,7 @@ extension BackupSession {
     private func chooseBackup(
         for names: RestoreNames,
         at: String,
-        needsSettings: Bool
+        isDeployed: Bool
     ) async throws -> (BackupCatalog.Backup, BackupManifest, skipped: [String]) {
         step("Reading the backup")
         let settings = try context.settings()
@@ -92,7 +93,7 @@ extension BackupSession {
             } else if !backup.apps.contains(app), backup.id != at || volumes.isEmpty {
                 let advice = "; to restore what it has (\(volumes.names)), add --at \(backup.id)"
                 reason = "does not have all of \(app)" + (volumes.isEmpty ? "" : advice)
-            } else if needsSettings, !hasSettings {
+            } else if !hasSettings, !isDeployed || backup.id != at {
                 reason =
                     "was made after \(app) was removed; to use it, restore its volumes (\(volumes.names)) and deploy"
             }
@@ -156,15 +157,13 @@ extension BackupSession {
         var plan = RestorePlan(for: target.app, attempt: context.randomNumber(), input: input)
         if let saved = manifest.volumes.first(where: { $0.status.volume == volume }) {
             try plan.add(saved, as: target, in: current)
-        } else if let current, target == volume,
-            let dump = manifest.dumps.first(where: { manifest.volumes(in: $0).contains(volume) })
-        {
+        } else if let current, target == volume {
             let store = context.apps.context.store
             // An interrupted attempt has left the app without its host names and ports.
             let point = context.apps.context.cache.restorePoint(of: target.app, now: context.clock.unixSeconds)
             let settings = current.restore == nil ? current : point?.definition ?? current
             try plan.add(
-                dump,
+                manifest.dumps(thatFill: volume),
                 to: settings,
                 replacing: current,
                 finished: current.finishedServices(status: store.status)
@@ -184,12 +183,20 @@ extension BackupSession {
         return restore
     }
 
-    private func undo(of app: String) async throws -> AppRestore {
+    private func undo(of app: String, volume: VolumeID?) async throws -> AppRestore {
         let apps = context.apps
         let current = await apps.commands.latest(app)
-        let advice = "To go back to a backup: sctl backups restore \(app) --at ID (see: sctl backups list)"
+        let advice =
+            "To go back to a backup: sctl backups restore \(app) --at ID (see: sctl backups list)"
+            + (current?.restore == nil ? "" : ". To give up, and deploy the app afresh: sctl rm \(app)")
         guard let point = apps.context.cache.restorePoint(of: app, now: context.clock.unixSeconds) else {
             throw StellarError(.notFound, "\(app) has no restore from the last 24 hours to undo. \(advice)")
+        }
+        if let volume, !point.volumes.contains(where: { $0.id == volume }) {
+            throw StellarError(
+                .notFound,
+                "the last restore of \(app) did not replace \(volume). To get its data from the trash: sctl volumes undelete \(volume)"
+            )
         }
         if let obstacle = point.obstacle {
             throw StellarError(.failedPrecondition, "the restore of \(app) cannot be undone: \(obstacle). \(advice)")
@@ -274,6 +281,17 @@ extension BackupManifest {
     /// The volumes that were saved as files or as a dump.
     fileprivate var savedVolumes: [VolumeID] {
         Set(volumes.map(\.status.volume) + dumps.flatMap(volumes(in:))).sorted()
+    }
+
+    /// The dumps with data of a volume, and those of any other volume that loading them empties.
+    fileprivate func dumps(thatFill volume: VolumeID) -> [SavedDump] {
+        var emptied: Set = [volume]
+        while true {
+            let needed = dumps.filter { !emptied.isDisjoint(with: volumes(in: $0)) }
+            let all = emptied.union(needed.flatMap(volumes(in:)))
+            if all == emptied { return needed }
+            emptied = all
+        }
     }
 
     /// The volumes whose data a dump has.

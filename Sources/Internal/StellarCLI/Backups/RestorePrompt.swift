@@ -52,7 +52,9 @@ extension BackupRestoreSummary {
         if !irreversible.isEmpty {
             lines.append("This cannot be undone: \(irreversible).")
         } else if !request.undo, request.newName.isEmpty {
-            lines.append("To undo it within 24 hours, unless the disk fills up: sctl backups restore \(app) --undo")
+            lines.append(
+                "To undo it (within 24 hours, before the next restore, and while the disk has room): sctl backups restore \(app) --undo"
+            )
         }
         return lines.map(\.singleLine).joined(separator: "\n")
     }

@@ -59,6 +59,8 @@ package indirect enum AppCommand: Sendable, Hashable, Codable {
 
     var isDeploy: Bool { if case .deploy = self { true } else { false } }
 
+    var isDeployOrUpdate: Bool { if case .update = self { true } else { isDeploy } }
+
     var isRollback: Bool { if case .rollback = self { true } else { false } }
 
     /// Whether this is the last step of a restore, which starts the app.
@@ -178,9 +180,9 @@ package indirect enum AppCommand: Sendable, Hashable, Codable {
         }
         next?.addImageVolumes(inputs.placement.imageVolumes)
         next?.startSchedules(after: current, now: inputs.now)
-        let hasNewCode = isDeploy && current?.deployBackup != nil && next?.revisionHash != current?.revisionHash
-        // A deploy that corrects an unfinished one has the same version to go back to.
-        next?.deployBackup = hasNewCode && current?.canRollBack != true ? nil : current?.deployBackup
+        let isNewVersion =
+            isDeployOrUpdate && current?.deployBackup != nil && next?.revisionHash != current?.revisionHash
+        next?.deployBackup = isNewVersion ? current?.backupOfUnfinishedDeploy : current?.deployBackup
         next?.command = summary(given: current)
         // Returning to an earlier state would undo this command.
         next?.rollout?.fallback = nil

@@ -154,7 +154,7 @@ package struct CommandRunner: Sendable {
             pulls: pulls,
             isDryRun: true
         )
-        if let next, command.isDeploy {
+        if let next, command.isDeployOrUpdate {
             preview.backupReason = try context.reasonToBackUp(current, before: next, choice: backsUp)
         }
         return preview
@@ -346,16 +346,19 @@ package struct CommandRunner: Sendable {
                 try await schedule(record, from: previous, digests: digests, progress)
             }
             // This comes after the checks and pulls, so that the backup lacks as few writes as possible.
-            if command.isDeploy,
+            if command.isDeployOrUpdate,
                 let reason = try context.reasonToBackUp(previous, before: desired, choice: record.backsUp)
             {
-                if backup?.of != previous?.revisionHash {
+                if backup == nil || backup?.of != previous?.revisionHash {
                     let id = try await pending.unlessSuperseded(name, since: start) {
                         try await context.backUp(name, reason: reason, progress)
                     }
                     backup = (id, previous?.revisionHash)
+                    let advice =
+                        previous == nil ? "" : " To undo this deploy with its data: sctl rollback \(name) --with-data"
+                    progress(SlotProgress(.note("Made backup \(id).\(advice)"), app: name))
                 }
-                desired.deployBackup = backup?.id
+                if let previous { desired.deployBackup = previous.backupOfUnfinishedDeploy ?? backup?.id }
             }
             if let previous, desired.rollout != nil {
                 let services = previous.longRunningServices(

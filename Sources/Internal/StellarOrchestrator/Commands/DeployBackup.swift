@@ -4,17 +4,27 @@ import Synchronization
 
 extension DesiredApp {
     /// The services that get a pulled image which has not run on their data yet, and so may migrate it.
-    func upgradedServices(since previous: DesiredApp) -> [String] {
-        let (old, new) = (previous.pinned, pinned)
-        let existing = previous.volumes.claims.filter(\.hasData).map(\.volume)
+    ///
+    /// - Parameter hasRun: whether the image of a service has run on a volume.
+    fileprivate func upgradedServices(on existing: [VolumeID], hasRun: (Service, VolumeID) -> Bool) -> [String] {
+        let pinned = pinned
         let upgraded = existing.flatMap { volume in
-            new.services(using: volume).filter { service in
-                service.isPulled && service.backup != .disabled
+            pinned.services(using: volume).filter { service in
+                service.isPulled && service.backup != .disabled && !hasRun(service, volume)
                     && service.volumes.contains { $0.name == volume.name && !$0.readOnly }
-                    && !old.services(using: volume).contains(where: service.hasImage)
             }
         }
         return Set(upgraded.map(\.name)).sorted()
+    }
+
+    /// The ``deployBackup``, if the app is stuck between two versions. The data may then be migrated already, so a deploy that
+    /// corrects this has the same backup to go back to.
+    var backupOfUnfinishedDeploy: String? {
+        guard let deployBackup, let old = rollout?.former.first, rollout?.isFirstDeploy == false else { return nil }
+        let isSameCode =
+            Revision.id(of: old.app.withoutSecretVersions, old.images)
+            == Revision.id(of: app.withoutSecretVersions, images)
+        return isSameCode && !hasFailedRollback ? nil : deployBackup
     }
 }
 
@@ -28,13 +38,18 @@ extension OrchestratorContext {
             guard choice == true else { return nil }
             throw AppError(.failedPrecondition, "--backup needs a backup location; run: sctl backups setup URL")
         }
-        guard let previous else { return nil }
-        if choice == true { return "as requested" }
-        // An unfinished deploy may have migrated the data, so the backup from before it is the one to go back to.
-        guard !settings.isOff, !settings.isRehearsal, !previous.canRollBack || previous.deployBackup == nil,
-            let service = next.upgradedServices(since: previous).first
-        else { return nil }
-        return "because \(next.app.name).\(service) gets a new image"
+        let name = next.app.name
+        let existing = cache.volumeCatalog(of: name).claims.filter(\.hasData).map(\.volume)
+        if choice == true { return previous == nil && existing.isEmpty ? nil : "as requested" }
+        guard !settings.isOff, !settings.isRehearsal else { return nil }
+        let old = previous?.pinned
+        let upgraded = next.upgradedServices(on: existing) { service, volume in
+            if let old { return old.services(using: volume).contains(where: service.hasImage) }
+            // The app is new, or was removed and has left its volumes.
+            let digests = store.get(name, from: Tables.imageUpdates)?.removed
+            return digests?.values.contains { $0 == ImageReference(service.image)?.digest } ?? true
+        }
+        return upgraded.first.map { "because \(name).\($0) gets a new image" }
     }
 
     /// Backs up an app that is about to be deployed, and returns the backup's id.
@@ -43,10 +58,7 @@ extension OrchestratorContext {
         do {
             guard let backUp = appBackup.withLock({ $0 }) else { throw AppError(.unavailable, "the node is starting") }
             // The user gets no access to the backup, so the deploy role is enough.
-            let id = try await Requester.$current.withValue(Requester()) { try await backUp(app) }
-            let note = "Made backup \(id). To go back to it with the old version: sctl rollback \(app) --with-data"
-            progress(SlotProgress(.note(note), app: app))
-            return id
+            return try await Requester.$current.withValue(Requester()) { try await backUp(app) }
         } catch  where !Task.isCancelled {
             // The cause can name the storage's address and user.
             let cause =

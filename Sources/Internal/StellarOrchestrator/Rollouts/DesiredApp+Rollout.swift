@@ -307,6 +307,7 @@ extension DesiredApp {
         guard !hasFailedRollback else {
             return
                 "The previous version fails too, perhaps because the data was migrated. To return to the newer version, run sctl deploy again. To retry the old one: \(resume)"
+                + (deployBackup == nil ? "" : ". To give it its old data: sctl rollback \(app.name) --with-data")
         }
         if rollout?.hasFallenBack == true { return "Fix the new version and deploy again" }
         guard rollout?.migrated != nil else {

@@ -5,6 +5,8 @@ package struct RestoreHold: Sendable, Hashable, Codable {
     /// The app or volume in the backup.
     package var source: String
     package var services: Set<String>
+    /// The app's name, if it is a copy of the source.
+    package var copy: String?
 
     package init(id: UInt64, source: String, services: Set<String>) {
         self.id = id
@@ -14,6 +16,8 @@ package struct RestoreHold: Sendable, Hashable, Codable {
 
     /// Tells the user why the services do not run.
     package var explanation: String {
-        "the restore of \(source) has not finished; if it was interrupted, run sctl backups restore again, or give up with --undo"
+        let again = "sctl backups restore \(source)" + (copy.map { " --as \($0)" } ?? "")
+        return "the restore of \(copy ?? source) has not finished. If it was interrupted, repeat it: \(again). "
+            + "To give up: sctl backups restore \(copy ?? source) --undo"
     }
 }

@@ -65,7 +65,7 @@ package struct RestorePoint: StoredValue {
 
     /// A point does not expire while the app lacks its data, because the trash may then have the only good copy.
     package func hasExpired(for current: DesiredApp?, now: Int64) -> Bool {
-        now >= expiry && current?.restore == nil
+        now >= expiry && current?.restore == nil && (stage != .replacing || current != nil)
     }
 
     /// Whether an undo would bring back this data.

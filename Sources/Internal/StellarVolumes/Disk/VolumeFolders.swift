@@ -48,6 +48,11 @@ package struct VolumeFolders: Sendable {
         guard chmod(directory, 0o700) == 0 else { throw Disk.failure("protect", directory) }
     }
 
+    /// The disk space that a staging directory uses, in bytes.
+    package func stagedSize(token: String) async throws -> UInt64 {
+        try await Self.size(ofDirectory: "\(staging)/\(token)")
+    }
+
     /// The tokens that have a staging directory.
     package func stagingTokens() throws -> [String] { try Disk.names(in: staging) }
 
