@@ -13,7 +13,7 @@ import Testing
 @Suite(.tags(.full, .soak))
 struct DaemonSeedTests {
     @Test(arguments: [
-        (Soak.either(24, long: 100), [String]()), (4, ["--rollouts"]), (6, ["--volumes"]), (12, ["--backups"]),
+        (Soak.either(24, long: 100), [String]()), (4, ["--rollouts"]), (6, ["--volumes"]), (8, ["--backups"]),
     ])
     func invariantsHold(seeds: Int, focus: [String]) async throws {
         let output = try await ChildProcess.check(

@@ -76,6 +76,8 @@ struct OperatorModel: Hashable {
     private(set) var held: Set<String>?
     /// Whether the last restore failed, so that the next one shares its undo.
     private var isRetrying = false
+    /// Whether an interrupted undo has brought the data back. Repeating it must not discard the writes since.
+    private var isUndone = false
 
     mutating func deploy(_ code: Int) {
         beforeDeploy = state.code == nil ? nil : Point(state: state)
@@ -90,6 +92,7 @@ struct OperatorModel: Hashable {
 
     mutating func write(_ row: Int) {
         for volume in state.running.flatMap({ Self.services[$0] ?? [] }) { state.data[volume]?.append(row) }
+        if isUndone { undo?.state.data = state.data }
     }
 
     func target(of restore: Restore) -> Point? {
@@ -122,8 +125,10 @@ struct OperatorModel: Hashable {
         var replaced = begun
         replaced.state = state.returning(to: target.state, volume: target.volume)
         replaced.held = nil
+        replaced.isUndone = restore == .undo
         var finished = replaced
         finished.isRetrying = false
+        finished.isUndone = false
         finished.beforeDeploy?.isPromised = false
         if restore == .undo { finished.undo = nil }
 
@@ -131,7 +136,7 @@ struct OperatorModel: Hashable {
         case .succeeded: return [finished]
         case .refused: return target.isPromised ? [] : [self]
         case .unchanged: return [self]
-        case .undoable: return [begun, stuck, replaced]
+        case .undoable: return (isRetrying ? [self] : []) + [stuck, replaced]
         case .interrupted: return [self, stuck, replaced, finished]
         }
     }

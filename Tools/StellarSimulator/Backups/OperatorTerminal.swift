@@ -72,7 +72,7 @@ final class OperatorTerminal: @unchecked Sendable {  // why: one thread runs a s
             }
             history.append("n\(node)$ \(text)\(cause ?? "")")
         }
-        if case .failure(let error)? = result { history.append("    \(error.message)") }
+        if text != nil, case .failure(let error)? = result { history.append("    \(error.message)") }
         guard let result else { throw Violation(text: "the command never ends") }
         return result
     }

@@ -10,13 +10,20 @@ import StellarSystem
 import SwiftProtobuf
 import Synchronization
 
-/// A year of an operator's life: a few random commands and faults in each month, each compared with an ``OperatorModel``.
+/// A year of an operator's life: a few busy days of random commands and faults, each compared with an ``OperatorModel``.
 ///
-/// After each command, the running services write a numbered row to their volumes. The idle weeks are skipped, not simulated.
+/// After each command, the running services write a numbered row to their volumes. The idle months are skipped, not simulated.
 final class OperatorYear {
+    enum Action {
+        case deploy, rollBack, rotateSecret, stopOrStart, remove, move, promote, loseDisk, backUp
+        case restore(OperatorModel.Restore)
+    }
+
     private typealias Fault = OperatorTerminal.Fault
     private typealias Violation = OperatorTerminal.Violation
 
+    /// More would make a run slower, and its history harder to read.
+    private static let busyDays = 3
     /// Long enough for a rollout's progress deadline and for the restart delay of a process.
     private static let settleLimit = Duration.seconds(400)
     /// Long enough for the schedule to make a backup and delete the expired ones.
@@ -25,6 +32,7 @@ final class OperatorYear {
     private let cluster: ClusterSimulation
     private let shop: SimulatedShop
     private let terminal: OperatorTerminal
+    private let script: [Action]?
     private var random: SplitMix64
     /// The models that agree with everything so far. Never empty.
     private var models = [OperatorModel()]
@@ -33,21 +41,24 @@ final class OperatorYear {
 
     private var state: OperatorModel.State { models[0].state }
 
-    init(_ cluster: ClusterSimulation, seed: UInt64) {
+    /// - Parameter script: the actions after the first deploy and backup, in place of random ones. They run without faults, on an app
+    ///   that uses a dump.
+    init(_ cluster: ClusterSimulation, seed: UInt64, script: [Action]? = nil) {
         var random = SplitMix64(seed: seed)
         let commands = BackupPolicy.Commands(
             dump: ["dump", "data"],
             restore: ["load", "data"],
-            replaces: random.chance(0.75) ? ["data"] : nil
+            replaces: script != nil || random.chance(0.75) ? ["data"] : nil
         )
         shop = SimulatedShop(
             cluster: cluster,
-            policy: random.chance(0.6) ? .dump(commands) : .files,
+            policy: script != nil || random.chance(0.6) ? .dump(commands) : .files,
             hasStandby: random.chance(0.3),
             hasDependency: random.chance(0.3)
         )
         terminal = OperatorTerminal(cluster)
         self.cluster = cluster
+        self.script = script
         self.random = random
     }
 
@@ -62,15 +73,14 @@ final class OperatorYear {
                 _ = try await backups.setUp(.with { $0.storage.url = "/mnt/backups" })
             }
             try rotateSecret()
-            try deploy()
-            for month in 1...12 {
-                for _ in 0..<pick([1, 1, 2, 6]) {
-                    try compareAndWrite()
-                    try act()
+            for action in [.deploy, .backUp] + (script ?? []) { try perform(action) }
+            for _ in 0..<Self.busyDays where script == nil {
+                for _ in 0..<pick([2, 4, 6]) { try perform(anyAction()) }
+                terminal.history.append("months pass")
+                for _ in 0..<12 / Self.busyDays {
+                    cluster.pass(days: 30)
+                    cluster.run(for: .seconds(1))
                 }
-                try compareAndWrite()
-                terminal.history.append("month \(month) ends")
-                cluster.pass(days: 30)
                 expect { $0.undo?.isPromised = false }
             }
         } catch {
@@ -83,24 +93,41 @@ final class OperatorYear {
         }
     }
 
-    private func act() throws {
-        if models[0].undo?.isPromised == true, random.chance(0.3) { return try restore(.undo) }
+    private func anyAction() -> Action {
+        if models[0].undo?.isPromised == true, random.chance(0.3) { return .restore(.undo) }
         let isDeployed = state.code != nil
-        switch Int.random(in: 0..<40, using: &random) {
-        case 0..<4: try deploy()
-        case 4..<12: try backUp()
-        case 12..<15: try rotateSecret()
-        case 15..<19 where isDeployed: try stopOrStart()
-        case 19..<21 where isDeployed: try remove()
-        case 21..<24 where isDeployed: try move()
-        case 24 where isDeployed: try promote()
-        case 25 where isDeployed: try rollBack()
-        case 26..<28 where isDeployed: try restore(.beforeDeploy)
-        case 28..<32 where isDeployed: try restore(anyBackup(of: pick(OperatorModel.volumes)))
-        case 32: try restore(.undo)
-        case 33: try loseDisk()
-        default: try restore(anyBackup(of: nil))
+        if !isDeployed, random.chance(0.25) { return .deploy }
+        return switch Int.random(in: 0..<40, using: &random) {
+        case 0..<4: .deploy
+        case 4..<10: .backUp
+        case 10..<14: .rotateSecret
+        case 14..<18 where isDeployed: .stopOrStart
+        case 18..<21 where isDeployed: .remove
+        case 21..<24 where isDeployed: .move
+        case 24 where isDeployed: .promote
+        case 25 where isDeployed: .rollBack
+        case 26..<29 where isDeployed: .restore(.beforeDeploy)
+        case 29..<33 where isDeployed: .restore(anyBackup(of: pick(OperatorModel.volumes)))
+        case 33: .restore(.undo)
+        case 34: .loseDisk
+        default: .restore(anyBackup(of: nil))
         }
+    }
+
+    private func perform(_ action: Action) throws {
+        switch action {
+        case .deploy: try deploy()
+        case .rollBack: try rollBack()
+        case .rotateSecret: try rotateSecret()
+        case .stopOrStart: try stopOrStart()
+        case .remove: try remove()
+        case .move: try move()
+        case .promote: try promote()
+        case .loseDisk: try loseDisk()
+        case .backUp: try backUp()
+        case .restore(let request): try restore(request)
+        }
+        try compareAndWrite()
     }
 
     // MARK: Changing the app
@@ -170,6 +197,10 @@ final class OperatorYear {
         guard case .failure = result else { return }
         guard fault != nil else { throw Violation(text: "that command should have worked") }
         try insist(text, fault: nil, command)
+        try resumeRollout()
+    }
+
+    private func resumeRollout() throws {
         guard shop.desired?.rollout != nil else { return }
         try insist("apps rollout resume shop", fault: nil) { daemon, _ in
             try await daemon.apps.rollout(SimulatedShop.name, .resume) { _ in }
@@ -237,7 +268,7 @@ final class OperatorYear {
     // MARK: Backups and restores
 
     private func backUp() throws {
-        if random.chance(0.05) {
+        if cluster.passed > 0, random.chance(0.1) {
             _ = try terminal.run("(the schedule runs)", isCoordinated: true) { [cluster] daemon, backups in
                 guard let life = cluster.lives[cluster.index(of: daemon.store.node)] else { return }
                 try? await cluster.clock(of: life).withTimeout(Self.night) { await backups.run() }
@@ -297,11 +328,12 @@ final class OperatorYear {
         }
         try settle()
         guard shop.desired?.restore == nil else { throw Violation(text: "the app is still held") }
+        try resumeRollout()
     }
 
     private func attempt(_ restore: OperatorModel.Restore) throws -> OperatorModel.Answer {
         let fault = anyFault(among: Fault.Kind.allCases + [.crash, .crash, .badDump], probability: 0.45)
-        let isTight = restore != .undo && random.chance(0.05)
+        let isTight = script == nil && restore != .undo && random.chance(0.05)
         for host in cluster.hosts { host.disk.isTight = isTight }
         let (text, request) = restore.command(discardsCurrent: isTight)
         let plan = Mutex<BackupRestoreSummary?>(nil)
@@ -383,7 +415,7 @@ final class OperatorYear {
         among kinds: [Fault.Kind] = [.crash, .reboot, .partition, .storageDown],
         probability: Double = 0.25
     ) -> Fault? {
-        guard random.chance(probability) else { return nil }
+        guard script == nil, random.chance(probability) else { return nil }
         var fault = Fault(kind: pick(kinds), node: pick(cluster.up))
         let isEarly =
             [.outage, .badDump, .badStart].contains(fault.kind) || fault.kind == .fullDisk && random.chance(0.5)

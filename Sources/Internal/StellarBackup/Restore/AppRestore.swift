@@ -180,22 +180,33 @@ struct AppRestore: Sendable {
             try await save(&point, at: .starting)
         } catch {
             try? await apply(RestoreStep(definition: plan.definition, hold: hold, continuing: plan.attempt))
-            let cause = StellarError(of: error)
-            let isHeld = apps.context.cache.current.apps[plan.name]?.restore != nil
-            let next = isHeld ? "Its services stay stopped until you run this command again" : "Run this command again"
-            throw StellarError(
-                cause.code,
-                "cannot finish the restore of \(plan.name): \(cause.message). \(next)\(undo)"
-            )
+            // Until something has changed, an undo would take back the previous restore.
+            let hasBegun = isHeld || point?.stage != .planned
+            throw unfinished(because: StellarError(of: error), advice: hasBegun ? undo : "")
         }
         var failure: StellarError?
         do { if holdsApp { try await start() } } catch { failure = StellarError(of: error) }
-        if let undone, apps.context.cache.current.apps[plan.name]?.restore == nil { try await finishUndo(to: undone) }
+        if let failure, isHeld { throw unfinished(because: failure, advice: undo) }
+        if let undone { try await finishUndo(to: undone) }
         if let failure {
             let problem = "the data of \(plan.name) is restored, but the app does not work: \(failure.message)"
             throw StartFailure(code: failure.code, message: problem + undo)
         }
-        if undone == nil { try await save(&point, at: .finished) }
+        guard undone == nil else { return }
+        // Loading one volume's dump changed the settings only for a while, so its undo must not take back a later deploy.
+        if saved == nil, point?.result == point?.definition?.revisionHash,
+            point?.secrets == apps.secrets.secrets(of: plan.name).versions
+        {
+            point?.includesSettings = false
+        }
+        try await save(&point, at: .finished)
+    }
+
+    private var isHeld: Bool { apps.context.cache.current.apps[plan.name]?.restore != nil }
+
+    private func unfinished(because cause: StellarError, advice: String) -> StellarError {
+        let next = isHeld ? "Its services stay stopped until you run this command again" : "Run this command again"
+        return StellarError(cause.code, "cannot finish the restore of \(plan.name): \(cause.message). \(next)\(advice)")
     }
 
     /// The services that must not run while the data is replaced.
@@ -298,6 +309,8 @@ struct AppRestore: Sendable {
 
     /// Moves the restored data that no volume has displaced to the trash, and deletes the point.
     private func finishUndo(to point: RestorePoint) async throws {
+        // Removing an app makes the secrets that it ran with the current ones.
+        if removesApp { try await write(saved?.currentSecrets(as: plan.name) ?? []) }
         for volume in point.volumes where catalog.exists(volume.id) {
             let isNew = !plan.volumes.contains(volume.id)
             let former = current?.volumes.primary(of: volume.id)?.node
