@@ -33,7 +33,7 @@ final class OperatorTerminal: @unchecked Sendable {  // why: one thread runs a s
         var result: Result<Value, StellarError>?
     }
 
-    /// A fault ends after this time, even if the command still runs.
+    /// A fault of a node or of the storage ends after this time, even if the command still runs.
     private static let faultLimit = Duration.seconds(40)
     /// Longer than any timeout of a command.
     private static let commandLimit = Duration.seconds(1500)
@@ -97,7 +97,8 @@ final class OperatorTerminal: @unchecked Sendable {  // why: one thread runs a s
         if let fault {
             cluster.run(for: .milliseconds(fault.milliseconds))
             if fault.milliseconds > 0 { inject(fault) }
-            let hasEnded = cluster.run(within: Self.faultLimit, every: Self.pollInterval) {
+            let limit = fault.kind == .badStart ? Self.commandLimit : Self.faultLimit
+            let hasEnded = cluster.run(within: limit, every: Self.pollInterval) {
                 if fault.kind == .badStart { endProcesses(startedAfter: start) }
                 return reply.result != nil || !life.isAlive
             }

@@ -173,15 +173,18 @@ private struct SimulatedDatabase: DumpTarget {
         }
     }
 
-    /// Returns all rows of the volume.
+    /// Waits while the replica is frozen, and returns all rows of the volume.
     private func run(_ arguments: [String], appending rows: ArraySlice<Int>) async throws -> [Int] {
-        try await host.step(rows.isEmpty ? .readVolumes : .loadDump) { state in
+        let result = try await host.step(rows.isEmpty ? .readVolumes : .loadDump) { state -> [Int]? in
+            if state.frozen.contains("\(replica)") { return nil }
             guard let container = state.containers["\(replica)"], container.isRunning,
                 let inode = container.mounts.first(where: { $0.key.name == arguments.last })?.value
             else { throw HostFault(description: "\(replica) is not running") }
             state.disk.contents[inode]?.rows += rows
             return state.disk.contents[inode]?.rows ?? []
         }
+        if let result { return result }
+        return try await run(arguments, appending: rows)
     }
 }
 

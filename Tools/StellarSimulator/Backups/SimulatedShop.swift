@@ -86,10 +86,12 @@ struct SimulatedShop {
         }
     }
 
-    /// Whether the nodes agree, and no command or rollout is in progress.
+    /// Whether the nodes agree, and no command, rollout or freeze is in progress.
     var isSettled: Bool {
         let daemons = cluster.lives.compactMap { $0?.daemon }
-        guard daemons.count == cluster.count, cluster.isQuiet, cluster.isConnected else { return false }
+        guard daemons.count == cluster.count, cluster.hosts.allSatisfy({ $0.frozen.isEmpty }), cluster.isQuiet,
+            cluster.isConnected
+        else { return false }
         let entries = cluster.entries(daemons[0])
         return daemons[0].store.pendingCommands(on: daemons.map(\.store.node), daemons[0].reconciler.cache.current)
             .isEmpty

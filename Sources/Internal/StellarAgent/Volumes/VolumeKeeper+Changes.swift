@@ -166,11 +166,20 @@ extension VolumeKeeper {
         try? await publishTrash()
     }
 
-    /// Whether this node still has the data that was the primary under a claim.
-    package func hasData(of claim: VolumeClaim) async throws -> Bool {
-        let trash = try await disk.trashed().map(\.status)
-        return try await (disk.volumes(of: claim.volume.app) + trash).contains { $0.isData(of: claim) }
+    /// Keeps the data that was the primary under a claim until an undo has had the time to begin, even if the disk is full.
+    ///
+    /// - Returns: whether this node still has that data.
+    package func reserveData(of claim: VolumeClaim) async throws -> Bool {
+        try await changing(claim.volume.app) { local in
+            undoDeadlines = undoDeadlines.filter { $0.value > clock.now }
+            undoDeadlines[claim.volume.app] = clock.now + Self.undoStartLimit
+            let trash = try await disk.trashed().map(\.status)
+            return (trash + local.statuses.values).contains { $0.isData(of: claim) }
+        }
     }
+
+    /// Long enough for an undo's hold to reach this node.
+    private static let undoStartLimit = Duration.seconds(300)
 
     /// Makes the data that a restore replaced the primary again, unless it already is, and returns its new claim.
     ///

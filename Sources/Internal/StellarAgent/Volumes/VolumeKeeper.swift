@@ -32,6 +32,8 @@ package actor VolumeKeeper {
     var incoming: [VolumeID: (token: String, time: ContinuousClock.Instant)] = [:]
     /// The ``VolumeClaim/id`` of each primary that containers may use before this node has synced with another one.
     var confirmed: Set<String> = []
+    /// Until when each app's replaced data is reserved for an undo.
+    var undoDeadlines: [String: ContinuousClock.Instant] = [:]
 
     package init(
         node: String,
@@ -315,6 +317,10 @@ package actor VolumeKeeper {
         }
         // Until a restore has succeeded, the data that it replaced may be the only one that works.
         guard let point, !point.isUnfinished(for: cache.current.apps[app]) else { return }
+        // An undo that has stopped the app cannot finish without that data.
+        guard cache.current.apps[app]?.restore == nil, undoDeadlines[app].map({ $0 <= clock.now }) ?? true else {
+            return
+        }
         for item in oldestFirst where point.needs(item.status) {
             if await disk.isLowOnSpace() { try await disk.purge(item.id) }
         }

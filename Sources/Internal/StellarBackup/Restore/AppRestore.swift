@@ -149,6 +149,8 @@ struct AppRestore: Sendable {
                 try await perform(.download, on: roomy)
                 try await perform(.verify, on: erasing)
                 try await perform(.check, on: roomy)
+                // The first reservation may have run out while the images were pulled.
+                if undone != nil { try await perform(.findOriginals) }
             }
             try Task.checkCancellation()
             try await apps.withoutInterruption { try await replace() }

@@ -15,7 +15,7 @@ struct RestoreData: BackupTask {
         case verify
         /// Permanently deletes the volumes' data.
         case erase
-        /// Checks that the node still has each ``Volume/original``.
+        /// Checks that the node still has each ``Volume/original``, and reserves it.
         case findOriginals
         case download
         /// Checks that `install` can start as soon as the replicas have stopped.
@@ -138,7 +138,7 @@ struct RestoreData: BackupTask {
 
     private func findOriginals(_ context: BackupContext) async throws {
         for claim in volumes.compactMap(\.original) {
-            guard try await !context.reconciler.volumes.hasData(of: claim) else { continue }
+            guard try await !context.reconciler.volumes.reserveData(of: claim) else { continue }
             throw StellarError(
                 .notFound,
                 "\(context.own) no longer has the earlier data of volume \(claim.volume). To restore another backup, see: sctl backups list"
