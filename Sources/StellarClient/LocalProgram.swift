@@ -67,7 +67,7 @@ package enum LocalProgram {
         let words = ([name] + arguments).map { strdup($0) }
         defer { for word in words { free(word) } }
         var pid = pid_t()
-        let error = posix_spawnp(&pid, name, &actions, nil, words + [nil], environ)
+        let error = spawnUnblocked(&pid, name, actions: &actions, arguments: words)
         guard error == 0 else { throw StellarError(.unknown, "cannot run \(name): \(Errno(rawValue: error))") }
         return pid
     }

@@ -93,6 +93,29 @@ package func makeSpawnActions() -> SpawnActions {
     return actions
 }
 
+/// Starts a program from `PATH` with no signal blocked, and returns 0 or an error number. See posix_spawn(3).
+///
+/// The threads of Swift's task pool block signals. A shell that inherits their mask never returns from `wait`.
+package func spawnUnblocked(
+    _ pid: inout pid_t,
+    _ name: String,
+    actions: inout SpawnActions,
+    arguments: [UnsafeMutablePointer<CChar>?]
+) -> CInt {
+    #if canImport(Darwin)
+    var attributes: posix_spawnattr_t? = nil
+    #else
+    var attributes = posix_spawnattr_t()
+    #endif
+    posix_spawnattr_init(&attributes)
+    defer { posix_spawnattr_destroy(&attributes) }
+    var none = sigset_t()
+    sigemptyset(&none)
+    posix_spawnattr_setsigmask(&attributes, &none)
+    posix_spawnattr_setflags(&attributes, Int16(POSIX_SPAWN_SETSIGMASK))
+    return posix_spawnp(&pid, name, &actions, &attributes, arguments + [nil], environ)
+}
+
 /// Starts a shell command, and returns a pipe to its input (mode `w`) or from its output (mode `r`). See popen(3).
 package func openShellPipe(_ command: String, mode: String) -> UnsafeMutablePointer<FILE>? {
     CStellar_popen(command, mode)
