@@ -307,7 +307,17 @@ package final class BackupCoordinator: Sendable {
     ) async throws -> Result {
         let target = request.newName.nonEmpty ?? request.name
         let app = (VolumeID(target) ?? VolumeID(request.name))?.app ?? target
-        return try await working(.restore, on: app, report: report, body)
+        let isRepeat = !request.undo && appWork.withLock { $0[app] } == .restore
+        return try await working(.restore, on: app, report: report) {
+            // The user saw a plan from before that restore had finished, and would lose its undo.
+            guard !isRepeat || context.reconciler.cache.restorePoint(of: app, now: now)?.stage != .finished else {
+                throw StellarError(
+                    .aborted,
+                    "another restore of \(app) has just succeeded, so this one changed nothing"
+                )
+            }
+            return try await body()
+        }
     }
 
     private func working<Result>(

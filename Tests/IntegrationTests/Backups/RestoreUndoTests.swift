@@ -23,7 +23,37 @@ struct RestoreUndoTests {
             try await vault.undoAnUpgrade(to: images[1])
             try await vault.restoreAfterRemoval()
             try await vault.restoreOnATightDisk()
+            try await restoreADumpWithoutItsImage(in: cluster, replacement: images[0])
         }
+    }
+
+    private func restoreADumpWithoutItsImage(in cluster: StellarCluster, replacement: String) async throws {
+        let node = cluster.nodes[0]
+        func deploy(_ image: String) async throws {
+            let text = """
+                {"name": "notes", "services": [{"name": "db", "image": "\(image)", "stop_grace_period": "1ms",
+                 "volumes": ["data:/data"], "process": {"args": ["sleep", "1000"]}, "update": {"min_healthy_time": "100ms"},
+                 "backup": {"dump": "cat /data/row || echo", "restore": "cat > /data/row", "replaces": ["data"]}}]}
+                """
+            try await node.sctl("deploy", "-f", node.file("notes.json", text))
+        }
+        let image = try await cluster.push("dropped", .busybox())
+        try await deploy(image)
+        try await node.sctl("exec", "notes.db", "--", "sh", "-c", "echo saved > /data/row")
+        try await node.sctl("backups", "run", "notes")
+        try await node.sctl("rm", "notes")
+        try await node.sctl("volumes", "delete", "notes.data", "--purge", "--yes")
+        try await node.sctl("images", "rm", image)
+        let registry = try #require(cluster.registry).storage
+        try await ChildProcess.check("rm", ["-r", "\(registry)/docker/registry/v2/repositories/dropped"])
+
+        let errors = try await node.run("backups", "restore", "notes", "--yes").errors
+        let advice = try #require(errors.firstMatch(of: /restore notes.data --at (\w+); sctl start notes/), "\(errors)")
+        try await deploy(replacement)
+        try await expectValue(node.run("exec", "notes.db", "true")) { $0.status != 0 }
+        try await node.sctl("backups", "restore", "notes.data", "--at", String(advice.1), "--yes")
+        try await node.sctl("start", "notes")
+        try await expectEqual(node.sctl("exec", "notes.db", "cat", "/data/row"), "saved\n")
     }
 }
 

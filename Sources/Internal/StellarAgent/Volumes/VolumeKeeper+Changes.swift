@@ -40,7 +40,9 @@ extension VolumeKeeper {
                 )
             }
             try item.status.checkAccess(by: Requester.current)
-            try await install(.trash(item: id), as: item.status.asPrimary(blank.claim), &local)
+            var status = item.status.asPrimary(blank.claim)
+            if item.status.role == .primary { status.recovered = item.status.claim }
+            try await install(.trash(item: id), as: status, &local)
         case .delete: try await delete(volume, &local)
         case .rename(let target):
             try checkAbsent(target, local)

@@ -73,7 +73,8 @@ extension AppRestore {
         guard let after = plan.definition?.stoppingLoaders ?? current else {
             return lines + ["\(name) is not deployed, so nothing starts. To use the data: sctl deploy"]
         }
-        if let current, plan.definition != nil {
+        // An app that is being restored has temporary settings.
+        if let current, current.restore == nil, plan.definition != nil {
             lines += after.changeSummary(since: current).map { "Changes to \(name).\($0)" }
         }
         for service in after.app.services.map(\.name) where after.isTurnedOff(service) {
@@ -91,7 +92,9 @@ extension AppRestore {
     }
 
     private var secretChanges: [String] {
-        secrets(differingFrom: saved?.secretVersions ?? [:]).map { "Secret \(plan.name).\($0) gets its earlier value." }
+        secrets(differingFrom: saved?.secretVersions ?? [:]).map {
+            "Secret \(plan.name).\($0) gets the value that it had at that time."
+        }
     }
 
     private var dataWarnings: [String] {
@@ -101,8 +104,15 @@ extension AppRestore {
             guard let paths = volume.saved?.excluded?.nonEmpty else { continue }
             lines.append("volume \(volume.id) comes back without its excluded paths: \(paths.joined(separator: ", "))")
         }
+        let then = manifest.state.desiredApps.first { $0.app.name == plan.name }
+        if then?.rollout?.state == .paused {
+            lines.append("this backup was made during a failed or paused deploy; to choose an earlier one, add --at")
+        }
         guard saved != nil else {
-            let old = manifest.state.desiredApps.first { $0.app.name == plan.name }?.app.secretVersions ?? [:]
+            lines += plan.volumes.filter { current?.app.services(using: $0).isEmpty == true }.map {
+                "no service mounts volume \($0), so \(plan.name) will not use this data"
+            }
+            let old = then?.app.secretVersions ?? [:]
             return lines
                 + secrets(differingFrom: old).map {
                     "secret \(plan.name).\($0) has changed since this backup; if the data needs its old value, restore the whole app"

@@ -118,13 +118,20 @@ struct AppRestore: Sendable {
     /// Goes as far as it can without a service's image, unless that would take down an app that has its data.
     private func run(without service: String, because reason: String, canLoadDumps: Bool) async throws {
         let problem = "\(plan.name).\(service) cannot get its image: \(reason)"
-        let restoreVolume = "sctl backups restore VOLUME --at \(backup?.id ?? "ID")"
+        let deploy = "deploy it with an image that exists: sctl deploy --pull \(service)"
+        func commands(restoring volumes: Set<VolumeID>) -> String {
+            volumes.subtracting(plan.missing).sorted().map { "sctl backups restore \($0) --at \(backup?.id ?? "ID")" }
+                .joined(separator: "; ")
+        }
+        guard saved != nil else {
+            throw StellarError(.failedPrecondition, "nothing was changed, because \(problem). First \(deploy)")
+        }
         let reports = apps.context.cache.volumeReports(of: plan.name, nodes: await apps.context.nodes())
         let isIntact = current?.restore == nil && reports.allSatisfy { [.ready, .deleted].contains($0.condition) }
         guard current == nil || undone != nil || !isIntact && canLoadDumps else {
             let advice =
                 isIntact
-                ? "To restore only the data, for each of \(plan.volumes.names): \(restoreVolume)"
+                ? "To restore only the data: \(commands(restoring: Set(plan.volumes)))"
                 : "To get the data back without that image, run sctl rm \(plan.name), and then this command again"
             throw StellarError(.failedPrecondition, "nothing was changed, because \(problem). \(advice)")
         }
@@ -134,11 +141,12 @@ struct AppRestore: Sendable {
             try await reduced.downloadAndReplace()
             if canLoadDumps { return }
         } catch is StartFailure {}
-        let dumped = Set(plan.volumes).subtracting(reduced.plan.volumes + plan.missing).sorted()
+        let dumped = commands(restoring: Set(plan.volumes).subtracting(reduced.plan.volumes))
         throw MissingImage(
+            hasPendingDumps: !canLoadDumps,
             message: "the \(canLoadDumps ? "data" : "files") and secrets of \(plan.name) are restored, but \(problem). "
-                + "To finish, deploy it with an image that exists: sctl deploy --pull \(service)"
-                + (canLoadDumps ? "" : ". Then load the dump of \(dumped.names): \(restoreVolume)")
+                + "To finish, \(deploy)"
+                + (canLoadDumps ? "" : ". Then load the dumps and start the app: \(dumped); sctl start \(plan.name)")
         )
     }
 
@@ -173,7 +181,11 @@ struct AppRestore: Sendable {
         try await save(&point, at: point?.stage)
         try await write(saved?.missingRecords(as: plan.name, withHistory: current == nil && !isCopy, in: store) ?? [])
         do {
-            if current != nil, !hold.services.isEmpty { session.step("Stopping \(plan.name)") }
+            if current != nil, !hold.services.isEmpty {
+                session.step(
+                    "Stopping " + (plan.definition == nil ? hold.services.sorted().joined(separator: ", ") : plan.name)
+                )
+            }
             if holdsApp { try await apply(RestoreStep(definition: plan.definition, hold: hold, continuing: nil)) }
             try await save(&point, at: .replacing)
             try await write(saved?.currentSecrets(as: plan.name) ?? [])
@@ -253,8 +265,8 @@ struct AppRestore: Sendable {
             try await apps.commands.run(.delete(plan.name)) { _ in }
             return
         }
-        session.step("Starting \(plan.name)")
         let definition = plan.definition?.stoppingLoaders
+        if (definition ?? current)?.assignment.entries.isEmpty == false { session.step("Starting \(plan.name)") }
         let step = RestoreStep(definition: definition, hold: nil, continuing: plan.attempt, reruns: plan.reruns)
         try await apply(step, isWatched: true)
     }
@@ -268,7 +280,7 @@ struct AppRestore: Sendable {
         var point = RestorePoint(app: plan.name, id: plan.attempt, definition: current, now: now)
         point.finished = current?.finishedServices(status: store.status) ?? []
         point.secrets = apps.secrets.secrets(of: plan.name).versions
-        if var earlier = apps.context.cache.restorePoint(of: plan.name, now: now), earlier.isUnfinished(for: current) {
+        if var earlier = apps.context.cache.restorePoint(of: plan.name, now: now), isRetry(of: earlier) {
             earlier.expiry = point.expiry
             point = earlier
         } else if current?.restore != nil {
@@ -292,6 +304,18 @@ struct AppRestore: Sendable {
         }
         if !erased.isEmpty { point.obstacle = "the data and trash of \(erased.names) are deleted to make room" }
         return point
+    }
+
+    /// Whether this is another attempt at a restore that has failed.
+    private func isRetry(of earlier: RestorePoint) -> Bool {
+        guard earlier.isUnfinished(for: current) else { return false }
+        guard current?.restore == nil, earlier.stage == .starting, !earlier.volumes.isEmpty else { return true }
+        guard saved != nil || earlier.volumes.contains(where: { plan.volumes.contains($0.id) }) else { return false }
+        // The operator has given up if all of its volumes are back from the trash.
+        let recovered = store.volumes(of: plan.name).filter { $0.status.role == .primary }.compactMap(
+            \.status.recovered
+        )
+        return !earlier.volumes.allSatisfy { $0.claim.map(recovered.contains) == true }
     }
 
     private func save(_ point: inout RestorePoint?, at stage: RestorePoint.Stage?) async throws {
@@ -380,5 +404,6 @@ private struct StartFailure: DaemonError {
 /// The restore went as far as it can until the operator deploys another image.
 struct MissingImage: DaemonError {
     let code = StellarError.Code.failedPrecondition
+    var hasPendingDumps: Bool
     var message: String
 }

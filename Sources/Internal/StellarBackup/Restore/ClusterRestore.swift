@@ -370,7 +370,7 @@ private struct ClusterRestore {
         try await store.update(.only, in: Tables.clusterRestore, to: status)
         do {
             try await session.restoreApp(app, from: source.manifest, of: source.dumpBackup ?? source.backup)
-        } catch  where !isDeployed(app) {
+        } catch  where !isDeployed(app) || (error as? MissingImage)?.hasPendingDumps == true {
             let advice =
                 (error as? MissingImage)?.message
                 ?? "it was deployed before its data was restored; run: sctl backups restore \(app) --at \(source.backup.id)"

@@ -138,9 +138,12 @@ struct RestorePlan: Sendable {
     /// Gives the app other versions of its secrets.
     mutating func pinSecrets(to versions: [String: String]) { definition?.app.pinSecrets(to: versions) }
 
-    /// Leaves out everything that needs an image.
+    /// Leaves out the dumps, and stops the app so that it does not serve without their data.
     mutating func keepOnlyFiles() {
-        definition = nil
+        for service in definition?.app.services ?? [] where !service.isGlobal && service.replicas > 0 {
+            definition?.stopped[service.name] = service.replicas
+        }
+        definition = definition?.stoppingLoaders
         for node in parts.keys {
             self[node].dumps = []
             self[node].volumes.removeAll { $0.saved == nil }

@@ -1,5 +1,6 @@
 import StellarAPI
 import StellarCore
+import StellarRPC
 import SwiftProtobuf
 
 extension Verb {
@@ -21,10 +22,20 @@ extension Verb {
         confirmed.at = plan.backup
         confirmed.beforeDeploy = false
         confirmed.discardCurrent = request.discardCurrent && !plan.irreversible.isEmpty
-        _ = try await followBackup { try await $0.applyRestore(confirmed, $1) }
+        Interruption.explainDuringRestore()
+        _ = try await followBackup { backups, show in
+            do { try await backups.applyRestore(confirmed, show) } catch let error as RPCError
+                where error.code == .unavailable
+            {
+                let app = request.name.prefix { $0 != "." }
+                console.note("To see whether the restore has left services stopped, and what to do: sctl why \(app)")
+                throw error
+            }
+        }
         let name = request.newName.nonEmpty ?? request.name
-        let origin = request.undo ? "to its state" : "from backup \(plan.backup)"
-        report(name, "restored", "Restored \(name) \(origin) of \(plan.time.text).".singleLine)
+        let undone = "Undid the restore of \(name.prefix { $0 != "." })."
+        let result = request.undo ? undone : "Restored \(name) from backup \(plan.backup) of \(plan.time.text)."
+        report(name, "restored", result.singleLine)
     }
 }
 

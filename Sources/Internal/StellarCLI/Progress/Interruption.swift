@@ -43,6 +43,16 @@ enum Interruption {
         for number in signals { signal(number) { _ in Interruption.isPending.store(true, ordering: .relaxed) } }
     }
 
+    /// Makes Ctrl-C say what becomes of a restore.
+    static func explainDuringRestore() {
+        signal(SIGINT) { number in
+            Interruption.write(
+                "\ninterrupted; if the download had finished, the restore continues (see: sctl why APP)\n"
+            )
+            _exit(128 + number)
+        }
+    }
+
     /// Makes Ctrl-C print an error before it ends sctl, unless the signal is already handled or ignored.
     ///
     /// - Returns: A function that undoes this.

@@ -355,7 +355,7 @@ package struct CommandRunner: Sendable {
                     }
                     backup = (id, previous?.revisionHash)
                     let advice =
-                        previous == nil ? "" : " To undo this deploy with its data: sctl rollback \(name) --with-data"
+                        previous.map { " " + $0.advice(about: id) } ?? ""
                     progress(SlotProgress(.note("Made backup \(id).\(advice)"), app: name))
                 }
                 if let previous { desired.deployBackup = previous.backupOfUnfinishedDeploy ?? backup?.id }

@@ -17,6 +17,16 @@ extension DesiredApp {
         return Set(upgraded.map(\.name)).sorted()
     }
 
+    /// Tells the user what a backup of this state is good for.
+    func advice(about backup: String) -> String {
+        let lacksData = app.services.contains { service in
+            service.backup == .disabled && !service.volumes.isEmpty || service.dataMounts.contains { !$0.isReadOnly }
+        }
+        return lacksData
+            ? "To see which data it leaves out: sctl backups list \(backup)"
+            : "To undo this deploy with its data: sctl rollback \(app.name) --with-data"
+    }
+
     /// The ``deployBackup``, if the app is stuck between two versions. The data may then be migrated already, so a deploy that
     /// corrects this has the same backup to go back to.
     var backupOfUnfinishedDeploy: String? {
@@ -44,7 +54,11 @@ extension OrchestratorContext {
         guard !settings.isOff, !settings.isRehearsal else { return nil }
         let old = previous?.pinned
         let upgraded = next.upgradedServices(on: existing) { service, volume in
-            if let old { return old.services(using: volume).contains(where: service.hasImage) }
+            if let old {
+                // A volume that was renamed has no users in the old version.
+                let users = old.services(using: volume).nonEmpty ?? old.services.filter { $0.name == service.name }
+                return users.contains(where: service.hasImage)
+            }
             // The app is new, or was removed and has left its volumes.
             let digests = store.get(name, from: Tables.imageUpdates)?.removed
             return digests?.values.contains { $0 == ImageReference(service.image)?.digest } ?? true

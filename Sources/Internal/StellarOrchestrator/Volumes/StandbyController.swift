@@ -9,6 +9,8 @@ actor StandbyController {
     private struct Copy: Hashable {
         var volume: VolumeID
         var node: String
+        /// The group's claims. A restore changes them, which makes the copy due at once.
+        var claims: [VolumeClaim]
     }
 
     /// How often to check whether a standby copy needs updating, while any volume on this node has a standby policy.
@@ -44,7 +46,8 @@ actor StandbyController {
     private func reconcile() async {
         var wanted: Set<Copy> = []
         for (name, desired) in context.cache.current.apps.sorted(by: { $0.key < $1.key }) {
-            guard desired.app.services.contains(where: { $0.standby != nil }) else { continue }
+            // Data that is only partly restored must not replace a copy.
+            guard desired.restore == nil, desired.app.services.contains(where: { $0.standby != nil }) else { continue }
             let own = desired.volumes.volumes.filter { desired.volumes.primary(of: $0)?.node == context.node.id }
             guard !own.isEmpty else { continue }
             controller.wake(after: Self.period)
@@ -59,7 +62,7 @@ actor StandbyController {
                 done.formUnion(tied)
                 var missing = policy.copies
                 for node in targets(for: group, of: desired, among: nodes) where missing > 0 {
-                    let copy = Copy(volume: report.volume, node: node)
+                    let copy = Copy(volume: report.volume, node: node, claims: group.compactMap(\.primary))
                     wanted.insert(copy)
                     await update(copy, of: group.map(\.volume), every: policy.every)
                     // The next node takes the place of one that has no room.

@@ -198,7 +198,11 @@ package struct VolumeCommands: Sendable {
             let writes =
                 holder.status.updatedAt.map { "without the writes made after \(WallClock.rfc3339($0))" }
                 ?? "without the writes made on other nodes, whose data is kept as diverged"
+            let isOutdated =
+                holder.status.handover.isEmpty && report.primary?.snapshot == nil
+                && report.primary?.id == holder.status.claim.id && report.primary != holder.status.claim
             return "volume \(report.volume) will continue from \(source), \(writes)"
+                + (isOutdated ? ", and as it was before its last restore" : "")
         }
         return try await replacePrimary(of: group, by: .promote, on: node, losses: losses, isConfirmed: isConfirmed)
     }

@@ -49,7 +49,7 @@ package struct VolumeStatus: StoredValue {
     package var upgrades: [String: Upgrade]?
     /// For a primary: how long its containers were last frozen for a copy or a backup.
     package var lastFreezeMilliseconds: UInt32?
-    /// If the undo of a restore brought this data back: the claim that it had before. An interrupted undo finds it by that.
+    /// If this data came back from the trash: the claim that it had before, by which the undo of a restore finds it.
     package var recovered: VolumeClaim?
 
     package init(claim: VolumeClaim, role: Role, createdAt: Int64) {
