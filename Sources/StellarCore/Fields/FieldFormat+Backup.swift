@@ -12,6 +12,15 @@ extension FieldFormat<BackupPolicy> {
     }
 }
 
+extension FieldFormat<[String]> {
+    /// Absolute paths without wildcards.
+    static var literalPaths: Self {
+        .list(of: "absolute path without wildcards") {
+            PathRule.problem(with: $0) == nil && !$0.utf8.contains { $0 < 0x20 || "*?[\\".utf8.contains($0) }
+        }
+    }
+}
+
 extension AppSchema {
     static let backup = JSONSchema.object(
         required: ["dump", "restore"],

@@ -688,12 +688,8 @@ extension ServiceField {
         ServiceField(
             "backup_exclude",
             \.backupExclusions,
-            summary:
-                "Files and directories that backups leave out of the service's volumes, as absolute paths in the container, "
-                + "without wildcards. Such a directory is restored empty.",
-            format: .list(of: "absolute path without wildcards") {
-                PathRule.problem(with: $0) == nil && !$0.utf8.contains { $0 < 0x20 || "*?[\\".utf8.contains($0) }
-            },
+            summary: "Absolute paths in the container that backups leave out of its volumes, without wildcards.",
+            format: .literalPaths,
             change: .keepsContainer,
             role: .deploy,
             visibility: .visible
