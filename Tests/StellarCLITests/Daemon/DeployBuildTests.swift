@@ -33,11 +33,15 @@ struct DeployBuildTests {
                 (
                     StellarMethods.Images.push,
                     .bidirectional("Push") {
-                        (requests: RPCRequests<ImagesPushRequest>, responses: RPCResponseWriter<ImagesPushResponse>, _)
+                        (
+                            requests: RPCRequests<ImagesPushRequest>,
+                            out: RPCResponseWriter<ImagesPushResponse>,
+                            _
+                        )
                         in
                         for try await request in requests {
                             daemon.note(StellarMethods.Images.push, request)
-                            return try await responses.send(.with { $0.result.image.name = request.start.name })
+                            return try await out.send(.with { $0.result.image.name = request.start.name })
                         }
                     }
                 ),
