@@ -133,7 +133,7 @@ struct VolumeTests {
                 """
             try await ChildProcess.check("bash", ["-c", script])
             let primary = try await home.sctl("volumes", "list").split(separator: "\n").first { $0.contains("primary") }
-            #expect(primary?.split(separator: " ").last?.hasSuffix("s") == true, "the last freeze is listed")
+            #expect(primary?.split(separator: " ").dropLast().last?.hasSuffix("s") == true, "the last freeze is listed")
         }
     }
 
