@@ -5,7 +5,7 @@ import StellarState
 import SwiftProtobuf
 
 extension AppRestore {
-    /// What the user sees before confirming.
+    /// The plan that the user is asked to confirm.
     func summary() async -> BackupRestoreSummary {
         let point = await restorePoint()
         var summary = BackupRestoreSummary()

@@ -12,7 +12,7 @@ package struct ClusterRestoreStatus: Sendable, Hashable, Codable {
     package var sequence: Int64?
     /// The id or time that selected the backup; empty for the latest, and nil in version 0.4.0.
     package var selection: String?
-    /// What to do for each app whose last attempt left data behind. A deploy does not make such an app restored.
+    /// Advice for each app whose data is not fully restored. It still applies after the app has been deployed.
     package var advice: [String: String]?
 
     package init(backup: String, cluster: String?) {

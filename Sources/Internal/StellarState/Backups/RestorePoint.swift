@@ -80,7 +80,7 @@ extension VolumeStatus {
 }
 
 extension LiveAppCache {
-    /// What an undo of an app's last restore returns to; nil if there was none, or if it was undone or has expired.
+    /// The restore point of an app's last restore; nil if it has expired, or if there is no restore to undo.
     package func restorePoint(of app: String, now: Int64) -> RestorePoint? {
         let desired = current.apps[app]
         let begun = store.rows(in: Tables.restorePoints, under: app).filter {
