@@ -20,6 +20,16 @@ import Synchronization
 package final class BackupCoordinator: Sendable {
     private enum AppWork { case backup, restore }
 
+    /// A restore that waits for the user's confirmation.
+    private struct Plan {
+        /// In seconds.
+        static let lifetime: Int64 = 120
+
+        var name: String
+        var expiry: Int64
+        var chosen: ChosenBackup
+    }
+
     /// Each day, one of this many parts of the stored data is read back.
     private static let readBackParts = 30
     private static let pausedByRotation = """
@@ -35,6 +45,7 @@ package final class BackupCoordinator: Sendable {
     private let appLock = KeyedLock<String>()
     private let maintenanceLock = KeyedLock<SingleKey>()
     private let appWork = Mutex<[String: AppWork]>([:])
+    private let lastPlan = Mutex<Plan?>(nil)
     private let lastScheduled = Mutex<ContinuousClock.Instant?>(nil)
 
     package init(context: BackupContext) {
@@ -106,12 +117,18 @@ package final class BackupCoordinator: Sendable {
 
     /// Reports what a restore would do. Unlike the restore itself, this interrupts no backup.
     package func planRestore(_ request: BackupRestoreRequest, report: @escaping BackupReporter) async throws {
-        _ = try await context.session(at: context.settings().location, report: report).prepare(request)
+        let restore = try await context.session(at: context.settings().location, report: report).prepare(request)
+        guard let backup = restore.backup, let manifest = restore.manifest else { return }
+        let chosen = ChosenBackup(backup: backup, manifest: manifest)
+        lastPlan.withLock { $0 = Plan(name: request.name, expiry: now + Plan.lifetime, chosen: chosen) }
     }
 
     package func restore(_ request: BackupRestoreRequest, report: @escaping BackupReporter) async throws {
         try await restoring(request, report: report) {
-            let restore = try await context.session(at: context.settings().location, report: report).prepare(request)
+            let plan = lastPlan.withLock { $0.take() }
+            let isPlanned = plan.map { $0.name == request.name && $0.chosen.backup.id == request.at && now < $0.expiry }
+            let session = try context.session(at: context.settings().location, report: report)
+            let restore = try await session.prepare(request, planned: isPlanned == true ? plan?.chosen : nil)
             try await restore.run()
             if let backup = restore.backup { report(.with { $0.backup = backup.info }) }
         }

@@ -24,7 +24,41 @@ struct RestoreUndoTests {
             try await vault.restoreAfterRemoval()
             try await vault.restoreOnATightDisk()
             try await restoreADumpWithoutItsImage(in: cluster, replacement: images[0])
+            try await restoreAfterFailedDeploys(on: node, images: images)
         }
+    }
+
+    private func restoreAfterFailedDeploys(on node: StellarCluster.Node, images: [String]) async throws {
+        // Version 2 migrates the data so that neither version works.
+        func file(_ image: String, step: String) throws -> String {
+            let text = """
+                name: ledger
+                services:
+                  db:
+                    image: \(image)
+                    stop_grace_period: 1ms
+                    volumes: ["data:/data"]
+                    command: [sh, -c, "[ $$VERSION = 1 ] || touch /data/poison; [ ! -e /data/poison ] && exec sleep 1000"]
+                    deploy: {update_config: {monitor: 1s}}
+                    pre_start: [{command: [sh, -c, "\(step)"]}]
+                volumes: {data: {}}
+                """
+            return try node.file("ledger.yaml", text)
+        }
+        try await node.sctl("deploy", "-f", file(images[0], step: "echo saved > /data/row"))
+        try await expectValue(node.run("deploy", "-f", file(images[1], step: "true"))) { $0.status != 0 }
+        try await node.sctl("backups", "run", "ledger")
+        let errors = try await node.run("backups", "restore", "ledger", "--yes").errors
+        let advice = try #require(errors.firstMatch(of: /before that deploy.* --at (\w+)/), "\(errors)")
+
+        // A first deploy whose migration failed for lack of data runs it on the restored data.
+        try await node.sctl("rm", "ledger")
+        try await node.sctl("volumes", "delete", "ledger.data", "--purge", "--yes")
+        try await expectValue(node.run("deploy", "-f", file(images[0], step: "cp /data/row /data/new"))) {
+            $0.status != 0
+        }
+        try await node.sctl("backups", "restore", "ledger.data", "--at", String(advice.1), "--yes")
+        try await expectEqual(node.sctl("exec", "ledger.db", "cat", "/data/new"), "saved\n")
     }
 
     private func restoreADumpWithoutItsImage(in cluster: StellarCluster, replacement: String) async throws {
@@ -114,6 +148,7 @@ private struct Vault {
         try await node.sctl("deploy", "-f", file(image: image))
         try await shell("echo migrated > /data/row")
         try await node.refuses("rollback", "vault", "--with-data", saying: "are discarded")
+        try await node.sctl("rollback", "vault", "--with-data", "--dry-run", "--yes")
         try await expectEqual(state(), "2 new migrated")
         try await node.sctl("rollback", "vault", "--with-data", "--yes")
         try await expectEqual(state(), "1 new latest")

@@ -90,6 +90,15 @@ struct SimulatedRepository: BackupRepository {
         throw Self.noDirectories
     }
 
+    func save(
+        hostDirectory path: String,
+        as name: String,
+        tags: [String],
+        progress: @escaping Progress
+    ) async throws -> Summary {
+        try await save(directories: [name: path], tags: tags, options: [], progress: progress)
+    }
+
     func restore(_ snapshot: String, into directory: String, size: UInt64, progress: @escaping Progress) throws {
         throw Self.noDirectories
     }

@@ -27,6 +27,12 @@ package protocol BackupRepository: Sendable {
         progress: @escaping Progress,
         _ body: @escaping @Sendable (@escaping Sink) async throws -> Void
     ) async throws -> Summary
+    func save(
+        hostDirectory path: String,
+        as name: String,
+        tags: [String],
+        progress: @escaping Progress
+    ) async throws -> Summary
     func restore(_ snapshot: String, into directory: String, size: UInt64, progress: @escaping Progress) async throws
     func read(file name: String, of snapshot: String, _ body: (ByteBuffer) async throws -> Void) async throws
     func forget(_ snapshots: [String], prune: Bool) async throws

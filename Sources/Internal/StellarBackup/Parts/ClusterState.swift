@@ -71,6 +71,11 @@ struct ClusterState: Sendable, Codable {
         return entries.compactMap { try? AppRecords(revision: $0, others: entries)?.merged() }
     }
 
+    func desiredApp(named name: String) -> DesiredApp? {
+        let (entries, key) = (entries, Tables.apps.storeKey(name))
+        return entries.first { $0.key == key }.flatMap { try? AppRecords(revision: $0, others: entries)?.merged() }
+    }
+
     /// Replaces all records that make up an app's desired state.
     mutating func replace(_ desired: DesiredApp) {
         let app = desired.app.name

@@ -46,9 +46,9 @@ struct SaveHostPath: BackupTask {
         }
         try await session.context.host.checkDirectory(source.path, savedTo: session.repository.location)
         let summary = try await session.repository.save(
-            directories: ["/\(source.volume)/data": source.path],
+            hostDirectory: source.path,
+            as: "/\(source.volume)/data",
             tags: [BackupCatalog.tag(of: backup)],
-            options: [],
             progress: session.step("Backing up \(source)")
         )
         if let reason = summary.unreadable { throw StellarError(.dataLoss, "cannot read all files: \(reason)") }
@@ -64,10 +64,7 @@ extension BackupSession {
         else {
             throw StellarError(.invalidArgument, "a host path is only restored as a new volume; use --as APP.VOLUME")
         }
-        step("Reading the backup")
-        let settings = try context.settings()
-        let catalog = try await catalog()
-        let candidates = try catalog.candidates(at: request.at, for: settings.isRehearsal ? nil : settings.series)
+        let (catalog, candidates) = try await candidates(at: request.at)
         guard let index = candidates.lastIndex(where: { $0.hostPaths[source] != nil }),
             case let backup = candidates[index],
             let saved = try await repository.manifest(of: backup).hostPaths?.first(where: { $0.source == source })
@@ -84,9 +81,7 @@ extension BackupSession {
         plan.warnings += candidates[(index + 1)...].filter { $0.scope == nil }.map {
             "the newer \($0.title) lacks \(source)"
         }
-        var restore = AppRestore(session: self, plan: plan, source: "\(source)", current: current)
-        restore.isCopy = true
-        restore.keepsPoint = false
+        var restore = AppRestore(kind: .volumeCopy, session: self, plan: plan, source: "\(source)", current: current)
         restore.backup = backup
         return restore
     }

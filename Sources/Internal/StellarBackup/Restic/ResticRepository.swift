@@ -100,6 +100,18 @@ struct ResticRepository: BackupRepository {
         return try await retryingStaleLocks { try await save(command, tags: tags, progress: progress) }
     }
 
+    /// Backs up a directory that a container may replace with a symbolic link at any moment. Never follows such a link.
+    func save(
+        hostDirectory path: String,
+        as name: String,
+        tags: [String],
+        progress: @escaping Progress
+    ) async throws -> Summary {
+        var command = ResticCommand(arguments: ["--", name], readable: [name: path], isBackground: true)
+        command.pinned = try await blocking { try StorageClient.PinnedDirectory(path, mountedAt: name) }
+        return try await retryingStaleLocks { try await save(command, tags: tags, progress: progress) }
+    }
+
     /// Backs up a stream as the file `name`. If `body` throws, so does this method, and no snapshot is made.
     func save(
         file name: String,

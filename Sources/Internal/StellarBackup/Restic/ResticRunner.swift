@@ -22,6 +22,7 @@ struct ResticCommand: Sendable {
     /// The host's path for each path in the sandbox.
     var readable: [String: String] = [:]
     var writable: [String: String] = [:]
+    var pinned: StorageClient.PinnedDirectory?
     /// The patterns of the files that a backup leaves out.
     var excluded: [String] = []
     var isBackground = false
@@ -160,6 +161,7 @@ struct ResticRunner: Sendable {
     private func client(for command: ResticCommand) throws -> StorageClient {
         var client = StorageClient(program: try program(), arguments: [])
         client.readable = command.readable
+        client.pinned = command.pinned
         client.writable = command.writable
         client.writable["\(Self.home)/cache"] = workspace.cache
         client.writable["\(Self.home)/tmp"] = workspace.temporary

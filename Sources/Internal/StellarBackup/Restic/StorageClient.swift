@@ -28,6 +28,33 @@ struct StorageClient: Sendable {
         }
     }
 
+    /// A mount whose inode is checked inside the sandbox, because bubblewrap follows symbolic links. Only its newer versions can
+    /// mount a file descriptor.
+    struct PinnedDirectory: Sendable {
+        /// Runs its further arguments if the mount is that directory.
+        fileprivate let check: [String]
+
+        /// - Throws: If `path` leads through a symbolic link.
+        init(_ path: String, mountedAt mount: String) throws {
+            let file = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC)
+            guard file >= 0 else { throw Disk.failure("open", path) }
+            defer { close(file) }
+            var status = stat()
+            var opened = [UInt8](repeating: 0, count: Int(PATH_MAX))
+            let length = max(readlink("/proc/self/fd/\(file)", &opened, Int(PATH_MAX)), 0)
+            guard fstat(file, &status) == 0,
+                String(decoding: opened[..<length], as: UTF8.self).pathParts == path.pathParts
+            else {
+                throw StellarError(.failedPrecondition, "\(path) leads through a symbolic link; use the real path")
+            }
+            let script = """
+                [ "$(stat -c %d:%i "$0")" = \(status.st_dev):\(status.st_ino) ] && exec "$@"
+                echo "Fatal: the directory was replaced while the backup started" >&2; exit 1
+                """
+            check = ["/bin/sh", "-c", script, mount]
+        }
+    }
+
     /// Reports on a running program.
     final class Meter: Sendable {
         fileprivate let launcher = Atomic<Int32>(0)
@@ -63,6 +90,7 @@ struct StorageClient: Sendable {
     /// The host's path for each path in the sandbox.
     var writable: [String: String] = [:]
     var readable: [String: String] = [:]
+    var pinned: PinnedDirectory?
     var hostName: String?
     var hasNetwork = false
     var sftp: SFTP?
@@ -172,7 +200,7 @@ struct StorageClient: Sendable {
         options += hasNetwork ? Self.networkFiles.flatMap { ["--ro-bind-try", $0, $0] } : ["--unshare-net"]
         options += writable.sorted(by: <).flatMap { ["--bind", $1, $0] }
         options += readable.sorted(by: <).flatMap { ["--ro-bind", $1, $0] }
-        var command = [program]
+        var command = (pinned?.check ?? []) + [program]
         if leavesUsualIDFree {
             // The subshell uses up the id.
             options.append("--as-pid-1")

@@ -104,7 +104,7 @@ extension AppRestore {
             guard let paths = volume.saved?.excluded?.nonEmpty else { continue }
             lines.append("volume \(volume.id) comes back without its excluded paths: \(paths.joined(separator: ", "))")
         }
-        let then = manifest.state.desiredApps.first { $0.app.name == plan.name }
+        let then = manifest.state.desiredApp(named: plan.name)
         if then?.rollout?.state == .paused {
             lines.append("this backup was made during a failed or paused deploy; to choose an earlier one, add --at")
         }

@@ -10,28 +10,40 @@ import StellarSystem
 ///
 /// Nothing changes before the hold. The hold is stored with the app, so no crash lets a service start on partial data.
 struct AppRestore: Sendable {
+    enum Kind: Sendable {
+        /// An app, or one of its volumes, goes back to a backup.
+        case inPlace
+        /// An app is created under another name.
+        case appCopy
+        /// A new volume gets the data of a volume or a host path.
+        case volumeCopy
+        /// An app is restored as part of a cluster.
+        case partOfCluster
+        case undo(to: RestorePoint)
+    }
+
+    let kind: Kind
     let session: BackupSession
     var plan: RestorePlan
     /// The app or volume in the backup.
     let source: String
     /// The app when the plan was made.
     let current: DesiredApp?
-    var isCopy = false
-    /// Whether a ``RestorePoint`` is saved.
-    var keepsPoint = true
     var backup: BackupCatalog.Backup?
     /// nil for an undo.
     var manifest: BackupManifest?
     /// The records to restore; nil if the app keeps its settings and secrets.
     var saved: SavedApp?
-    /// For an undo: the point to return to.
-    var undone: RestorePoint?
     /// The nodes that lack the room for both versions, and delete the current one first.
     var erasing: Set<String> = []
 
     var apps: Orchestrator { session.context.apps }
     var store: any StoreBackend { apps.context.store }
     var catalog: VolumeCatalog { apps.context.cache.volumeCatalog(of: plan.name) }
+    var isVolumeCopy: Bool { if case .volumeCopy = kind { true } else { false } }
+    var isCopy: Bool { if case .appCopy = kind { true } else { isVolumeCopy } }
+    /// For an undo: the point to return to.
+    var undone: RestorePoint? { if case .undo(let point) = kind { point } else { nil } }
     /// Whether this undoes the restore that created the app.
     var removesApp: Bool { undone.map { $0.includesSettings && $0.definition == nil } ?? false }
 
@@ -73,7 +85,6 @@ struct AppRestore: Sendable {
     /// Throws if the restore would overwrite something that it must not.
     private func checkTarget() async throws {
         let latest = await apps.commands.latest(plan.name)
-        let isVolumeCopy = isCopy && saved == nil
         guard isVolumeCopy || latest?.pinned == current?.pinned else {
             throw StellarError(
                 .aborted,
@@ -85,7 +96,7 @@ struct AppRestore: Sendable {
         }
         if saved == nil, !isCopy { try latest?.checkNoUpdate() }
         guard isCopy, plan.definition == nil || latest?.restore?.source != source else { return }
-        guard isVolumeCopy && Name.problem(with: source) != nil || latest == nil else {
+        guard isVolumeCopy || latest == nil else {
             throw StellarError(.alreadyExists, "app \(plan.name) already exists; choose another name")
         }
         if let volume = (isVolumeCopy ? plan.volumes : catalog.volumes).first(where: catalog.exists) {
@@ -275,7 +286,11 @@ struct AppRestore: Sendable {
 
     /// The point that an undo would return to.
     func restorePoint() async -> RestorePoint? {
-        guard keepsPoint, undone == nil else { return undone }
+        switch kind {
+        case .inPlace, .appCopy: break
+        case .volumeCopy, .partOfCluster: return nil
+        case .undo(let point): return point
+        }
         let now = session.context.clock.unixSeconds
         var point = RestorePoint(app: plan.name, id: plan.attempt, definition: current, now: now)
         point.finished = current?.finishedServices(status: store.status) ?? []

@@ -60,7 +60,7 @@ struct AppSource: Sendable {
         )
     }
 
-    private var desired: DesiredApp? { base.manifest.state.desiredApps.first { $0.app.name == app } }
+    private var desired: DesiredApp? { base.manifest.state.desiredApp(named: app) }
 
     static func volumes(replacedBy dump: SavedDump, in desired: DesiredApp?) -> [VolumeID] {
         dump.replaces ?? desired?.app.service(named: dump.replica.service)?.writtenVolumes(of: dump.replica) ?? []

@@ -107,7 +107,7 @@ struct RestorePlan: Sendable {
         self[node].volumes += emptied.sorted().map { RestoreData.Volume(id: $0) }
     }
 
-    /// Loads dumps into the app as it is deployed now.
+    /// Restarts the app as it is deployed now, and loads dumps into it.
     mutating func add(
         _ dumps: [SavedDump],
         to settings: DesiredApp,
@@ -161,6 +161,7 @@ struct RestorePlan: Sendable {
     ) throws {
         var desired = copy(of: old, replacing: current)
         desired.keepReplicaCounts(of: current, loading: dumped)
+        reruns = old.servicesAwaitingFirstSteps
         for service in finished.sorted() { skipFinished(service, in: &desired) }
         desired.removeIdleReplicas()
         let slots = desired.assignment.entries.map(\.slot.service)
@@ -210,9 +211,7 @@ struct RestorePlan: Sendable {
             let startsEmpty = written.contains { id in
                 !covered.contains(id) && !desired.app.services(using: id).contains { dumped.contains($0.name) }
             }
-            if startsEmpty
-                || old.rollout?.isFirstDeploy == true && old.rollout?.stages[service.name]?.steps.isEmpty == false
-            {
+            if startsEmpty || old.servicesAwaitingFirstSteps.contains(service.name) {
                 reruns.insert(service.name)
             } else if saved.finished.contains(service.name) {
                 skipFinished(service.name, in: &desired)
@@ -366,6 +365,12 @@ struct RestorePlan: Sendable {
 }
 
 extension DesiredApp {
+    /// The services whose jobs or `pre_start` steps have yet to succeed in the app's first deploy.
+    var servicesAwaitingFirstSteps: Set<String> {
+        guard let rollout, rollout.isFirstDeploy else { return [] }
+        return Set(rollout.stages.filter { !$0.value.steps.isEmpty }.keys)
+    }
+
     /// Whether the operator has stopped a service, or scaled it to zero.
     func isTurnedOff(_ service: String) -> Bool {
         stopped[service] != nil || scaled.contains(service) && app.service(named: service)?.replicas == 0

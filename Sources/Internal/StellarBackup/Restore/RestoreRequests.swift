@@ -8,7 +8,9 @@ import StellarSystem
 // Turns each kind of request into an `AppRestore`. Nothing here changes the cluster.
 extension BackupSession {
     /// Plans a restore or an undo, makes its checks, and reports the plan.
-    func prepare(_ request: BackupRestoreRequest) async throws -> AppRestore {
+    ///
+    /// - Parameter planned: the backup of the plan that the user has confirmed, so that it is not read again.
+    func prepare(_ request: BackupRestoreRequest, planned: ChosenBackup? = nil) async throws -> AppRestore {
         var restore: AppRestore
         if let path = NodePath(request.name) {
             restore = try await self.restore(ofHostPath: path, request)
@@ -16,7 +18,8 @@ extension BackupSession {
             let names = try RestoreNames(request)
             restore =
                 request.undo
-                ? try await undo(of: names.app, volume: names.volume) : try await self.restore(names, request)
+                ? try await undo(of: names.app, volume: names.volume)
+                : try await self.restore(names, request, planned: planned)
         }
         try await restore.check(mayDiscard: request.discardCurrent)
         var event = BackupEvent()
@@ -33,15 +36,18 @@ extension BackupSession {
         from manifest: BackupManifest,
         of backup: BackupCatalog.Backup
     ) async throws {
-        var restore = try await restore(ofApp: app, as: app, from: manifest, isPartial: false)
-        restore.keepsPoint = false
+        var restore = try await restore(.partOfCluster, ofApp: app, as: app, from: manifest, isPartial: false)
         restore.backup = backup
         try await restore.check(mayDiscard: false)
         restore.plan.warnings.forEach(warn)
         try await restore.run()
     }
 
-    private func restore(_ names: RestoreNames, _ request: BackupRestoreRequest) async throws -> AppRestore {
+    private func restore(
+        _ names: RestoreNames,
+        _ request: BackupRestoreRequest,
+        planned: ChosenBackup?
+    ) async throws -> AppRestore {
         let current = await context.apps.commands.latest(names.target?.app ?? names.name)
         guard let at = request.beforeDeploy ? current?.deployBackup : request.at else {
             throw StellarError(
@@ -50,13 +56,22 @@ extension BackupSession {
                     + "sctl backups restore \(names.app) --at ID (see: sctl backups list)"
             )
         }
-        let (backup, manifest, skipped) = try await chooseBackup(for: names, at: at, isDeployed: current != nil)
+        let chosen =
+            if let planned { planned } else { try await chooseBackup(for: names, at: at, isDeployed: current != nil) }
+        let (backup, manifest) = (chosen.backup, chosen.manifest)
         var restore: AppRestore
         if let volume = names.volume, let target = names.target {
-            restore = try await self.restore(of: volume, as: target, from: manifest)
+            restore = try await self.restore(of: volume, as: target, from: manifest, current: current)
         } else {
             let isPartial = !backup.apps.contains(names.app)
-            restore = try await self.restore(ofApp: names.app, as: names.name, from: manifest, isPartial: isPartial)
+            let kind: AppRestore.Kind = names.name == names.app ? .inPlace : .appCopy
+            restore = try await self.restore(
+                kind,
+                ofApp: names.app,
+                as: names.name,
+                from: manifest,
+                isPartial: isPartial
+            )
         }
         if request.beforeDeploy, let place = restore.dataLeftAsItIs.first {
             throw StellarError(
@@ -66,8 +81,16 @@ extension BackupSession {
             )
         }
         restore.backup = backup
-        restore.plan.warnings += skipped
+        restore.plan.warnings += chosen.skipped
         return restore
+    }
+
+    /// Reads the catalog, and returns the backups that a restore in this cluster can use. Oldest first.
+    func candidates(at: String) async throws -> (BackupCatalog, [BackupCatalog.Backup]) {
+        step("Reading the backup")
+        let settings = try context.settings()
+        let catalog = try await catalog()
+        return (catalog, try catalog.candidates(at: at, for: settings.isRehearsal ? nil : settings.series))
     }
 
     /// Finds the newest backup that has an app or a volume, and explains each newer one that it passes over.
@@ -75,17 +98,17 @@ extension BackupSession {
         for names: RestoreNames,
         at: String,
         isDeployed: Bool
-    ) async throws -> (BackupCatalog.Backup, BackupManifest, skipped: [String]) {
-        step("Reading the backup")
-        let settings = try context.settings()
-        let catalog = try await catalog()
+    ) async throws -> ChosenBackup {
+        let (catalog, candidates) = try await candidates(at: at)
         let (app, subject) = (names.app, names.volume?.description ?? names.app)
         var skipped: [String] = []
-        for backup in try catalog.candidates(at: at, for: settings.isRehearsal ? nil : settings.series).reversed() {
+        var failing: ChosenBackup?
+        for backup in candidates.reversed() {
             guard backup.apps.contains(app) || !backup.isComplete && backup.scope ?? app == app else { continue }
             let manifest = try await repository.manifest(of: backup)
             let volumes = manifest.savedVolumes.filter { $0.app == app }
-            let hasSettings = manifest.state.desiredApps.contains { $0.app.name == app }
+            let desired = manifest.state.desiredApp(named: app)
+            let hasSettings = desired != nil
             guard hasSettings || !volumes.isEmpty else { continue }
             var reason: String?
             if let volume = names.volume {
@@ -99,10 +122,27 @@ extension BackupSession {
             }
             guard let reason else {
                 try catalog.checkNoneIsHidden(after: backup, at: at)
-                return (backup, manifest, skipped.map { "the newer \($0)" })
+                let chosen = ChosenBackup(
+                    backup: backup,
+                    manifest: manifest,
+                    skipped: skipped.map { "the newer \($0)" }
+                )
+                if at.isEmpty, names.volume == nil, desired?.isStuckOnMigratedData == true {
+                    failing = failing ?? chosen
+                    continue
+                }
+                guard let newest = failing?.backup else { return chosen }
+                // Only the operator knows whether the writes since that deploy matter more than a working app.
+                throw StellarError(
+                    .failedPrecondition,
+                    "\(newest.title) was made after a deploy of \(app) had failed, so it would bring that failure back. "
+                        + "To restore it anyway, add --at \(newest.id). For the last backup before that deploy, of "
+                        + "\(WallClock.rfc3339(backup.time)), add --at \(backup.id)"
+                )
             }
             skipped.append("\(backup.title) \(reason)")
         }
+        if let failing { return failing }
         let scope = at.isEmpty ? "at this location" : "that matches \(at)"
         let cause = skipped.first.map { ": \($0)" } ?? ""
         throw StellarError(.notFound, "there is no backup of \(subject) \(scope)\(cause) (see: sctl backups list)")
@@ -110,6 +150,7 @@ extension BackupSession {
 
     /// - Parameter isPartial: whether the backup failed to save some volumes. They are then left alone, even if unreachable.
     private func restore(
+        _ kind: AppRestore.Kind,
         ofApp app: String,
         as name: String,
         from manifest: BackupManifest,
@@ -133,8 +174,7 @@ extension BackupSession {
         if isPartial {
             plan.warnings.append("this backup does not have all of \(app), so its parts may not fit together")
         }
-        var restore = AppRestore(session: self, plan: plan, source: app, current: current)
-        restore.isCopy = name != app
+        var restore = AppRestore(kind: kind, session: self, plan: plan, source: app, current: current)
         restore.manifest = manifest
         if saved.desired != nil || current == nil { restore.saved = saved }
         return restore
@@ -143,10 +183,10 @@ extension BackupSession {
     private func restore(
         of volume: VolumeID,
         as target: VolumeID,
-        from manifest: BackupManifest
+        from manifest: BackupManifest,
+        current: DesiredApp?
     ) async throws -> AppRestore {
         let advice = "restore the whole app: sctl backups restore \(volume.app)"
-        let current = await context.apps.commands.latest(target.app)
         let input = await context.apps.placementInput(restoring: current?.app ?? App(name: target.app))
         if let lost = current?.volumes(tiedTo: target).first(where: { $0 != target && input.homes[$0] == nil }) {
             throw StellarError(
@@ -155,20 +195,21 @@ extension BackupSession {
             )
         }
         var plan = RestorePlan(for: target.app, attempt: context.randomNumber(), input: input)
-        if let saved = manifest.volumes.first(where: { $0.status.volume == volume }) {
-            try plan.add(saved, as: target, in: current)
-        } else if let current, target == volume {
-            let store = context.apps.context.store
-            // An interrupted attempt has left the app without its host names and ports.
+        let files = manifest.volumes.first { $0.status.volume == volume }
+        if let current, target == volume {
+            // An interrupted attempt has left the app without its rollout, host names and ports.
             let point = context.apps.context.cache.restorePoint(of: target.app, now: context.clock.unixSeconds)
             let settings = current.restore == nil ? current : point?.definition ?? current
-            try plan.add(
-                manifest.dumps(thatFill: volume),
-                to: settings,
-                replacing: current,
-                finished: current.finishedServices(status: store.status)
-            )
+            if files == nil || !settings.servicesAwaitingFirstSteps.isEmpty {
+                try plan.add(
+                    files == nil ? manifest.dumps(thatFill: volume) : [],
+                    to: settings,
+                    replacing: current,
+                    finished: current.finishedServices(status: context.apps.context.store.status)
+                )
+            }
         }
+        if let files { try plan.add(files, as: target, in: current) }
         guard plan.volumes.contains(target) else {
             throw StellarError(
                 .failedPrecondition,
@@ -176,9 +217,13 @@ extension BackupSession {
                     + (target == volume ? "" : " --as NAME")
             )
         }
-        var restore = AppRestore(session: self, plan: plan, source: "\(volume)", current: current)
-        restore.isCopy = target != volume
-        restore.keepsPoint = target == volume
+        var restore = AppRestore(
+            kind: target == volume ? .inPlace : .volumeCopy,
+            session: self,
+            plan: plan,
+            source: "\(volume)",
+            current: current
+        )
         restore.manifest = manifest
         return restore
     }
@@ -218,10 +263,31 @@ extension BackupSession {
             plan.pinSecrets(to: [name: version])
             plan.warnings.append("secret \(name) keeps its current value, because the earlier one was deleted")
         }
-        var restore = AppRestore(session: self, plan: plan, source: current?.restore?.source ?? app, current: current)
-        restore.undone = point
+        var restore = AppRestore(
+            kind: .undo(to: point),
+            session: self,
+            plan: plan,
+            source: current?.restore?.source ?? app,
+            current: current
+        )
         if point.includesSettings { restore.saved = SavedApp(secretVersions: stored) }
         return restore
+    }
+}
+
+/// The backup that a restore uses.
+struct ChosenBackup: Sendable {
+    var backup: BackupCatalog.Backup
+    var manifest: BackupManifest
+    /// Explains each newer backup that was passed over.
+    var skipped: [String] = []
+}
+
+extension DesiredApp {
+    /// Whether a deploy has failed, and the previous version may no longer work with the data.
+    fileprivate var isStuckOnMigratedData: Bool {
+        guard let rollout, rollout.state == .paused, !rollout.reason.isEmpty else { return false }
+        return rollout.migrated != nil || hasFailedRollback
     }
 }
 
@@ -297,7 +363,7 @@ extension BackupManifest {
     /// The volumes whose data a dump has.
     func volumes(in dump: SavedDump) -> [VolumeID] {
         dump.replaces
-            ?? AppSource.volumes(replacedBy: dump, in: state.desiredApps.first { $0.app.name == dump.replica.app })
+            ?? AppSource.volumes(replacedBy: dump, in: state.desiredApp(named: dump.replica.app))
     }
 }
 

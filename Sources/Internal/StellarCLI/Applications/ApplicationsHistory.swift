@@ -98,9 +98,13 @@ struct ApplicationsRollback: AppVerb {
     @Flag(help: "Also return the data and secrets to their state before the last deploy. Needs the admin role.")
     var withData = false
     @Flag(name: .shortAndLong, help: "With --with-data, do not ask.") var yes = false
+    @Flag(help: "With --with-data, only show the plan.") var dryRun = false
 
     func validate() throws {
         _ = try ApplicationName.required(name)
+        guard withData || !dryRun else {
+            throw ValidationError("--dry-run needs --with-data; to compare versions, see: sctl history")
+        }
         guard !withData || version == nil else {
             throw ValidationError(
                 "--with-data undoes only the last deploy; to go further back, use sctl backups restore --at"
@@ -113,8 +117,9 @@ struct ApplicationsRollback: AppVerb {
         guard !withData else {
             var request = BackupRestoreRequest()
             (request.name, request.beforeDeploy) = (name, true)
-            try await restore(request, isConfirmed: yes, isDryRun: false)
-            return try await wait(waiting)
+            try await restore(request, isConfirmed: yes, isDryRun: dryRun)
+            if !dryRun { try await wait(waiting) }
+            return
         }
         try await follow(progress.progress, verb: "Rolled back", printsResult: true) {
             try await client.rollBack(name, to: version, allowingEmptyVolumes: volumes.allowEmptyVolumes, progress: $0)

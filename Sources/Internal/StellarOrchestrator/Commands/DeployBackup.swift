@@ -10,7 +10,7 @@ extension DesiredApp {
         let pinned = pinned
         let upgraded = existing.flatMap { volume in
             pinned.services(using: volume).filter { service in
-                service.isPulled && service.backup != .disabled && !hasRun(service, volume)
+                service.isPulled && service.backsUp(volume) && !hasRun(service, volume)
                     && service.volumes.contains { $0.name == volume.name && !$0.readOnly }
             }
         }
@@ -20,7 +20,8 @@ extension DesiredApp {
     /// Tells the user what a backup of this state is good for.
     func advice(about backup: String) -> String {
         let lacksData = app.services.contains { service in
-            service.backup == .disabled && !service.volumes.isEmpty || service.dataMounts.contains { !$0.isReadOnly }
+            service.volumes.contains { !$0.readOnly && !service.backsUp(VolumeID(app: app.name, name: $0.name)) }
+                || service.dataMounts.contains { !$0.isReadOnly }
         }
         return lacksData
             ? "To see which data it leaves out: sctl backups list \(backup)"
@@ -31,10 +32,7 @@ extension DesiredApp {
     /// corrects this has the same backup to go back to.
     var backupOfUnfinishedDeploy: String? {
         guard let deployBackup, let old = rollout?.former.first, rollout?.isFirstDeploy == false else { return nil }
-        let isSameCode =
-            Revision.id(of: old.app.withoutSecretVersions, old.images)
-            == Revision.id(of: app.withoutSecretVersions, images)
-        return isSameCode && !hasFailedRollback ? nil : deployBackup
+        return hasSameCode(as: old.app, images: old.images) && !hasFailedRollback ? nil : deployBackup
     }
 }
 

@@ -74,20 +74,7 @@ extension Orchestrator {
 
     /// Pulls an app's images on its nodes, and returns why each service cannot get its own.
     package func pullImages(of desired: DesiredApp) async throws -> [String: String] {
-        let plan = AppPlan(from: nil, to: desired)
-        var failures: [String: String] = [:]
-        for node in await context.nodes() where node.isAvailable {
-            // A node reports only the first failure of a request.
-            for slot in plan.images(on: node.id) {
-                guard let failure = try await context.agent(of: node).prepare([slot], { _ in }).failures.first else {
-                    continue
-                }
-                for service in desired.pinned.services where service.image == slot.service.image {
-                    failures[service.name] = failure.reason
-                }
-            }
-        }
-        return failures
+        try await context.scheduler.pullFailures(of: desired)
     }
 
     /// Runs `body` to its end even if the caller leaves. Only the daemon's shutdown cancels it.

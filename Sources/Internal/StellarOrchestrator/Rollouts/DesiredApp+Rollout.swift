@@ -299,7 +299,7 @@ extension DesiredApp {
         return started.outdatedReplicas.isEmpty ? started : try started.nextBatch(input, broken: broken)
     }
 
-    var hasFailedRollback: Bool { !rollbackReason.isEmpty && rollout?.state == .paused && failedReplica != nil }
+    package var hasFailedRollback: Bool { !rollbackReason.isEmpty && rollout?.state == .paused && failedReplica != nil }
 
     /// Tells the user how to go on from a paused rollout.
     package var choicesWhilePaused: String {

@@ -183,6 +183,29 @@ struct Scheduler {
         }
     }
 
+    /// Pulls the images of an app that is already placed, and returns why each service cannot get its own.
+    func pullFailures(of desired: DesiredApp) async throws -> [String: String] {
+        let nodes = await context.nodes().filter(\.isAvailable)
+        var failures: [String: String] = [:]
+        for (id, result) in try await pull(desired, replacing: nil, on: nodes, { _ in }) {
+            if case .unavailable(let error) = result {
+                throw AppError(error.code, "\(id) cannot pull images: \(error.message)")
+            }
+            guard case .failed(let first) = result, let node = nodes.first(where: { $0.id == id }) else { continue }
+            failures[first.id.service] = first.reason
+            // A node stops at the first failure, so ask it for each image separately.
+            for slot in AppPlan(from: nil, to: desired).images(on: id) {
+                guard let failure = try await context.agent(of: node).prepare([slot], { _ in }).failures.first else {
+                    continue
+                }
+                for service in desired.pinned.services where service.requiredImages.contains(slot.service.image) {
+                    failures[service.name] = failure.reason
+                }
+            }
+        }
+        return failures
+    }
+
     private func silent(_ nodes: [NodeView]) async -> [String] {
         await withTaskGroup(of: String?.self) { group in
             for node in nodes where node.isReachable {

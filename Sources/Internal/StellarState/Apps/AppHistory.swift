@@ -28,7 +28,7 @@ package struct Revision: StoredValue {
 
     /// Whether a rollback to this revision would change nothing. A rollback keeps the current values of secrets.
     package func hasSameCode(as desired: DesiredApp) -> Bool {
-        Self.id(of: app.withoutSecretVersions, images) == Self.id(of: desired.app.withoutSecretVersions, desired.images)
+        desired.hasSameCode(as: app, images: images)
     }
 
     /// Hashes an app's spec and image digests, ignoring replica counts. For internal use only: the hash covers secrets in
@@ -172,5 +172,12 @@ extension DesiredApp {
     private static func short(_ image: String) -> String {
         ["docker.io/library/", "docker.io/"].first { image.hasPrefix($0) }.map { String(image.dropFirst($0.count)) }
             ?? image
+    }
+}
+
+extension DesiredApp {
+    /// Whether another version differs only in its replica counts and the values of its secrets.
+    package func hasSameCode(as other: App, images otherImages: [String: String]) -> Bool {
+        Revision.id(of: app.withoutSecretVersions, images) == Revision.id(of: other.withoutSecretVersions, otherImages)
     }
 }
