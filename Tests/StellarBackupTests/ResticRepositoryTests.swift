@@ -169,6 +169,24 @@ struct ResticRepositoryTests {
         }
     }
 
+    @Test func hostDirectoryCannotBeSwappedForALink() async throws {
+        try await ResticBench.with { bench in
+            try await bench.prepare()
+            let (repository, path, name) = (try bench.repository(), "\(bench.directory)/source", "/shop.db/data")
+            let saved = try await repository.save(hostDirectory: path, as: name, tags: []) { _, _ in }
+            try await bench.expectRestores(saved.snapshot, from: repository)
+
+            var command = ResticCommand(arguments: ["backup", name], access: .write, readable: [name: path])
+            command.pinned = try .init(path, mountedAt: name)
+            try await bench.shell("mv source old; mkdir private; echo key > private/key; ln -s private source")
+            try await expectEqual(repository.runner.run(command) { _ in true }.status, 1)
+            await expectResticError(.failedPrecondition, "symbolic link") {
+                try await repository.save(hostDirectory: path, as: name, tags: []) { _, _ in }
+            }
+            try await expectEqual(repository.snapshots().count, 1)
+        }
+    }
+
     @Test func linksInADirectoryAreRefused() async throws {
         try await ResticBench.with { bench in
             try await bench.prepare()
