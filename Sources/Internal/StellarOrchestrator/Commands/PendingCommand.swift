@@ -45,9 +45,11 @@ package struct PendingCommand: Sendable, Hashable {
 extension StoreBackend {
     /// The latest pending command for each app, among those that `nodes` are running.
     package func pendingCommands(on nodes: some Sequence<String>, _ cache: AppCache) -> [String: PendingCommand] {
-        let commands = nodes.flatMap { rows(in: PendingCommand.table, under: $0) }.map(PendingCommand.init).filter {
-            !$0.isObsolete(in: cache)
-        }
+        let nodes = Set(nodes)
+        let commands = rows(in: PendingCommand.table).filter { nodes.contains($0.key.parent) }.map(PendingCommand.init)
+            .filter {
+                !$0.isObsolete(in: cache)
+            }
         return Dictionary(commands.map { ($0.command.app, $0) }) { $0.write < $1.write ? $1 : $0 }
     }
 }
