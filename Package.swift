@@ -367,8 +367,9 @@ let testTargets = [
     tests(
         "SimulationTests",
         [
-            "SeededRandom", "SimulatedGossip", "StellarAgent", "StellarCore", "StellarDaemon", "StellarGossip",
-            "StellarOrchestrator", "StellarSimulator", "StellarState", "StellarStore", "StellarTestKit",
+            "SeededRandom", "SimulatedGossip", "StellarAgent", "StellarBackup", "StellarCore", "StellarDaemon",
+            "StellarGossip", "StellarOrchestrator", "StellarSimulator", "StellarState", "StellarStore",
+            "StellarTestKit",
         ]
     ),
     tests("StellarAPITests", ["StellarAPI", "StellarCore", "StellarRPC", "StellarTestKit", nioCore, protobuf]),

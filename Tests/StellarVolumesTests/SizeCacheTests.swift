@@ -6,6 +6,21 @@ import Testing
 @testable import StellarVolumes
 
 @Suite(.timeLimit(.minutes(5))) struct SizeCacheTests {
+    @Test func aFailedMeasurementIsNotRepeatedAtOnce() async {
+        struct Unreadable: Error {}
+        let walks = Mutex(0)
+        let cache = SizeCache(clock: .system) { _ in
+            walks.withLock { $0 += 1 }
+            throw Unreadable()
+        }
+        for _ in 0..<3 {
+            let sizes = await cache.estimates(of: ["a": SizeCache.Tree(path: "broken")])
+            #expect(sizes.isEmpty)
+        }
+        let count = walks.withLock { $0 }
+        #expect(count == 1)
+    }
+
     @Test func aSlowMeasurementDelaysNoOtherAndRunsOnce() async throws {
         let (gate, opener) = AsyncStream<Void>.makeStream()
         let walks = Mutex(0)

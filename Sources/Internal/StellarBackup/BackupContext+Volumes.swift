@@ -1,9 +1,36 @@
+import StellarAgent
 import StellarCore
 import StellarState
 import StellarStore
 import StellarSystem
 
 extension BackupContext {
+    /// Records the volumes of the last complete backup, if they have no records yet. Version 0.4.0 wrote none.
+    ///
+    /// - Parameter time: when that backup started, in seconds since 1970.
+    func recordVolumes(ofUnrecordedBackupAt time: Int64) async throws {
+        guard !cluster.store.rows(in: Tables.volumeBackups).contains(where: { $0.value.time >= time }),
+            !reconciler.cache.volumeCatalog().volumes.isEmpty, await coordinator() == own
+        else { return }
+        let settings = try settings()
+        let session = try session(at: settings.location)
+        let catalog = try await session.catalog()
+        guard var backup = try catalog.candidates(at: "", for: settings.series).last(where: \.isComplete) else {
+            return
+        }
+        let manifest = try await session.repository.manifest(of: backup)
+        for saved in manifest.volumes { backup.volumes[saved.status.volume] = saved.size }
+        let apps = manifest.state.desiredApps.map(\.app)
+        var dumps = manifest.dumps
+        for (index, dump) in manifest.dumps.enumerated() where dump.replaces == nil {
+            let service = apps.first { $0.name == dump.replica.app }?.service(named: dump.replica.service)
+            // With several volumes, it is not known which of them the dump has.
+            let unsaved = service?.writtenVolumes(of: dump.replica).filter { backup.volumes[$0] == nil } ?? []
+            if unsaved.count == 1 { dumps[index].replaces = Array(unsaved) }
+        }
+        await recordVolumes(of: backup, dumps: dumps, at: settings.location, after: catalog)
+    }
+
     /// Records a backup as the last one of its volumes, and forgets the backups that are no longer in `catalog`.
     func recordVolumes(
         of backup: BackupCatalog.Backup,

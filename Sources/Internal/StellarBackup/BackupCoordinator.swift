@@ -13,7 +13,7 @@ import Synchronization
 /// Runs the cluster's backups, restores and maintenance.
 ///
 /// Backups of the cluster, checks and maintenance run one at a time. A restore or backup of one app runs beside them, and waits only
-/// for other work on that app.
+/// for other work on that app. Such a backup also waits while old backups are being deleted.
 ///
 /// Every node has a coordinator, and ``activeNode()`` decides which one acts. During a partition two may act. That is safe, because
 /// backups only add to the repository, and restic locks it for deletions.
@@ -32,6 +32,7 @@ package final class BackupCoordinator: Sendable {
 
     /// Each day, one of this many parts of the stored data is read back.
     private static let readBackParts = 30
+    private static let waitingForDeletion = "Waiting for the deletion of old backups to end"
     private static let pausedByRotation = """
         backups are paused after the key rotation, because removed nodes still know the backup password. Run \
         'sctl backups setup URL' with a new location to get a new password, or with the current one to keep both
@@ -46,18 +47,20 @@ package final class BackupCoordinator: Sendable {
     private let maintenanceLock = KeyedLock<SingleKey>()
     private let appWork = Mutex<[String: AppWork]>([:])
     private let lastPlan = Mutex<Plan?>(nil)
+    private let lastSeenSuccess = Mutex<Int64?>(nil)
     private let lastScheduled = Mutex<ContinuousClock.Instant?>(nil)
 
     package init(context: BackupContext) {
         self.context = context
         retirement = RetirementWatch(context: context)
-        context.apps.context.backUpApps { [weak self] app in
+        context.apps.context.backUpApps { [weak self] app, note in
             guard let self else { throw CancellationError() }
-            return try await backUp(app: app) { _ in }.id
+            return try await backUp(app: app, report: { _ in }, onWait: { note("\(Self.waitingForDeletion).") }).id
         }
     }
 
     private var store: ReplicatedStore { context.cluster.store }
+    private var restoringApps: Set<String> { appWork.withLock { Set($0.filter { $0.value == .restore }.keys) } }
     private var now: Int64 { context.cluster.clock.unixSeconds }
 
     /// The node whose coordinator acts.
@@ -72,9 +75,12 @@ package final class BackupCoordinator: Sendable {
         await controller.run(on: [store.changes(in: Tables.backupSettings)]) {
             guard let status = BackupStatus(in: store) else { return }
             controller.wake(after: .seconds(60))
+            if let time = status.lastSuccess, lastSeenSuccess.withLock({ exchange(&$0, with: time) }) != time {
+                try? await context.recordVolumes(ofUnrecordedBackupAt: time)
+            }
             // A minority may have outdated apps and volumes, which must not become the latest backup.
             let isMinority = await context.cluster.nodes().availableIDs.count * 2 < store.machines.count
-            let isMaintenanceDue = status.isMaintenanceDue(now: now) && appWork.withLock { $0.isEmpty }
+            let isMaintenanceDue = status.isMaintenanceDue(now: now) && restoringApps.isEmpty
             guard isMaintenanceDue || status.isBackupDue(now: now), !isMinority, !lock.isHeld(.only),
                 await activeNode() == context.own
             else { return }
@@ -164,13 +170,22 @@ package final class BackupCoordinator: Sendable {
     }
 
     /// Backs up one app. Throws unless all of it was saved.
-    func backUp(app: String, report: @escaping BackupReporter) async throws -> BackupCatalog.Backup {
+    private func backUp(
+        app: String,
+        report: @escaping BackupReporter,
+        onWait: () -> Void
+    ) async throws -> BackupCatalog.Backup {
         try context.checkMayWrite()
         guard appWork.withLock({ $0[app] }) != .restore else {
             throw StellarError(.failedPrecondition, "\(app) is being restored; try again when that has finished")
         }
         return try await working(.backup, on: app, report: report) {
-            try await makeBackup(of: app, with: context.settings(), report: report)
+            let session = try context.session(at: context.settings().location)
+            // A deletion can also begin between two parts of the backup.
+            return try await session.waitingForLock(onWait: onWait) {
+                try await session.repository.testWriting()
+                return try await makeBackup(of: app, with: context.settings(), report: report)
+            }
         }
     }
 
@@ -180,7 +195,7 @@ package final class BackupCoordinator: Sendable {
         guard Name.problem(with: app) == nil else {
             throw StellarError(.invalidArgument, "invalid app name \(quoted(app)) (see: sctl ls)")
         }
-        let backup = try await backUp(app: app, report: report)
+        let backup = try await backUp(app: app, report: report) { report(.with { $0.step = Self.waitingForDeletion }) }
         report(.with { $0.backup = backup.info })
     }
 
@@ -195,13 +210,12 @@ package final class BackupCoordinator: Sendable {
     ) async throws -> BackupCatalog.Backup {
         let session = try context.session(at: settings.location, report: report)
         let catalog = try await open(session, series: settings.series, isForOneApp: app != nil)
-        let restoring = appWork.withLock { Set($0.filter { $0.value == .restore }.keys) }
         var run = try await BackupRun(
             of: app,
             in: session,
             series: settings.series,
             after: catalog,
-            restoring: restoring
+            restoring: restoringApps
         )
         try checkNoRotation(since: settings)
         let backup = try await run.run()
@@ -230,7 +244,10 @@ package final class BackupCoordinator: Sendable {
     /// Prepares to write to the repository, and returns its backups.
     private func open(_ session: BackupSession, series: Int64, isForOneApp: Bool = false) async throws -> BackupCatalog
     {
+        // Each start of restic takes half a second, so these two run side by side.
+        async let unlocked = isForOneApp ? [] : session.performEverywhere(RemoveStaleLocks())
         let stored = try await session.repository.catalog()
+        _ = await unlocked
         await retirement.notice(stored, settings: try context.settings())
         if let problem = retirement.problem { session.warn(problem) }
         let catalog = context.view(of: stored)
@@ -239,25 +256,20 @@ package final class BackupCoordinator: Sendable {
                 "the cluster that this one was restored from still backs up to \(session.repository.location.url)"
             throw StellarError(.failedPrecondition, "\(problem); choose another location with: sctl backups setup URL")
         }
-        if isForOneApp {
-            // Anyone who can deploy can ask for any number of these.
-            guard !catalog.isCrowded else {
-                throw StellarError(
-                    .resourceExhausted,
-                    "the backup location has too many snapshots for a backup of one app; wait until old backups are "
-                        + "deleted, or choose a new location with: sctl backups setup URL"
-                )
-            }
-            try? await session.repository.removeStaleLocks()
-        } else {
-            await session.performEverywhere(RemoveStaleLocks())
+        // Anyone who can deploy can ask for any number of these.
+        if isForOneApp, catalog.isCrowded {
+            throw StellarError(
+                .resourceExhausted,
+                "the backup location has too many snapshots for a backup of one app; wait until old backups are "
+                    + "deleted, or choose a new location with: sctl backups setup URL"
+            )
         }
         return catalog
     }
 
     /// Reads a part of the data back, and deletes the backups that have expired.
     private func maintain() async throws {
-        guard appWork.withLock({ $0.isEmpty }) else { return }
+        guard restoringApps.isEmpty else { return }
         let done = max(store.backupOutcome(.maintenance)?.count ?? 0, 0) % Self.readBackParts
         try await recording(.maintenance, BackupOutcome(time: now, count: done)) { outcome in
             let settings = try context.settings()
@@ -270,12 +282,14 @@ package final class BackupCoordinator: Sendable {
             // Old backups may be the only intact ones.
             let preferences = store.backupPreferences
             guard store.backupOutcome(.damage) == nil, !preferences.isAppendOnly else { return }
-            try await session.repository.deleteExpired(
-                in: catalog,
-                series: settings.series,
-                now: now,
-                retention: BackupRetention(counts: preferences.keep)
-            )
+            try await session.waitingForLock {
+                try await session.repository.deleteExpired(
+                    in: catalog,
+                    series: settings.series,
+                    now: now,
+                    retention: BackupRetention(counts: preferences.keep)
+                )
+            }
         }
     }
 
@@ -347,9 +361,11 @@ package final class BackupCoordinator: Sendable {
         return try await appLock.withLock(app) {
             appWork.withLock { $0[app] = work }
             defer { appWork.withLock { $0[app] = nil } }
-            // A running backup could mix the data from before and after a restore, and maintenance locks the repository.
-            if work == .restore || maintenanceLock.isHeld(.only) { interruptible.withLock { $0 }?.finish() }
-            try await maintenanceLock.withLock(.only) {}
+            // A running backup could mix the data from before and after a restore, and maintenance could delete its source.
+            if work == .restore {
+                interruptible.withLock { $0 }?.finish()
+                try await maintenanceLock.withLock(.only) {}
+            }
             return try await body()
         }
     }

@@ -107,7 +107,7 @@ package final class OrchestratorContext: Sendable {
     let random: RandomSource
     let logger: Logger
     /// See ``backUpApps(with:)``.
-    let appBackup = Mutex<(@Sendable (String) async throws -> String)?>(nil)
+    let appBackup = Mutex<AppBackup?>(nil)
     /// Per-app lock, so that this node runs only one command at a time for each app.
     private let locks = KeyedLock<String>()
 

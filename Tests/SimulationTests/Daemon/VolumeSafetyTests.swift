@@ -12,7 +12,7 @@ struct VolumeSafetyTests {
             let cases = [(Requester(), "failed: nas.example"), (.restricted, "failed (an admin can see why")]
             for (requester, text) in cases {
                 test.run(refusal: text) { apps in
-                    apps.context.backUpApps { _ in throw StellarError(.unavailable, "nas.example is down") }
+                    apps.context.backUpApps { _, _ in throw StellarError(.unavailable, "nas.example is down") }
                     _ = try await Requester.$current.withValue(requester) {
                         try await apps.context.backUp("shop", reason: "as requested") { _ in }
                     }

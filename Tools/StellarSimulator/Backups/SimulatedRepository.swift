@@ -9,6 +9,8 @@ import Synchronization
 final class SimulatedStorage: @unchecked Sendable {  // why: one thread runs a simulation
     var exists = false
     var isDown = false
+    /// Whether another process has the exclusive lock.
+    var isLocked = false
     fileprivate var snapshots: [RepositorySnapshot] = []
     fileprivate var files: [String: [UInt8]] = [:]
     fileprivate var lastID = 0x1000_0000
@@ -54,7 +56,7 @@ struct SimulatedRepository: BackupRepository {
     ) async throws -> SnapshotSummary {
         let received = Mutex<[UInt8]>([])
         try await body { buffer in received.withLock { $0 += buffer.readableBytesView } }
-        try await request()
+        try await testWriting()
         let bytes = received.withLock { $0 }
         storage.lastID += 1
         let id = String(storage.lastID, radix: 16)
@@ -77,7 +79,11 @@ struct SimulatedRepository: BackupRepository {
         for id in snapshots { storage.files[id] = nil }
     }
 
-    func testWriting() async throws { try await request() }
+    func testWriting() async throws {
+        try await request()
+        if storage.isLocked { throw StellarError(.aborted, "the backups are locked by another operation") }
+    }
+
     func removeStaleLocks() async throws { try await request() }
     func check(part: Int, of count: Int, progress: @escaping Progress) async throws { try await request() }
 
@@ -96,7 +102,7 @@ struct SimulatedRepository: BackupRepository {
         tags: [String],
         progress: @escaping Progress
     ) async throws -> Summary {
-        try await save(directories: [name: path], tags: tags, options: [], progress: progress)
+        throw Self.noDirectories
     }
 
     func restore(_ snapshot: String, into directory: String, size: UInt64, progress: @escaping Progress) throws {

@@ -61,7 +61,7 @@ extension VolumeKeeper {
         let items = try await disk.trashed().filter { volumes.contains($0.status.volume) }
         for item in items { try item.status.checkAccess(by: Requester.current) }
         // An item may have the only record of a delete. On a full disk, `changing` publishes it once there is room.
-        try? await publish(volumes[0].app, local)
+        if let app = volumes.first?.app { try? await publish(app, local) }
         for item in items { try await disk.purge(item.id) }
     }
 
@@ -110,8 +110,7 @@ extension VolumeKeeper {
                 try await disk.withRoom(for: size, of: volume) { try await stage(token) }
                 try await changing(volume.app) { local in
                     try await checkUnused([volume], local)
-                    let status =
-                        local.primary(volume).map { $0.asPrimary($0.claim.next(on: node)) } ?? newPrimary(volume, local)
+                    let status = replacement(of: volume, local)
                     try await install(.staged(token: token), as: status, &local)
                 }
             } catch {
@@ -125,7 +124,7 @@ extension VolumeKeeper {
     /// Waits for the copies, moves and other operations on an app's volumes that are in progress.
     package func waitForOperations(of app: String) async throws { try await operations.withLock(app) {} }
 
-    /// Makes data from a backup the primary of a volume, like ``restore(_:stage:)``, and returns the new claim.
+    /// Makes data from a backup the primary of a volume, like ``restore(_:size:stage:)``, and returns the new claim.
     ///
     /// - Parameter known: the volume's claims, which may not have reached this node yet.
     /// - Parameter isNew: whether to fail if the volume exists.
@@ -160,9 +159,7 @@ extension VolumeKeeper {
                 for status in volumes.compactMap({ local.statuses[$0] }) {
                     try await moveToTrash(status, .replaced, &local)
                 }
-                for item in try await disk.trashed() where volumes.contains(item.status.volume) {
-                    try await disk.purge(item.id)
-                }
+                try await emptyTrash(of: volumes, local)
             }
         }
         try? await publishTrash()

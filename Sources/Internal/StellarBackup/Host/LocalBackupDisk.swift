@@ -54,17 +54,18 @@ struct LocalBackupDisk: BackupDisk {
         in session: BackupSession
     ) async throws {
         let directory = try await scratch("dumps", token: token)
-        for snapshot in Set(volumes.values.map(\.snapshot)).sorted() {
-            try await download(
-                volumes.filter { $0.value.snapshot == snapshot },
-                from: snapshot,
-                token: token,
-                in: session
-            )
-        }
-        for dump in dumps { try await download(dump, into: directory, in: session) }
         // Otherwise the data would be written to disk while the app is stopped.
-        try await blocking(evenIfCancelled: true) { try VolumeFolders.flush(folders.directory) }
+        try await folders.flushing {
+            for snapshot in Set(volumes.values.map(\.snapshot)).sorted() {
+                try await download(
+                    volumes.filter { $0.value.snapshot == snapshot },
+                    from: snapshot,
+                    token: token,
+                    in: session
+                )
+            }
+            for dump in dumps { try await download(dump, into: directory, in: session) }
+        }
     }
 
     func load(

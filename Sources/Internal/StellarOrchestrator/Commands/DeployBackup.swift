@@ -46,6 +46,13 @@ extension OrchestratorContext {
             guard choice == true else { return nil }
             throw AppError(.failedPrecondition, "--backup needs a backup location; run: sctl backups setup URL")
         }
+        // Without the schedule, nothing deletes old backups.
+        if choice == true, settings.isOff, !Requester.current.isAdmin {
+            throw AppError(
+                .failedPrecondition,
+                "--backup needs the admin role while backups are off; an admin can turn them on with: sctl backups setup URL"
+            )
+        }
         let name = next.app.name
         let existing = cache.volumeCatalog(of: name).claims.filter(\.hasData).map(\.volume)
         if choice == true { return previous == nil && existing.isEmpty ? nil : "as requested" }
@@ -70,7 +77,9 @@ extension OrchestratorContext {
         do {
             guard let backUp = appBackup.withLock({ $0 }) else { throw AppError(.unavailable, "the node is starting") }
             // The user gets no access to the backup, so the deploy role is enough.
-            return try await Requester.$current.withValue(Requester()) { try await backUp(app) }
+            return try await Requester.$current.withValue(Requester()) {
+                try await backUp(app) { progress(SlotProgress(.note($0), app: app)) }
+            }
         } catch  where !Task.isCancelled {
             // The cause can name the storage's address and user.
             let cause =
@@ -84,8 +93,11 @@ extension OrchestratorContext {
         }
     }
 
-    /// Sets the function that backs up an app and returns the backup's id. The backup module depends on this one.
-    package func backUpApps(with body: @escaping @Sendable (String) async throws -> String) {
+    /// Backs up an app and returns the backup's id. `note` tells the user about a delay.
+    package typealias AppBackup = @Sendable (_ app: String, _ note: (String) -> Void) async throws -> String
+
+    /// Sets the function that backs up an app. The backup module depends on this one.
+    package func backUpApps(with body: @escaping AppBackup) {
         appBackup.withLock { $0 = body }
     }
 }

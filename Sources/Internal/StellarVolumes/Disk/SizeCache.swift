@@ -10,9 +10,11 @@ actor SizeCache {
     }
 
     private struct Measurement {
-        var size: UInt64
+        /// nil if the measurement failed.
+        var size: UInt64?
         var time: ContinuousClock.Instant
-        var cost: Duration
+        /// How long the result is used without measuring again.
+        var reuseTime: Duration
     }
 
     /// How long a list may wait for sizes.
@@ -22,6 +24,8 @@ actor SizeCache {
     private static let lifetime = Duration.seconds(3600)
     /// A size is reused for this many times as long as it took to measure, so polling cannot keep a large volume busy.
     private static let reuseFactor = 20
+    /// The shortest wait after a failure, which is unlikely to go away between two polls.
+    private static let retryDelay = Duration.seconds(60)
     /// More than one, so that a huge volume does not hide the sizes of the others.
     private static let maximumWorkers = 3
 
@@ -43,7 +47,7 @@ actor SizeCache {
         let start = clock.now
         dropExpired()
         for tree in trees.values {
-            if let last = measurements[tree], start - last.time < last.cost * Self.reuseFactor { continue }
+            if let last = measurements[tree], start - last.time < last.reuseTime { continue }
             guard pending.insert(tree).inserted else { continue }
             queue.append(tree)
             guard workers < Self.maximumWorkers else { continue }
@@ -60,14 +64,18 @@ actor SizeCache {
         let start = clock.now
         let size = try await sizeOfDirectory(tree.path)
         dropExpired()
-        measurements[tree] = Measurement(size: size, time: clock.now, cost: clock.now - start)
+        measurements[tree] = Measurement(size: size, time: clock.now, reuseTime: (clock.now - start) * Self.reuseFactor)
         return size
     }
 
     private func work() async {
         while !queue.isEmpty {
             let tree = queue.removeFirst()
-            _ = try? await measure(tree)
+            let start = clock.now
+            if (try? await measure(tree)) == nil {
+                let delay = max((clock.now - start) * Self.reuseFactor, Self.retryDelay)
+                measurements[tree] = Measurement(size: nil, time: clock.now, reuseTime: delay)
+            }
             pending.remove(tree)
         }
         workers -= 1

@@ -129,6 +129,24 @@ package struct VolumeFolders: Sendable {
 
     // MARK: Whole trees
 
+    private static let flushInterval = Duration.milliseconds(500)
+
+    /// Runs `body`, and makes its writes durable. The disk starts on them meanwhile, which the kernel would put off for 30 seconds.
+    package func flushing(_ body: () async throws -> Void) async throws {
+        try await withThrowingTaskGroup(of: Void.self) { group in
+            group.addTask {
+                while (try? await Task.sleep(for: Self.flushInterval)) != nil {
+                    try await blocking(evenIfCancelled: true) { try Self.flush(directory) }
+                }
+            }
+            try await body()
+            group.cancelAll()
+            // The kernel reports a failed write only once, so no error may be dropped.
+            try await group.waitForAll()
+        }
+        try await blocking(evenIfCancelled: true) { try Self.flush(directory) }
+    }
+
     /// Deletes directories of any depth, even if the calling task is cancelled.
     package static func remove(_ paths: [String]) async throws {
         try await Sandbox.remove(paths, describedAs: "the volume's data")

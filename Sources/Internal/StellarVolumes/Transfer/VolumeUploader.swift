@@ -42,8 +42,9 @@ package final class VolumeUploader: Sendable {
     private let captures = Mutex<[String: VolumeCapture]>([:])
 
     /// - Parameter wholeFileRate: The bytes per second from which a copy sends changed files again, instead of their
-    ///   differences. rsync searches a large database file with scattered writes at about half of the default.
-    package init(folders: VolumeFolders, wholeFileRate: Double = 40e6) {
+    ///   differences. rsync searches a large database file with scattered writes at about the default rate, and then
+    ///   still sends half of it.
+    package init(folders: VolumeFolders, wholeFileRate: Double = 15e6) {
         self.wholeFileRate = wholeFileRate
         self.folders = folders
     }

@@ -1,0 +1,74 @@
+import StellarBackup
+import StellarCore
+import StellarState
+import StellarStore
+import Synchronization
+import Testing
+
+@testable import StellarOrchestrator
+@testable import StellarSimulator
+
+@Suite struct BackupCoordinatorTests {
+    @Test(arguments: [true, false]) func theBackupOfADeployWaitsForALock(isReleased: Bool) async throws {
+        let outcome = try await afterFirstBackup { cluster in
+            cluster.storage?.isLocked = true
+            let notes = Mutex(0)
+            if isReleased { cluster.after(60_000_000_000) { cluster.storage?.isLocked = false } }
+            let result = try? OperatorTerminal(cluster).run(nil) { daemon, _ in
+                try await daemon.apps.context.backUp("shop", reason: "as requested") { _ in notes.withLock { $0 += 1 } }
+            }
+            if case .failure(let error)? = result { return error.message }
+            return result == nil ? "never ended" : "saved after \(notes.withLock { $0 }) notes"
+        }
+        #expect(outcome.contains(isReleased ? "saved after 2 notes" : "locked by another operation"))
+    }
+
+    @Test func onlyAnAdminCanRequestABackupThatNothingWouldDelete() async throws {
+        let outcome = try await afterFirstBackup { cluster in
+            let result = try? OperatorTerminal(cluster).run(nil) { daemon, _ -> [String?] in
+                var settings = daemon.store.backupSettings
+                settings?.isOff = true
+                _ = try await daemon.store.write([Tables.backupSettings.put(settings, at: .only)])
+                guard let app = await daemon.apps.commands.latest("shop") else { return [] }
+                return [Requester(), .restricted].map { requester in
+                    Requester.$current.withValue(requester) {
+                        try? daemon.apps.context.reasonToBackUp(app, before: app, choice: true)
+                    }
+                }
+            }
+            return ((try? result?.get()) ?? []).map { $0 ?? "refused" }.joined(separator: ", ")
+        }
+        #expect(outcome == "as requested, refused")
+    }
+
+    @Test func aBackupWithoutRecordsOfItsVolumesIsFound() async throws {
+        let outcome = try await afterFirstBackup { cluster in
+            func isKnown() -> Bool { cluster.lives[0]?.daemon?.store.lastBackup(of: DatabaseCluster.volume) != nil }
+            _ = try? OperatorTerminal(cluster).run(nil) { daemon, _ in
+                let volumes = daemon.store.keys(in: Tables.volumeBackups)
+                _ = try await daemon.store.write(volumes.map { Tables.volumeBackups.put(nil, at: $0) })
+            }
+            cluster.run(for: .seconds(10))
+            let before = isKnown()
+            for node in cluster.up {
+                guard let life = cluster.lives[node], let backups = life.backups else { continue }
+                cluster.task(life) { await backups.run() }
+            }
+            cluster.run(for: .seconds(70))
+            return "\(before), then \(isKnown())"
+        }
+        #expect(outcome == "false, then true")
+    }
+
+    /// Runs `body` on two nodes that have deployed and backed up the app `shop`.
+    private func afterFirstBackup(_ body: @escaping @Sendable (ClusterSimulation) -> String) async throws -> String {
+        try await ClusterSimulation.inOwnThread { directory in
+            let cluster = ClusterSimulation(seed: 1, directory: directory)
+            defer { cluster.end() }
+            cluster.storage = SimulatedStorage()
+            for _ in 0..<2 { cluster.add() }
+            OperatorYear(cluster, seed: 1, script: []).run()
+            return body(cluster)
+        }
+    }
+}
