@@ -17,6 +17,9 @@ package struct AppRecords: Sendable, Hashable {
     /// The most placement records and volume claims to send in one call to another node, so that the request stays within
     /// the size limits that `RequestCheck` enforces.
     private static let maximumAmendmentsPerCall = 1000
+    /// Larger than the default, because these values share their bytes with the store.
+    fileprivate static let collected = DecodingCache<AppRecords?>(bytes: 256 << 10)
+    private static let decoded = DecodingCache<DesiredApp>()
 
     /// The store entry with the app's current revision, or a tombstone if the app was deleted.
     package private(set) var revision: StoreEntry
@@ -82,18 +85,19 @@ package struct AppRecords: Sendable, Hashable {
     /// - Returns: nil if the app was deleted.
     /// - Throws: `DecodingError` if a record is malformed, or was written by a newer release.
     package func merged() throws -> DesiredApp? {
-        guard let value = (status ?? revision).value else { return nil }
-        var desired = try correctingRollback(try DesiredApp(decoding: value))
+        let latest = status ?? revision
+        guard let value = latest.value else { return nil }
+        var desired = try correctingRollback(Self.decoded.value(for: [latest]) { try DesiredApp(decoding: value) })
         guard desired.app.name == app, desired.rollout?.former.isEmpty != true else {
             throw DecodingError.dataCorrupted(.init(codingPath: [], debugDescription: "invalid record for \(app)"))
         }
-        let placed = desired.placed
+        let placed = placements.isEmpty ? nil : desired.placed
         for (id, entry) in placements {
             let write = AppVersion.Write(entry)
             guard desired.placementVersions[id].map({ $0 < write }) ?? true, let value = entry.value else { continue }
             desired.placementVersions[id] = write
             let placement = try ReplicaPlacement(decoding: value)
-            guard let service = placed.service(of: id), service.isGlobal || desired.assignment[id] != nil,
+            guard let service = placed?.service(of: id), service.isGlobal || desired.assignment[id] != nil,
                 placement.applies(to: service)
             else { continue }
             desired.assignment[id] = placement.node
@@ -204,6 +208,6 @@ extension StoreBackend {
         let others =
             entries(in: Tables.rollouts, prefix: app + "/") + entries(in: Tables.placements, prefix: app + ".")
             + entries(in: Tables.volumeClaims, prefix: app + ".") + [entry(app, in: Tables.confirmed)].compactMap { $0 }
-        return AppRecords(revision: revision, others: others)
+        return AppRecords.collected.value(for: [revision] + others) { AppRecords(revision: revision, others: others) }
     }
 }

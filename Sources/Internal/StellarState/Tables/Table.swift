@@ -23,17 +23,20 @@ package struct Table<Key: TableKey, Value: Sendable>: Sendable {
 
     package let layout: TableLayout
     private let codec: TableCodec<Value>
+    private let cache: DecodingCache<Row?>?
 
     /// Declares a table whose records are stored in `bucket` and encoded with `codec`.
     ///
     /// - Parameters:
     ///   - contents: A noun for error messages, such as "DNS records".
     ///   - prefix: Separates tables that share a bucket.
+    ///   - isCached: Keeps recently decoded rows, for a table that is read far more often than it changes.
     init(
         _ contents: String,
         bucket: String,
         prefix: String = "",
         codec: TableCodec<Value>,
+        isCached: Bool = false,
         owner: TableLayout.Owner = .cluster,
         restore: TableLayout.Restore = .never,
         rebuild: TableLayout.Rebuild = .never
@@ -49,6 +52,7 @@ package struct Table<Key: TableKey, Value: Sendable>: Sendable {
             Key(keyText: $0)?.firstComponent
         }
         self.codec = codec
+        cache = isCached ? DecodingCache() : nil
     }
 
     // MARK: Writing
@@ -73,6 +77,12 @@ package struct Table<Key: TableKey, Value: Sendable>: Sendable {
 
     /// Decodes an entry; nil if it is a tombstone, is malformed, or belongs to another table.
     package func row(_ entry: StoreEntry) -> Row? {
+        guard entry.key.bucket == layout.bucket else { return nil }
+        guard let cache else { return decode(entry) }
+        return cache.value(for: [entry]) { decode(entry) }
+    }
+
+    private func decode(_ entry: StoreEntry) -> Row? {
         guard let key = key(of: entry), let value = entry.value.flatMap(codec.decode) else { return nil }
         return Row(key: key, value: value, entry: entry)
     }

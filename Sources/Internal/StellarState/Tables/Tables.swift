@@ -66,6 +66,7 @@ package enum Tables {
         "app history",
         bucket: StoreBucket.history,
         codec: .json,
+        isCached: true,
         restore: .replace,
         rebuild: .fromChosenBackup
     )
@@ -130,7 +131,7 @@ package enum Tables {
     // MARK: Nodes
 
     /// Each node's hardware. A tombstone here means that the node was forgotten.
-    package static let nodeInfo: Table<String, NodeCapacity> = nodeTable("info/")
+    package static let nodeInfo: Table<String, NodeCapacity> = nodeTable("info/", isCached: true)
     package static let nodeTunnels: Table<String, TunnelStatus> = nodeTable("tunnel/")
     package static let nodeNetwork: Table<String, NetworkStatus> = nodeTable("network/")
     package static let nodeAddresses: Table<String, NodeAddresses> = nodeTable("host-addresses/")
@@ -142,7 +143,7 @@ package enum Tables {
     package static let nodeLabels: Table<String, LabelOverrides> = nodeTable("labels/")
     /// The reason why a node cannot run containers. Healthy nodes have no record.
     package static let nodeTrouble: Table<String, NodeTrouble> = nodeTable("trouble/")
-    package static let replicas: Table<NestedKey<ContainerID>, ReplicaStatus> = nodeTable("replicas/")
+    package static let replicas: Table<NestedKey<ContainerID>, ReplicaStatus> = nodeTable("replicas/", isCached: true)
     /// The container behind each address. Unlike ``replicas``, it includes job runs and containers that have yet to start.
     static let networkMembers: Table<NestedKey<IPv4Address>, NetworkMember> = nodeTable("addresses/")
     /// The tables that need no flush on any node, for `StoreConfiguration.lazyPrefixes`.
@@ -159,8 +160,8 @@ package enum Tables {
         codec: .json
     )
 
-    private static func nodeTable<Key, Value: Codable>(_ prefix: String) -> Table<Key, Value> {
-        Table("node status", bucket: StoreBucket.nodes, prefix: prefix, codec: .json, owner: .node)
+    private static func nodeTable<Key, Value: Codable>(_ prefix: String, isCached: Bool = false) -> Table<Key, Value> {
+        Table("node status", bucket: StoreBucket.nodes, prefix: prefix, codec: .json, isCached: isCached, owner: .node)
     }
 
     // MARK: Volumes
@@ -171,10 +172,11 @@ package enum Tables {
         "volume claims",
         bucket: StoreBucket.volumes,
         codec: .json,
+        isCached: true,
         restore: .addMissing
     )
-    package static let volumes: Table<NestedKey<VolumeID>, VolumeStatus> = nodeTable("volumes/")
-    package static let volumeTrash: Table<NestedKey<String>, TrashedVolume> = nodeTable("trash/")
+    package static let volumes: Table<NestedKey<VolumeID>, VolumeStatus> = nodeTable("volumes/", isCached: true)
+    package static let volumeTrash: Table<NestedKey<String>, TrashedVolume> = nodeTable("trash/", isCached: true)
     /// The random id of each node's volume directory; see ``VolumeClaim/disk``.
     package static let volumeDisks: Table<String, String> = nodeTable("disk/")
     /// The host paths that each app mounted before its latest command. The record outlives the app, as the data does.
@@ -285,7 +287,8 @@ package enum Tables {
     /// By app and id.
     package static let restorePoints: Table<NestedKey<String>, RestorePoint> = accessTable(
         "restore-point/",
-        codec: .json
+        codec: .json,
+        isCached: true
     )
 
     package static let backupSettings: Table<SingleKey, BackupSettings> = accessTable("backup-settings", codec: .json)
@@ -363,9 +366,17 @@ package enum Tables {
     private static func accessTable<Key, Value>(
         _ prefix: String,
         codec: TableCodec<Value>,
+        isCached: Bool = false,
         rebuild: TableLayout.Rebuild = .never
     ) -> Table<Key, Value> {
-        Table("access records", bucket: StoreBucket.access, prefix: prefix, codec: codec, rebuild: rebuild)
+        Table(
+            "access records",
+            bucket: StoreBucket.access,
+            prefix: prefix,
+            codec: codec,
+            isCached: isCached,
+            rebuild: rebuild
+        )
     }
 }
 

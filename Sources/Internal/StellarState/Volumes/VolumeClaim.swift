@@ -91,6 +91,8 @@ package struct VolumeClaim: StoredValue {
 /// A volume normally has one current claim. It has several if it was created or promoted on both sides of a network
 /// partition. If more than one of those claims has data, the volume has no primary until an operator chooses one.
 package struct VolumeCatalog: Sendable, Hashable {
+    fileprivate static let decoded = DecodingCache<VolumeCatalog>()
+
     private var current: [VolumeID: [VolumeClaim]] = [:]
 
     package init(_ claims: some Sequence<VolumeClaim> = []) { add(claims) }
@@ -143,7 +145,10 @@ extension StoreBackend {
     /// The volume claims in this node's copy of the store, for one app or (if nil) all apps. Prefer
     /// ``LiveAppCache/volumeCatalog(of:)``, which also includes the claims embedded in app records.
     package func volumeCatalog(of app: String?) -> VolumeCatalog {
-        VolumeCatalog(rows(in: Tables.volumeClaims, prefix: app.map { $0 + "." } ?? "").map(\.value))
+        let claims = entries(in: Tables.volumeClaims, prefix: app.map { $0 + "." } ?? "")
+        return VolumeCatalog.decoded.value(for: claims) {
+            VolumeCatalog(claims.compactMap { Tables.volumeClaims.row($0)?.value })
+        }
     }
 
     /// The stored entries of an app's current claims.
