@@ -18,6 +18,11 @@ import Testing
         #expect(found == [])
     }
 
+    @Test func anUnreachableVolumeDoesNotHideTheSavedDatabase() async throws {
+        let found = try await violations(of: [.restoreFromPartialBackup(volume: "data")])
+        #expect(found == [])
+    }
+
     private func violations(of script: [OperatorYear.Action]) async throws -> [String] {
         try await ClusterSimulation.inOwnThread { directory in
             let cluster = ClusterSimulation(seed: 1, directory: directory)

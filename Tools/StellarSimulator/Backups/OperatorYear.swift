@@ -16,6 +16,8 @@ import Synchronization
 final class OperatorYear {
     enum Action {
         case deploy, rollBack, rotateSecret, stopOrStart, remove, move, promote, loseDisk, backUp
+        /// Backs up while the node of another volume is off, and then restores this volume.
+        case restoreFromPartialBackup(volume: String)
         case restore(OperatorModel.Restore)
     }
 
@@ -38,6 +40,8 @@ final class OperatorYear {
     private var models = [OperatorModel()]
     /// The last number that was used for a row, a version or a secret.
     private var counter = 0
+    /// Whether months have passed since the last deploy, so that the schedule may delete its backup.
+    private var isDeployOld = false
 
     private var state: OperatorModel.State { models[0].state }
 
@@ -82,6 +86,7 @@ final class OperatorYear {
                     cluster.run(for: .seconds(1))
                 }
                 expect { $0.undo?.isPromised = false }
+                isDeployOld = true
             }
         } catch {
             let text = (error as? Violation)?.text ?? "\(error)"
@@ -110,6 +115,7 @@ final class OperatorYear {
         case 29..<33 where isDeployed: .restore(anyBackup(of: pick(OperatorModel.volumes)))
         case 33: .restore(.undo)
         case 34: .loseDisk
+        case 35 where isDeployed: .restoreFromPartialBackup(volume: pick(OperatorModel.volumes))
         default: .restore(anyBackup(of: nil))
         }
     }
@@ -125,6 +131,7 @@ final class OperatorYear {
         case .promote: try promote()
         case .loseDisk: try loseDisk()
         case .backUp: try backUp()
+        case .restoreFromPartialBackup(let volume): try restoreFromPartialBackup(volume)
         case .restore(let request): try restore(request)
         }
         try compareAndWrite()
@@ -140,6 +147,7 @@ final class OperatorYear {
         }
         try listBackups()
         expect { $0.deploy(counter) }
+        isDeployOld = false
     }
 
     private func rollBack() throws {
@@ -212,7 +220,7 @@ final class OperatorYear {
     /// Chooses the volumes of a service, and another node that can take them.
     private func prepareTransfer() throws -> (volumes: [String], source: Int, target: String) {
         let volumes = OperatorModel.services[pick(["db", "web"])] ?? []
-        let source = cluster.up.first { shop.volumes(on: $0).contains(volumes[0]) } ?? 0
+        let source = shop.home(of: volumes[0])
         let target = pick(cluster.up.filter { $0 != source })
         for volume in shop.volumes(on: target, as: .diverged) where volumes.contains(volume) {
             _ = try terminal.run("volumes delete shop.\(volume) --node n\(target)") { daemon, _ in
@@ -274,9 +282,15 @@ final class OperatorYear {
                 try? await cluster.clock(of: life).withTimeout(Self.night) { await backups.run() }
             }
             try listBackups()
+            if isDeployOld { expect { $0.beforeDeploy?.isPromised = false } }
             return
         }
-        let fault = anyFault(among: [.crash, .partition, .outage, .outage, .fullDisk, .flakyHost, .storageDown])
+        try backUp(
+            during: anyFault(among: [.crash, .partition, .outage, .outage, .fullDisk, .flakyHost, .storageDown])
+        )
+    }
+
+    private func backUp(during fault: Fault?) throws {
         // A node that is already off or full must not hold up the volumes of the others.
         let isSteady = fault.map { $0.milliseconds == 0 && [.outage, .fullDisk].contains($0.kind) } ?? true
         let due = cluster.up.filter { isSteady && $0 != fault?.node }.flatMap { shop.volumes(on: $0) }
@@ -285,6 +299,20 @@ final class OperatorYear {
         let saved = try listBackups().last.map { $0.only ?? Set(OperatorModel.volumes) } ?? []
         let expected = if case .success = result { OperatorModel.volumes } else { due }
         guard saved.isSuperset(of: expected) else { throw Violation(text: "the backup should have \(expected)") }
+    }
+
+    /// An app's services start on one node, so independent random actions would rarely make a partial backup and then need it.
+    private func restoreFromPartialBackup(_ volume: String) throws {
+        let other = volume == "media" ? "data" : "media"
+        if shop.home(of: other) == shop.home(of: volume) { try perform(.move) }
+        // A fault may have stopped the move.
+        guard shop.home(of: other) != shop.home(of: volume) || script != nil else { return }
+        try backUp(during: Fault(kind: .outage, node: shop.home(of: other)))
+        guard let backup = models[0].backups.last, backup.only?.contains(volume) == true else {
+            throw Violation(text: "the backup should be partial, and have \(volume)")
+        }
+        try compareAndWrite()
+        try restore(.backup(id: script == nil && random.chance(0.5) ? backup.id : nil, volume: volume))
     }
 
     /// Tells the models which backups exist, and returns the new ones. Those must have the current state.
@@ -406,6 +434,9 @@ final class OperatorYear {
             expected.subtracting(found).map { "expected: \($0)" }
             + found.subtracting(expected).map { "found:    \($0)" }
         if shop.desired?.restore != nil { lines.append("found:    a restore holds the app") }
+        if let rollout = shop.desired?.rollout {
+            lines.append("found:    a \(rollout.state) rollout \(rollout.reason)")
+        }
         return lines.sorted().map { "\n    \($0)" }.joined()
     }
 

@@ -44,6 +44,8 @@ struct SimulatedShop {
         cluster.hosts[node].disk.volumes.filter { $0.value.status.role == role }.map(\.key.name).sorted()
     }
 
+    func home(of volume: String) -> Int { cluster.up.first { volumes(on: $0).contains(volume) } ?? 0 }
+
     var running: Set<String> { Set(cluster.hosts.flatMap(\.running).compactMap { ContainerID($0)?.service }) }
 
     /// The counterpart of the model's facts.
