@@ -56,7 +56,10 @@ package struct PushedVersions: Sendable {
                 layers.append(archive.add(layer, diffID: diffID))
             } else {
                 let (bytes, digest) = try await readLayer(index)
-                layers.append(archive.add(try uploadable(bytes, digest: digest), diffID: diffID))
+                // The node looks for a base in an image with the same name, or else in one that shares a layer.
+                let mayHaveBase = archive.isPartial || versions.contains(where: \.sameName)
+                let layer = try uploadable(bytes, digest: digest, mayHaveBase: mayHaveBase)
+                layers.append(archive.add(layer, diffID: diffID))
             }
         }
         archive.target = archive.addManifest(configuration: configuration, layers: layers)
@@ -64,8 +67,8 @@ package struct PushedVersions: Sendable {
     }
 
     /// Decompresses a layer that may have an older version, because rsync finds what is unchanged only in that form.
-    private func uploadable(_ bytes: Data, digest: String?) throws -> ImageArchive.Layer {
-        guard versions.contains(where: \.sameName), bytes.starts(with: ImageArchive.gzipMagic),
+    private func uploadable(_ bytes: Data, digest: String?, mayHaveBase: Bool) throws -> ImageArchive.Layer {
+        guard mayHaveBase, bytes.starts(with: ImageArchive.gzipMagic),
             LocalProgram.isInstalled("rsync")
         else { return ImageArchive.Layer(bytes: bytes, digest: digest) }
         let file = try TemporaryFile()

@@ -16,6 +16,8 @@ package final class LayerDeltas: Sendable {
     private static let compressionRatio = 3.0
     /// Limits memory and disk use. One app may take half, and so may sending. Further layers are transferred whole.
     private static let maximumTransfers = 6
+    /// How many images are read to find a base for one with a new name. Few apps build more.
+    static let maximumComparedImages = 8
 
     private let runtime: ContainerRuntime
     private let directory: String
@@ -32,6 +34,13 @@ package final class LayerDeltas: Sendable {
     /// Compressed bytes differ from the first change to the end.
     static func applies(to layer: Descriptor) -> Bool {
         layer.kind == .layer(.none) && (LayerRsync.minimumSize...1 << 40).contains(layer.size)
+    }
+
+    /// The first of the images that share the most layers with `layers`; nil if none shares any.
+    static func image(mostLike layers: [Descriptor], among images: [[Descriptor]]) -> [Descriptor]? {
+        let digests = Set(layers.map(\.digest))
+        func shared(_ image: [Descriptor]) -> Int { image.count { digests.contains($0.digest) } }
+        return images.filter { shared($0) > 0 }.max { shared($0) < shared($1) }
     }
 
     /// The layer of `previous` that the layer at `index` most likely replaces.

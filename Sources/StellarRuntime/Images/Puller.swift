@@ -224,17 +224,26 @@ struct Puller: Sendable {
         }
     }
 
-    /// The layers of the newest image with this name.
-    private func previousLayers() async throws -> [Descriptor] {
+    /// The layers of the newest image with this name, or for a new name, those of the app's most similar image.
+    private func previousLayers(of layers: [Descriptor]) async throws -> [Descriptor] {
         func rank(_ image: ContainerdImagesImage) -> (Int, Int64, Int32) {
             (ImageReference(image.name)?.tag == reference.tag ? 1 : 0, image.updatedAt.seconds, image.updatedAt.nanos)
         }
-        let versions = try await store.runtime.imageRecords().filter { $0.name.hasPrefix(reference.repository + ":") }
-        guard let newest = versions.max(by: { rank($0) < rank($1) }), let target = Descriptor(newest.target) else {
-            return []
+        func read(_ record: ContainerdImagesImage) async -> [Descriptor] {
+            guard let target = Descriptor(record.target) else { return [] }
+            let image = try? await store.image(target, platform: options.platforms.first ?? .current, name: name)
+            return image?.manifest.layers ?? []
         }
-        return try await store.image(target, platform: options.platforms.first ?? .current, name: name)?.manifest.layers
-            ?? []
+        let records = try await store.runtime.imageRecords().filter { $0.name.hasPrefix(reference.domain + "/") }
+            .map { (record: $0, rank: rank($0)) }.sorted { $0.rank > $1.rank }.map(\.record)
+        if let newest = records.first(where: { $0.name.hasPrefix(reference.repository + ":") }) {
+            return await read(newest)
+        }
+        var seen: Set<String?> = []
+        let others = records.filter { seen.insert(ImageReference($0.name)?.repository).inserted }
+        var images: [[Descriptor]] = []
+        for record in others.prefix(LayerDeltas.maximumComparedImages) { images.append(await read(record)) }
+        return LayerDeltas.image(mostLike: layers, among: images) ?? []
     }
 
     private func makeRoom(for layers: [Descriptor]) async throws {
@@ -253,7 +262,7 @@ struct Puller: Sendable {
         // An unknown snapshotter fails here, before any layer is downloaded.
         if let top = chain.last { _ = try await unpacker.has(top) }
         try await makeRoom(for: layers)
-        let previous = layers.contains(where: allowsDelta) ? (try? await previousLayers()) ?? [] : []
+        let previous = layers.contains(where: allowsDelta) ? (try? await previousLayers(of: layers)) ?? [] : []
         let parallel = origin?.isSequential == true ? 1 : PullSchedule.parallelDownloads
         var schedule = PullSchedule(layers: layers.count, parallel: parallel)
         let order = LayerOrder()

@@ -141,9 +141,10 @@ struct ImageDeltaTests {
                 let settings =
                     "export STELLAR_BUILDER=\(tool) DOCKER_HOST=\(laptop.dockerHost) CONTAINERS_STORAGE_CONF=$HOME/storage.conf"
                 let build = "\(tool) build -q \(tool == "docker" ? "" : "--layers --format=docker") -t \(name) site >&2"
-                func push(after change: String) async throws -> Pushed {
+                func push(after change: String, suffix: String = "") async throws -> Pushed {
                     try await pushed(
-                        by: "\(settings); : > exports; \(change); PATH=~/spy:$PATH sctl images push \(name) --app shop",
+                        by:
+                            "\(settings); : > exports; \(change); PATH=~/spy:$PATH sctl images push \(name)\(suffix) --app shop",
                         on: laptop
                     )
                 }
@@ -167,6 +168,9 @@ struct ImageDeltaTests {
                 let same = try await push(after: "true")
                 #expect(same.transferred == 0 && same.digest == changed.digest, "\(name)")
                 try await expectEqual(laptop.asUser("cat exports").output, "")
+                let rebuild = build.replacing("-t \(name)", with: "-t \(name)-renamed")
+                let renamed = try await push(after: "echo more >> site/data; \(rebuild)", suffix: "-renamed")
+                #expect(Self.delta.contains(renamed.transferred), "\(name)")
                 // The cluster lists a layer that it has lost.
                 _ = try await node.ctr("content", "rm", parts[1])
                 try await expectValue(push(after: "true").transferred) { $0 > Self.size }

@@ -43,9 +43,15 @@ struct BackupsList: Verb {
     /// The entries of a backup that concern `name`; nil if there are none.
     private func selection(from backup: BackupInfo) -> BackupInfo? {
         guard let name, name != backup.id else { return backup }
-        func mentions(_ text: String) -> Bool { " \(text) ".contains(" \(name) ") || " \(text)".contains(" \(name).") }
+        // A note also has ordinary words and file names, which may equal an app's name.
+        func mentions(_ note: String) -> Bool {
+            ["volume", "dump", "host path", "app", "image", "of", "and"].contains { label in
+                [" ", "."].contains { (end: String) in " \(note) ".contains(" \(label) \(name)\(end)") }
+            }
+        }
         var selected = backup
-        selected.parts = backup.parts.filter { mentions($0.name) }
+        selected.apps = backup.apps.filter { $0 == name.prefix { $0 != "." } }
+        selected.parts = backup.parts.filter { $0.name == name || $0.name.hasPrefix("\(name).") }
         selected.missing = backup.missing.filter(mentions)
         selected.omitted = backup.omitted.filter(mentions)
         let isEmpty = selected.parts.isEmpty && selected.missing.isEmpty && selected.omitted.isEmpty

@@ -51,6 +51,10 @@ struct Failure: Error, Equatable, JSONMessage {
         where error.code == .unauthenticated && endpoint?.description == StellarEndpoint.defaultAddress
             && Self.needsSudo:
             self.init(Self.sudoAdvice, status: .denied)
+        case let error as RPCError where error.isFromOlderNode:
+            let advice =
+                "run sctl cluster upgrade, choose an upgraded node with --addr, or use the sctl of the node's version"
+            self.init(RPCError(.unimplemented, "the node's version of Stellar is too old for this command; \(advice)"))
         case let error as RPCError: self.init(error)
         default: self.init("\(error)".singleLine)
         }
@@ -162,6 +166,14 @@ extension Failure {
 }
 
 extension RPCError {
+    /// Whether the node does not know the method. A secured node says that such a method requires the node role, which no
+    /// method for backups or volumes does.
+    fileprivate var isFromOlderNode: Bool {
+        if code == .unimplemented { return message.contains(" has no method ") }
+        return code == .permissionDenied && message.contains("requires the node role")
+            && ["Backups", "Volumes"].contains { message.contains("(API method: \($0)/") }
+    }
+
     /// Whether the client could not reach the daemon, as opposed to the daemon reporting that another node or service
     /// is unavailable. Only the client's own errors include the endpoint's address.
     fileprivate func isAboutTheConnection(to endpoint: StellarEndpoint?) -> Bool {
