@@ -1,3 +1,4 @@
+import FoundationEssentials
 import StellarCore
 import StellarState
 import StellarTestKit
@@ -115,6 +116,18 @@ struct BackupScheduleTests {
             if succeeding { status.outcomes[.success] = BackupOutcome(time: now) }
             return true
         }
+    }
+
+    @Test func theBackupOfAnOlderNodeIsRepeatedOnce() throws {
+        let json = #"{"time": \#(night), "errors": [], "count": 1}"#
+        let older = try JSONDecoder().decode(BackupOutcome.self, from: Data(json.utf8))
+        var status = BackupStatus(outcomes: [.start: older])
+        #expect(!status.needsRepeat(since: night), "it is still running")
+        status.outcomes[.success] = older
+        #expect(status.needsRepeat(since: night) && !status.needsRepeat(since: night + 1))
+        status.outcomes[.start] = BackupOutcome(time: night + 60)
+        status.outcomes[.success] = status.outcomes[.start]
+        #expect(!status.needsRepeat(since: night))
     }
 
     @Test func runsNightlyAndRetriesWithBackoff() {

@@ -18,7 +18,7 @@ extension BackupContext {
     /// The first node in rendezvous order that says that it can coordinate, or else this one.
     ///
     /// Version 0.4.0 does not answer, so it never gets a request of which it would ignore a part. Such a node may still run the
-    /// schedule by itself, and the recorded outcomes then keep the others from repeating its work.
+    /// schedule by itself; see `BackupStatus.needsRepeat(since:)`.
     func coordinator() async -> String {
         let query = PeerBackupTask.with { $0.kind = Self.fitnessQuery }
         for node in await cluster.nodes().ranked(for: "backups") {

@@ -20,13 +20,11 @@ extension BackupContext {
         }
         let manifest = try await session.repository.manifest(of: backup)
         for saved in manifest.volumes { backup.volumes[saved.status.volume] = saved.size }
-        let apps = manifest.state.desiredApps.map(\.app)
         var dumps = manifest.dumps
         for (index, dump) in manifest.dumps.enumerated() where dump.replaces == nil {
-            let service = apps.first { $0.name == dump.replica.app }?.service(named: dump.replica.service)
             // With several volumes, it is not known which of them the dump has.
-            let unsaved = service?.writtenVolumes(of: dump.replica).filter { backup.volumes[$0] == nil } ?? []
-            if unsaved.count == 1 { dumps[index].replaces = Array(unsaved) }
+            let unsaved = manifest.volumes(in: dump).filter { backup.volumes[$0] == nil }
+            if unsaved.count == 1 { dumps[index].replaces = unsaved }
         }
         await recordVolumes(of: backup, dumps: dumps, at: settings.location, after: catalog)
     }

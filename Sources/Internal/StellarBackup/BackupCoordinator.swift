@@ -69,6 +69,7 @@ package final class BackupCoordinator: Sendable {
     /// Runs the schedule until the task is cancelled.
     package func run() async {
         let clock = context.cluster.clock
+        let startTime = now
         let controller = Controller(failure: "backups failed", clock: clock, logger: context.logger)
         // A node that has just started does not know yet what the others have done.
         guard (try? await clock.sleep(for: .seconds(60))) != nil else { return }
@@ -81,7 +82,8 @@ package final class BackupCoordinator: Sendable {
             // A minority may have outdated apps and volumes, which must not become the latest backup.
             let isMinority = await context.cluster.nodes().availableIDs.count * 2 < store.machines.count
             let isMaintenanceDue = status.isMaintenanceDue(now: now) && restoringApps.isEmpty
-            guard isMaintenanceDue || status.isBackupDue(now: now), !isMinority, !lock.isHeld(.only),
+            let isBackupDue = status.isBackupDue(now: now) || status.needsRepeat(since: startTime)
+            guard isMaintenanceDue || isBackupDue, !isMinority, !lock.isHeld(.only),
                 await activeNode() == context.own
             else { return }
             if !isMaintenanceDue {

@@ -3,7 +3,7 @@
 /// Every service belongs to an ``App``. Each stored property corresponds to a field of the app file, as described in
 /// `Docs/Reference/AppFile.md`. Lists have at most ``AppFile/maximumListLength`` entries.
 public struct Service: Sendable, Hashable {
-    // Every stored property needs a row in Fields/ServiceField+Table.swift.
+    // Every stored property needs a row in `ServiceField.all`.
 
     /// The service's name: a lowercase DNS label (see ``Name``) that is unique within the app.
     public var name: String

@@ -45,11 +45,8 @@ package enum ProxyNames {
     /// How long the proxy retries a request, unless its route sets another duration.
     private static let defaultTrySeconds: UInt32 = 5
 
-    /// An address that nothing listens on, which makes the proxy retry.
-    package static let retryAddress = IPv4Address(127, 0, 0, 4)
-
     /// Stands in for the replicas of a route while they are replaced. It refuses connections, and the proxy then holds the request.
-    package static let hold = ProxyTarget(address: IPv4Address(127, 0, 0, 6), port: 0)
+    package static let hold = ProxyLoopback.hold.target(port: 0)
 
     /// Returns the name that says whether the requests for another name are still held.
     package static func name(waitingFor name: String) -> String { "\(name).wait" }

@@ -31,13 +31,13 @@ package struct ProxyNamesServer: Sendable, Hashable, Codable {
     }
 
     private var table: ProxyTable { ProxyTable(directory: directory) }
-    private var nobody: ProxyTarget { ProxyTarget(address: ProxyNames.retryAddress, port: pagesPort) }
+    private var nobody: ProxyTarget { ProxyLoopback.retry.target(port: pagesPort) }
 
     private var pages: ProxyNames.Pages {
         ProxyNames.Pages(
-            unknown: ProxyTarget(address: IPv4Address(127, 0, 0, 1), port: pagesPort),
-            unavailable: ProxyTarget(address: IPv4Address(127, 0, 0, 2), port: pagesPort),
-            redirect: ProxyTarget(address: IPv4Address(127, 0, 0, 5), port: pagesPort)
+            unknown: ProxyLoopback.unknownHost.target(port: pagesPort),
+            unavailable: ProxyLoopback.unavailable.target(port: pagesPort),
+            redirect: ProxyLoopback.redirect.target(port: pagesPort)
         )
     }
 

@@ -49,7 +49,7 @@ struct RestoreUndoTests {
         try await expectValue(node.run("deploy", "-f", file(images[1], step: "true"))) { $0.status != 0 }
         try await node.sctl("backups", "run", "ledger")
         let errors = try await node.run("backups", "restore", "ledger", "--yes").errors
-        let advice = try #require(errors.firstMatch(of: /before that deploy.* --at (\w+)/), "\(errors)")
+        let advice = try #require(errors.firstMatch(of: /before that failure.* --at (\w+)/), "\(errors)")
 
         // A first deploy whose migration failed for lack of data runs it on the restored data.
         try await node.sctl("rm", "ledger")

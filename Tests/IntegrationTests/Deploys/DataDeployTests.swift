@@ -21,8 +21,12 @@ struct DataDeployTests {
         try await StellarCluster.with(2, containerd: .shared) { cluster in
             let python = try await cluster.push("python", ShopImages().plainPython())
             let postgres = try await cluster.push("postgres", PostgresImage.builder())
-            try await cluster.form()
             let node = cluster.nodes[0]
+            // The proxy's random internal port can equal the gateway's, which must not get the held requests.
+            try await node.inProject(
+                "mkdir -p \(node.stateDirectory)/proxy; echo 921 920 >\(node.stateDirectory)/proxy/ports"
+            )
+            try await cluster.form()
             try await node.inProject("mkdir src; cp \(Checkout.path("Tests/IntegrationTests/probes/orders.py")) src")
             _ = try node.file(
                 "site/compose.yaml",
@@ -70,7 +74,7 @@ struct DataDeployTests {
             #expect(output.contains("Downtime for site.web") && output.contains("./data/app.db-wal"))
             #expect(output.ranges(of: "was rolled back").count == 2, "\(output)")
             let codes = try await node.inProject("cat ~/codes").split(separator: "\n")
-            #expect(Set(codes) == ["200"], "\(output)")
+            #expect(Set(codes) == ["200"], "\(output)\nstatuses: \(codes.joined(separator: " "))")
             try await expectEqual(
                 node.inProject("curl -s -H Host:orders.test localhost"),
                 "two \(codes.count) \(codes.count) \(codes.count)"

@@ -8,7 +8,7 @@ import Testing
     @Test func everyStoredPropertyHasOneRow() {
         let properties = Mirror(reflecting: Self.plain).children.map { "\\Service.\($0.label ?? "")" }
         let rows = ServiceField.all.map { "\($0.keyPath)" }
-        #expect(Set(properties).subtracting(rows) == [], "add a row to ServiceField+Table.swift")
+        #expect(Set(properties).subtracting(rows) == [], "add a row to ServiceField+Container.swift")
         #expect(rows.count == properties.count)
         #expect(Set(ServiceField.names).count == rows.count)
     }

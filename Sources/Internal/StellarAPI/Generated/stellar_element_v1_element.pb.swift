@@ -44,8 +44,11 @@ public nonisolated struct ElementPeer: Sendable {
   /// The node cannot run containers, and cannot record that in the store because its disk is full.
   public var unfit: Bool = false
 
-  /// In a secured cluster: the node's signature over its name, its host and the preceding bytes. Always the last field.
+  /// In a secured cluster: the node's signature over its name, its host and the preceding bytes. Always encoded last.
   public var proof: Data = Data()
+
+  /// Increases with each release that adds settings which earlier ones cannot read. Version 0.4.0 has level 0.
+  public var featureLevel: UInt32 = 0
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
@@ -58,7 +61,7 @@ fileprivate nonisolated let _protobuf_package = "io.stellar.element.v1"
 
 nonisolated extension ElementPeer: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".Peer"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}id\0\u{1}address\0\u{1}labels\0\u{2}a\u{1}unfit\0\u{1}proof\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}id\0\u{1}address\0\u{1}labels\0\u{2}a\u{1}unfit\0\u{1}proof\0\u{3}feature_level\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -71,6 +74,7 @@ nonisolated extension ElementPeer: SwiftProtobuf.Message, SwiftProtobuf._Message
       case 3: try { try decoder.decodeMapField(fieldType: SwiftProtobuf._ProtobufMap<SwiftProtobuf.ProtobufString,SwiftProtobuf.ProtobufString>.self, value: &self.labels) }()
       case 100: try { try decoder.decodeSingularBoolField(value: &self.unfit) }()
       case 101: try { try decoder.decodeSingularBytesField(value: &self.proof) }()
+      case 102: try { try decoder.decodeSingularUInt32Field(value: &self.featureLevel) }()
       default: break
       }
     }
@@ -92,6 +96,9 @@ nonisolated extension ElementPeer: SwiftProtobuf.Message, SwiftProtobuf._Message
     if !self.proof.isEmpty {
       try visitor.visitSingularBytesField(value: self.proof, fieldNumber: 101)
     }
+    if self.featureLevel != 0 {
+      try visitor.visitSingularUInt32Field(value: self.featureLevel, fieldNumber: 102)
+    }
     try unknownFields.traverse(visitor: &visitor)
   }
 
@@ -101,6 +108,7 @@ nonisolated extension ElementPeer: SwiftProtobuf.Message, SwiftProtobuf._Message
     if lhs.labels != rhs.labels {return false}
     if lhs.unfit != rhs.unfit {return false}
     if lhs.proof != rhs.proof {return false}
+    if lhs.featureLevel != rhs.featureLevel {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }

@@ -71,9 +71,12 @@ struct ClusterState: Sendable, Codable {
         return entries.compactMap { try? AppRecords(revision: $0, others: entries)?.merged() }
     }
 
-    func desiredApp(named name: String) -> DesiredApp? {
+    /// Returns nil also if the app cannot be decoded.
+    func desiredApp(named name: String) -> DesiredApp? { try? records(of: name)?.merged() }
+
+    func records(of name: String) -> AppRecords? {
         let (entries, key) = (entries, Tables.apps.storeKey(name))
-        return entries.first { $0.key == key }.flatMap { try? AppRecords(revision: $0, others: entries)?.merged() }
+        return entries.first { $0.key == key }.flatMap { AppRecords(revision: $0, others: entries) }
     }
 
     /// Replaces all records that make up an app's desired state.

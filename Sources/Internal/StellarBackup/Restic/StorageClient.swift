@@ -40,10 +40,7 @@ struct StorageClient: Sendable {
             guard file >= 0 else { throw Disk.failure("open", path) }
             defer { close(file) }
             var status = stat()
-            var opened = [UInt8](repeating: 0, count: Int(PATH_MAX))
-            let length = max(readlink("/proc/self/fd/\(file)", &opened, Int(PATH_MAX)), 0)
-            guard fstat(file, &status) == 0,
-                String(decoding: opened[..<length], as: UTF8.self).pathParts == path.pathParts
+            guard fstat(file, &status) == 0, Disk.linkTarget("/proc/self/fd/\(file)").pathParts == path.pathParts
             else {
                 throw StellarError(.failedPrecondition, "\(path) leads through a symbolic link; use the real path")
             }

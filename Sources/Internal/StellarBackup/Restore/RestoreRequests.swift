@@ -108,39 +108,26 @@ extension BackupSession {
             let manifest = try await repository.manifest(of: backup)
             let volumes = manifest.savedVolumes.filter { $0.app == app }
             let desired = manifest.state.desiredApp(named: app)
-            let hasSettings = desired != nil
-            guard hasSettings || !volumes.isEmpty else { continue }
-            var reason: String?
-            if let volume = names.volume {
-                if !volumes.contains(volume) { reason = "lacks volume \(volume)" }
-            } else if !backup.apps.contains(app), backup.id != at || volumes.isEmpty {
-                let advice = "; to restore what it has (\(volumes.names)), add --at \(backup.id)"
-                reason = "does not have all of \(app)" + (volumes.isEmpty ? "" : advice)
-            } else if !hasSettings, !isDeployed || backup.id != at {
-                reason =
-                    "was made after \(app) was removed; to use it, restore its volumes (\(volumes.names)) and deploy"
+            guard desired != nil || !volumes.isEmpty else { continue }
+            let contents = SavedParts(backup: backup, volumes: volumes, hasSettings: desired != nil)
+            if let reason = contents.reasonToSkip(for: names, isNamed: backup.id == at, isDeployed: isDeployed) {
+                skipped.append("\(backup.title) \(reason)")
+                continue
             }
-            guard let reason else {
-                try catalog.checkNoneIsHidden(after: backup, at: at)
-                let chosen = ChosenBackup(
-                    backup: backup,
-                    manifest: manifest,
-                    skipped: skipped.map { "the newer \($0)" }
-                )
-                if at.isEmpty, names.volume == nil, desired?.isStuckOnMigratedData == true {
-                    failing = failing ?? chosen
-                    continue
-                }
-                guard let newest = failing?.backup else { return chosen }
-                // Only the operator knows whether the writes since that deploy matter more than a working app.
-                throw StellarError(
-                    .failedPrecondition,
-                    "\(newest.title) was made after a deploy of \(app) had failed, so it would bring that failure back. "
-                        + "To restore it anyway, add --at \(newest.id). For the last backup before that deploy, of "
-                        + "\(WallClock.rfc3339(backup.time)), add --at \(backup.id)"
-                )
+            try catalog.checkNoneIsHidden(after: backup, at: at)
+            let chosen = ChosenBackup(backup: backup, manifest: manifest, skipped: skipped.map { "the newer \($0)" })
+            if at.isEmpty, names.volume == nil, desired?.isStuckOnMigratedData == true {
+                failing = failing ?? chosen
+                continue
             }
-            skipped.append("\(backup.title) \(reason)")
+            guard let newest = failing?.backup else { return chosen }
+            // Only the operator knows whether the writes since that deploy matter more than a working app.
+            throw StellarError(
+                .failedPrecondition,
+                "\(newest.title) was made after a deploy of \(app) had failed, so it would bring that failure back. "
+                    + "To restore it anyway, add --at \(newest.id). For the last backup before that failure, of "
+                    + "\(WallClock.rfc3339(backup.time)), add --at \(backup.id)"
+            )
         }
         if let failing { return failing }
         let scope = at.isEmpty ? "at this location" : "that matches \(at)"
@@ -281,6 +268,26 @@ struct ChosenBackup: Sendable {
     var manifest: BackupManifest
     /// Explains each newer backup that was passed over.
     var skipped: [String] = []
+}
+
+/// What one backup has of an app.
+private struct SavedParts {
+    var backup: BackupCatalog.Backup
+    var volumes: [VolumeID]
+    var hasSettings: Bool
+
+    /// Why a restore cannot use the backup; nil if it can.
+    ///
+    /// - Parameter isNamed: whether the operator gave the backup's id.
+    func reasonToSkip(for names: RestoreNames, isNamed: Bool, isDeployed: Bool) -> String? {
+        if let volume = names.volume { return volumes.contains(volume) ? nil : "lacks volume \(volume)" }
+        if !backup.apps.contains(names.app), !isNamed || volumes.isEmpty {
+            let advice = "; to restore what it has (\(volumes.names)), add --at \(backup.id)"
+            return "does not have all of \(names.app)" + (volumes.isEmpty ? "" : advice)
+        }
+        if hasSettings || isDeployed && isNamed { return nil }
+        return "was made after \(names.app) was removed; to use it, restore its volumes (\(volumes.names)) and deploy"
+    }
 }
 
 extension DesiredApp {

@@ -42,7 +42,7 @@ extension SavedApp {
             let key = table.storeKey(key)
             return entries.first { $0.key == key }
         }
-        desired = try entry(app, in: Tables.apps).flatMap { try AppRecords(revision: $0, others: entries)?.merged() }
+        desired = try manifest.state.records(of: app)?.merged()
         guard desired?.restore == nil else {
             throw StellarError(
                 .failedPrecondition,

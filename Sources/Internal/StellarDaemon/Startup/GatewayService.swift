@@ -19,8 +19,6 @@ import StellarSystem
 struct GatewayService: ServiceLifecycle.Service {
     /// The proxy keeps sending tokens here while the daemon is down, so neither an app nor a user may be able to take the port.
     private static let proxyPorts = PortTable.reserved
-    /// The proxy's own servers have the loopback addresses before this one.
-    private static let proxyHost = "127.0.0.6"
 
     private let context: DaemonContext
     private let gateway: Gateway
@@ -90,10 +88,10 @@ struct GatewayService: ServiceLifecycle.Service {
             for port in Self.proxyPorts {
                 do {
                     return try await gateway.serve(
-                        at: .tcp(host: Self.proxyHost, port: Int(port)),
+                        at: .tcp(host: "\(ProxyLoopback.gateway.address)", port: Int(port)),
                         logger: serverLogger
                     ) {
-                        if let target = ProxyTarget("\(Self.proxyHost):\(port)") { await proxy.setGateway(target) }
+                        await proxy.setGateway(ProxyLoopback.gateway.target(port: port))
                     }
                 } catch  where port < Self.proxyPorts.upperBound && !Task.isCancelled {
                     // The port is taken, perhaps by another daemon on this host.

@@ -95,7 +95,7 @@ package struct CaddyProcess: Sendable {
         let known = (ProcFile.read(portsFile) ?? "").split(whereSeparator: \.isWhitespace).compactMap { UInt16($0) }
         if known.count == 2 { return .init(names: known[0], pages: known[1]) }
         guard let names = Self.freePort(SOCK_DGRAM, hosts: [1]),
-            let pages = Self.freePort(SOCK_STREAM, hosts: [1, 2, 3, 5])
+            let pages = Self.freePort(SOCK_STREAM, hosts: ProxyLoopback.allCases.map(\.rawValue))
         else {
             throw StellarError(.unavailable, "no free port in \(Self.privilegedPorts) on 127.0.0.1")
         }

@@ -11,8 +11,7 @@ package struct CaddyConfiguration: Sendable, Hashable {
     package struct Ports: Sendable, Hashable {
         /// The nameserver's UDP port on 127.0.0.1.
         package var names: UInt16
-        /// The port of Caddy's internal servers: 127.0.0.1 for unknown hosts, 127.0.0.2 for hosts without a replica, 127.0.0.3 to
-        /// decide whether a host may get a certificate, 127.0.0.5 for the redirect to HTTPS, and 127.0.0.7 for held requests.
+        /// The port of Caddy's internal servers, on their `ProxyLoopback` addresses.
         var pages: UInt16
     }
 
@@ -130,7 +129,7 @@ package struct CaddyConfiguration: Sendable, Hashable {
             policy(subjects: internalSubjects, issuer: .dictionary([("module", .text("internal"))])),
             policy(subjects: [], issuer: authority.issuer),
         ]
-        let endpoint = JSONNode.text("http://127.0.0.3:\(ports.pages)/")
+        let endpoint = JSONNode.text("http://\(ProxyLoopback.certificatePermission.target(port: ports.pages))/")
         let permission: (String, JSONNode) =
             version.hasPermissionModule
             ? ("permission", .dictionary([("module", .text("http")), ("endpoint", endpoint)])) : ("ask", endpoint)
@@ -170,11 +169,11 @@ package struct CaddyConfiguration: Sendable, Hashable {
     private var http: JSONNode {
         let servers: JSONNode = .dictionary([
             ("http", publicServer(isTLS: false)), ("https", publicServer(isTLS: true)),
-            ("unknown", internalServer(address: 1, routes: CaddyPages.unknownHost)),
-            ("unavailable", internalServer(address: 2, routes: [CaddyPages.unavailable])),
-            ("ask", internalServer(address: 3, routes: certificatePermission)),
-            ("redirect", internalServer(address: 5, routes: [CaddyPages.redirect(httpsPort: httpsPort)])),
-            ("hold", internalServer(address: 7, routes: [CaddyReverseProxy.waitingRoom(in: self)])),
+            ("unknown", internalServer(at: .unknownHost, routes: CaddyPages.unknownHost)),
+            ("unavailable", internalServer(at: .unavailable, routes: [CaddyPages.unavailable])),
+            ("ask", internalServer(at: .certificatePermission, routes: certificatePermission)),
+            ("redirect", internalServer(at: .redirect, routes: [CaddyPages.redirect(httpsPort: httpsPort)])),
+            ("hold", internalServer(at: .waitingRoom, routes: [CaddyReverseProxy.waitingRoom(in: self)])),
         ])
         return .dictionary([
             ("http_port", .number(httpPort)), ("https_port", .number(httpsPort)), ("grace_period", .text("10s")),
@@ -185,9 +184,9 @@ package struct CaddyConfiguration: Sendable, Hashable {
     /// Certificates are ordered on demand, and the redirects to HTTPS are our own.
     private static let noAutomaticHTTPS = ("automatic_https", JSONNode.dictionary([("disable", .flag(true))]))
 
-    private func internalServer(address: Int, routes: [JSONNode]) -> JSONNode {
+    private func internalServer(at host: ProxyLoopback, routes: [JSONNode]) -> JSONNode {
         .dictionary([
-            ("listen", .texts(["127.0.0.\(address):\(ports.pages)"])), Self.noAutomaticHTTPS,
+            ("listen", .texts([host.target(port: ports.pages).description])), Self.noAutomaticHTTPS,
             // These servers also stand in for replicas that use h2c.
             ("protocols", .texts(["h1", "h2c"])), ("routes", .list(routes)),
         ])
@@ -278,7 +277,7 @@ package struct CaddyConfiguration: Sendable, Hashable {
         )
         let proxy = JSONNode.route(CaddyReverseProxy(configuration: self, name: name).handlers)
         // The nameserver answers with this address while it does not know the token.
-        let retry = ProxyNames.target(for: ProxyNames.retryAddress)
+        let retry = ProxyNames.target(for: ProxyLoopback.retry.address)
         let isUnknown = JSONNode.variable("{http.reverse_proxy.upstream.host}", is: "\(retry).")
         let redirect = JSONNode.route([.subroute([CaddyPages.redirect(httpsPort: httpsPort)])], match: isUnknown)
         let wait = JSONNode.subroute([proxy], errors: [redirect, CaddyPages.unavailable])

@@ -75,7 +75,7 @@ struct CaddyReverseProxy {
 
     private var waitForReplacement: JSONNode {
         let room: JSONNode = .dictionary([
-            ("dial", .text("127.0.0.7:\(configuration.ports.pages)")),
+            ("dial", .text(ProxyLoopback.waitingRoom.target(port: configuration.ports.pages).description)),
             ("max_requests", .number(Self.maximumHeldRequests)),
         ])
         let request: JSONNode = .dictionary([

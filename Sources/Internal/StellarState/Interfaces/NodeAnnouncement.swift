@@ -11,6 +11,7 @@ package struct NodeAnnouncement: Sendable, Hashable {
     /// Whether the node cannot run containers and its disk is too full to record that in the store, so gossip must announce
     /// it.
     package var isUnfit = false
+    package var featureLevel = FeatureLevel.current
 
     package init(address: String, labels: Labels = Labels()) {
         self.address = address
@@ -25,6 +26,7 @@ package struct NodeAnnouncement: Sendable, Hashable {
         }
         self.init(address: address.description, labels: Labels(peer.labels))
         isUnfit = peer.unfit
+        featureLevel = peer.featureLevel
     }
 
     /// Encodes the announcement with as many labels as fit, in key order. `left` lists the keys of the omitted labels.
@@ -32,7 +34,7 @@ package struct NodeAnnouncement: Sendable, Hashable {
         var options = BinaryEncodingOptions()
         options.useDeterministicOrdering = true
         var peer = ElementPeer()
-        (peer.address, peer.unfit) = (address, isUnfit)
+        (peer.address, peer.unfit, peer.featureLevel) = (address, isUnfit, featureLevel)
         var bytes: [UInt8] = try peer.serializedBytes(options: options)
         guard bytes.count <= limit else {
             throw StellarError(.invalidArgument, "GRPCAddress: \"\(address)\" is too long to advertise")

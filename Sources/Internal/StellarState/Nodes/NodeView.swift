@@ -51,6 +51,8 @@ package struct NodeView: Sendable, Hashable {
     package var isUnfit = false
     /// Like ``isUnfit``, but also set for this node, so that all nodes agree on the leaders.
     fileprivate var declinesToLead = false
+    /// See ``FeatureLevel``; nil if the node is not in the member list.
+    var featureLevel: UInt32?
     package var distance = NodeDistance()
     /// Whether the node joined or came back so recently that it may have records that the others lack.
     package var hasJustJoined = false
@@ -96,6 +98,7 @@ package struct NodeView: Sendable, Hashable {
         (lastSeen, conflict, gossipAddress) = (member.lastSeen, member.conflict, member.address)
         isSelf = member.isSelf
         declinesToLead = member.isSelf ? NodeAnnouncement(metadata: member.metadata).isUnfit : announced.isUnfit
+        featureLevel = announced.featureLevel
         distance = member.distance
         hasJustJoined = member.state == .alive && member.stateAge < Self.syncTime
         switch member.state {

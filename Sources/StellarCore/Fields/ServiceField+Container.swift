@@ -1,0 +1,341 @@
+extension ServiceField {
+    /// The second part of ``all``: mostly container options. New rows go at its end.
+    static let containerFields: [ServiceField] = [
+        ServiceField(
+            "read_only",
+            \.readOnly,
+            summary: "If true, the root file system is read-only.",
+            format: .flag,
+            change: .recreatesContainer,
+            role: .deploy,
+            visibility: .visible
+        ),
+        ServiceField(
+            "capabilities",
+            \.capabilities,
+            summary: "Linux capabilities to add or drop.",
+            format: FieldFormat(
+                schema: AppSchema.capabilities,
+                decode: { $0.capabilities($1.fields) },
+                encode: { AppFile.node(of: $0).value }
+            ),
+            change: .recreatesContainer,
+            role: .adminIf { capabilities, _ in capabilities.add.isEmpty ? [] : ["added capabilities"] },
+            visibility: .visible
+        ),
+        ServiceField(
+            "privileged",
+            \.privileged,
+            summary: "If true, the containers get all capabilities and devices, and no seccomp filter. This is "
+                + "equivalent to root on the node.",
+            format: .flag,
+            change: .recreatesContainer,
+            role: .admin,
+            visibility: .visible
+        ),
+        ServiceField(
+            "drain_timeout",
+            \.drainTimeout,
+            summary: "How long proxied requests and WebSockets may take to finish before the stop signal, up to "
+                + "\(AppSchema.text(Service.maximumDrainTimeout)). Stellar cannot track connections by DNS name or "
+                + "published port, so those get 250 ms and then `stop_grace_period`.",
+            format: .duration(upTo: Service.maximumDrainTimeout),
+            change: .keepsContainer,
+            role: .deploy,
+            visibility: .visible
+        ),
+        ServiceField(
+            "stop_grace_period",
+            \.stopGracePeriod,
+            summary: "The time from the stop signal to SIGKILL, up to "
+                + "\(AppSchema.text(AppDecoder.maximumStopGracePeriod)).",
+            format: .duration(upTo: AppDecoder.maximumStopGracePeriod),
+            change: .keepsContainer,
+            role: .deploy,
+            visibility: .visible
+        ),
+        ServiceField(
+            "stop_signal",
+            \.stopSignal,
+            summary: "The name or number of the signal that stops the process. Default: the image's, or `SIGTERM`.",
+            format: .optional(.text { $0.stopSignal($1.fields) }),
+            change: .recreatesContainer,
+            role: .deploy,
+            visibility: .visible
+        ),
+        ServiceField(
+            "hostname",
+            \.hostname,
+            summary: "The host name, up to 64 characters. Default: the replica's ID.",
+            format: .optional(.text { $0.hostname($1.fields) }),
+            change: .recreatesContainer,
+            role: .deploy,
+            visibility: .visible
+        ),
+        ServiceField(
+            "extra_hosts",
+            \.extraHosts,
+            summary: "Additional `/etc/hosts` entries, as `NAME=ADDRESS`. The address `host-gateway` is the node that "
+                + "runs the replica.",
+            format: FieldFormat(
+                schema: .strings,
+                decode: { $0.extraHosts($1.fields) },
+                encode: { .strings($0.map { "\($0.name)=\($0.address)" }) }
+            ),
+            change: .recreatesContainer,
+            role: .deploy,
+            visibility: .visible
+        ),
+        ServiceField(
+            "ulimits",
+            \.ulimits,
+            summary: "The process's resource limits; see getrlimit(2).",
+            format: FieldFormat(
+                schema: AppSchema.ulimits,
+                decode: { $0.ulimits($1.fields) },
+                encode: { AppFile.node(of: $0).value }
+            ),
+            change: .recreatesContainer,
+            role: .adminIf { limits, _ in limits.flatMap(\.privileges) },
+            visibility: .visible
+        ),
+        ServiceField(
+            "sysctls",
+            \.sysctls,
+            summary: "Kernel parameters: `net.*`, `kernel.shm*`, `kernel.msg*`, `kernel.sem` and `fs.mqueue.*`. "
+                + "`proxy_arp`, `proxy_ndp` and `nonlocal_bind` settings need the `admin` role.",
+            format: FieldFormat(schema: .stringMap, decode: { $0.sysctls($1.fields) }, encode: { .map($0) }),
+            change: .recreatesContainer,
+            role: .adminIf { sysctls, _ in Service.privileges(ofSysctls: sysctls) },
+            visibility: .visible
+        ),
+        ServiceField(
+            "shm_size",
+            \.sharedMemory,
+            summary: "The size of `/dev/shm`, in bytes or with a unit. Default: `64MiB`.",
+            format: .optional(
+                FieldFormat(schema: .size, decode: { $0.bytes($1.fields, $1.name) }, encode: { .number("\($0)") })
+            ),
+            change: .recreatesContainer,
+            role: .deploy,
+            visibility: .visible
+        ),
+        ServiceField(
+            "logging",
+            \.logging,
+            summary: "How much of a replica's output is kept.",
+            format: FieldFormat(
+                schema: AppSchema.logging,
+                decode: { $0.logging($1.fields) },
+                encode: { AppFile.node(of: $0).value }
+            ),
+            change: .keepsContainer,
+            role: .deploy,
+            visibility: .visible
+        ),
+        ServiceField(
+            "init",
+            \.hasInit,
+            summary: "If true, an init process forwards signals and reaps orphans. The node needs `tini`.",
+            format: .flag,
+            change: .recreatesContainer,
+            role: .deploy,
+            visibility: .visible
+        ),
+        ServiceField(
+            "devices",
+            \.devices,
+            summary: "Host devices, as `PATH[:DESTINATION[:ACCESS]]`, such as `/dev/ttyUSB0` or "
+                + "`/dev/sdb:/dev/disk:r`. The access is any of `r`, `w` and `m`.",
+            format: FieldFormat(
+                schema: .strings,
+                decode: { $0.devices($1.fields) },
+                encode: { .strings($0.map { "\($0.source):\($0.destination):\($0.access)" }) }
+            ),
+            change: .recreatesContainer,
+            role: .admin,
+            visibility: .visible
+        ),
+        ServiceField(
+            "depends_on",
+            \.dependsOn,
+            summary: "The services that a deploy waits for before it starts or updates this one.",
+            format: FieldFormat(
+                schema: .anyOf(.strings, .map(of: .anyOf(AppSchema.dependencyCondition, AppSchema.dependency))),
+                decode: { $0.dependencies($1.fields) },
+                encode: { .map($0.mapValues(\.rawValue)) }
+            ),
+            change: .keepsContainer,
+            role: .deploy,
+            visibility: .visible
+        ),
+        ServiceField(
+            "pre_start",
+            \.preStart,
+            summary: "Commands that must succeed before a new version starts, such as a migration.",
+            format: FieldFormat(
+                schema: .list(of: AppSchema.step),
+                decode: { $0.preStart($1.fields) },
+                encode: { .array($0.map(AppFile.node(of:))) }
+            ),
+            change: .keepsContainer,
+            role: .deploy,
+            visibility: .only { $0.map(\.visibleParts) }
+        ),
+        ServiceField(
+            "job",
+            \.job,
+            summary: "Makes the service a job, which runs to completion: in a deploy, on a schedule or on request.",
+            format: .optional(
+                FieldFormat(
+                    schema: AppSchema.job,
+                    decode: { $0.job($1.fields) },
+                    encode: { AppFile.node(of: $0).value }
+                )
+            ),
+            change: .keepsContainer,
+            role: .deploy,
+            visibility: .visible
+        ),
+        ServiceField(
+            "files",
+            \.files,
+            summary: "Files and small directories that are deployed with the app.",
+            format: FieldFormat(
+                schema: .list(of: .anyOf(.string, AppSchema.file)),
+                decode: { $0.files($1.fields, of: $1.service) },
+                encode: { .array($0.map(\.node)) }
+            ),
+            change: .recreatesContainer,
+            role: .adminIf { files, _ in files.flatMap { Mount.privileges(ofDestination: $0.destination) } },
+            // The hash is secret too, because it would confirm a guess of a password in the file.
+            visibility: .secret
+        ),
+        ServiceField(
+            "tty",
+            \.hasTerminal,
+            summary: "If true, the process gets a terminal and `TERM=xterm`. Its standard error is then logged as "
+                + "standard output.",
+            format: .flag,
+            change: .recreatesContainer,
+            role: .deploy,
+            visibility: .visible
+        ),
+        ServiceField(
+            "stdin_open",
+            \.keepsInputOpen,
+            summary: "If true, standard input stays open. Unlike in Docker, the process also gets a terminal.",
+            format: .flag,
+            change: .recreatesContainer,
+            role: .deploy,
+            visibility: .visible
+        ),
+        ServiceField(
+            "dns",
+            \.dnsServers,
+            summary: "The IP addresses of DNS servers for names outside the cluster. The first three are tried in "
+                + "order. `127.0.0.1` is the container itself. Default: the node's servers.",
+            format: .list(of: "IP address", isValid: AppDecoder.isAddress),
+            change: .recreatesContainer,
+            role: .deploy,
+            visibility: .visible
+        ),
+        ServiceField(
+            "dns_search",
+            \.dnsSearchDomains,
+            summary: "The DNS search domains, or `.` for none. Default: the node's.",
+            format: .list(of: "domain name") {
+                $0 == "." || Name.isAlias($0.hasSuffix(".") ? String($0.dropLast()) : $0)
+            },
+            change: .recreatesContainer,
+            role: .deploy,
+            visibility: .visible
+        ),
+        ServiceField(
+            "group_add",
+            \.additionalGroups,
+            summary: "Additional groups of the process: numbers in quotes, or names from the image's `/etc/group`.",
+            format: .list(of: "group name or number") { $0.utf8.count <= 255 && Name.isWord($0, marks: "_-.") },
+            change: .recreatesContainer,
+            role: .deploy,
+            visibility: .visible
+        ),
+        ServiceField(
+            "no_new_privileges",
+            \.noNewPrivileges,
+            summary: "If true, setuid binaries such as `sudo` and binaries with file capabilities cannot gain "
+                + "privileges.",
+            format: .flag,
+            change: .recreatesContainer,
+            role: .deploy,
+            visibility: .visible
+        ),
+        ServiceField(
+            "aliases",
+            \.aliases,
+            summary: "Additional DNS names of the service, on all of its networks. They can contain letters, "
+                + "digits, `_`, `-` and `.`, are case-insensitive, and must be unique in the app.",
+            format: .list(of: "DNS name", isValid: Name.isAlias),
+            change: .recreatesContainer,
+            role: .deploy,
+            visibility: .visible
+        ),
+        ServiceField(
+            "secrets",
+            \.secrets,
+            summary: "The secrets that the containers get as files, by default in `/run/secrets`.",
+            format: FieldFormat(
+                schema: .list(of: .anyOf(.string, AppSchema.secretFile)),
+                decode: { $0.secretFiles($1.fields, of: $1.service) },
+                encode: { .array($0.map(AppFile.node(of:))) }
+            ),
+            change: .recreatesContainer,
+            role: .adminIf { files, _ in files.flatMap { Mount.privileges(ofDestination: $0.destination) } },
+            visibility: .visible
+        ),
+        ServiceField(
+            "secret_versions",
+            \.secretVersions,
+            summary: "The versions of the service's secrets. Stellar sets this field, and ignores it in a deploy.",
+            format: FieldFormat(schema: .stringMap, decode: { $0.secretVersions($1.fields) }, encode: { .map($0) }),
+            change: .recreatesContainer,
+            role: .deploy,
+            visibility: .visible
+        ),
+        ServiceField(
+            "build",
+            \.build,
+            summary: "How `sctl deploy` builds the image.",
+            format: .optional(
+                FieldFormat(
+                    schema: .anyOf(.string, AppSchema.build),
+                    decode: { $0.build($1.fields) },
+                    encode: { AppFile.node(of: $0).value }
+                )
+            ),
+            change: .keepsContainer,
+            role: .deploy,
+            visibility: .secret
+        ),
+        ServiceField(
+            "backup",
+            \.backup,
+            summary:
+                "How backups save the service's data: `true` (the default) for the files of its volumes, `false` to "
+                + "leave them out, or the commands for a dump.",
+            format: .backup,
+            change: .keepsContainer,
+            role: .deploy,
+            visibility: .secret
+        ),
+        ServiceField(
+            "backup_exclude",
+            \.backupExclusions,
+            summary: "Absolute paths in the container that backups leave out of its volumes, without wildcards.",
+            format: .literalPaths,
+            change: .keepsContainer,
+            role: .deploy,
+            visibility: .visible
+        ),
+    ]
+}
