@@ -62,6 +62,23 @@ struct BackupCatalogTests {
         #expect(catalog.backups[0].time < night + 100 * day)
     }
 
+    @Test func newVolumeNamesDoNotKeepAnAppsBackups() {
+        let backups = (0...20).map { (number: Int) in
+            var backup = BackupCatalog.Backup(
+                id: "\(number)",
+                time: night,
+                series: 1,
+                isComplete: number == 0,
+                apps: ["a"]
+            )
+            backup.scope = number == 0 ? nil : "a"
+            backup.volumes[VolumeID(app: "a", name: "v\(number)")] = 1
+            return backup
+        }
+        #expect(BackupRetention().kept(of: backups, now: night) == ["0", "16", "17", "18", "19", "20"])
+        #expect(BackupRetention().kept(of: backups, now: night + 31 * day) == ["0", "20"])
+    }
+
     @Test func backupsFromAWrongClockDoNotDisplaceLaterOnes() throws {
         var stored: [ResticRepository.Snapshot] = []
         for month in Int64(1)...12 { stored += snapshots(on: month * 30, sequence: month) }

@@ -141,7 +141,8 @@ struct BackupCatalog: Sendable {
         retention: BackupRetention = .init()
     ) -> (manifests: [String], parts: [String]) {
         guard !hasDamage else { return ([], []) }
-        let own = backups.filter { $0.series <= series && !isDuplicate($0.series) && !isAbandoned($0) }
+        let duplicates = duplicates()
+        let own = backups.filter { $0.series <= series && !duplicates.contains($0.series) && !isAbandoned($0) }
         let kept = retention.kept(of: own, now: now)
         let dropped = Set(own.map(\.id)).subtracting(kept)
         let needed = Set(backups.filter { !dropped.contains($0.id) }.flatMap(\.parts))

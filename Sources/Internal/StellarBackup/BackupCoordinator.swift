@@ -258,6 +258,10 @@ package final class BackupCoordinator: Sendable {
                 "the cluster that this one was restored from still backs up to \(session.repository.location.url)"
             throw StellarError(.failedPrecondition, "\(problem); choose another location with: sctl backups setup URL")
         }
+        guard catalog.nextSequence < .max else {
+            let problem = "the backup location has a forged record, so new backups could not be put in order"
+            throw StellarError(.failedPrecondition, "\(problem); choose another location with: sctl backups setup URL")
+        }
         // Anyone who can deploy can ask for any number of these.
         if isForOneApp, catalog.isCrowded {
             throw StellarError(

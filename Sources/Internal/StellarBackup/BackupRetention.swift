@@ -20,11 +20,11 @@ struct BackupRetention: Sendable {
         let whole = backups.filter { $0.scope == nil }
         // Partial backups never displace complete ones, nor the newest copy of any data that has been failing since.
         var kept = matchingRules(whole).union(matchingRules(whole.filter(\.isComplete)))
-        var seen = Set<String>()
+        // Anyone who can deploy can make backups of one app, each with new names. Those do not count.
+        var unseen = Set(whole.flatMap(\.names))
         for backup in backups.reversed().prefix(while: { !$0.isComplete }) {
-            let names = backup.apps.union(backup.contents.map(\.name))
-            if !names.isSubset(of: seen) { kept.insert(backup.id) }
-            seen.formUnion(names)
+            if !unseen.isDisjoint(with: backup.names) { kept.insert(backup.id) }
+            unseen.subtract(backup.names)
         }
         for case (let app?, let own) in Dictionary(grouping: backups, by: \.scope) {
             let usable = own.filter { $0.apps.contains(app) && $0.time >= now - Self.agePerApp }
@@ -43,4 +43,9 @@ struct BackupRetention: Sendable {
         }
         return kept
     }
+}
+
+extension BackupCatalog.Backup {
+    /// The names of its complete apps and of its parts.
+    fileprivate var names: Set<String> { apps.union(contents.map(\.name)) }
 }

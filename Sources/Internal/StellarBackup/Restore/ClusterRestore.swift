@@ -169,7 +169,8 @@ private struct ClusterRestore {
                     + "use --at \(other.id) on a new server"
             )
         }
-        if let other = catalog.backups.last(where: { $0.series > backup.series && catalog.isDuplicate($0.series) }) {
+        let duplicates = catalog.duplicates()
+        if let other = catalog.backups.last(where: { $0.series > backup.series && duplicates.contains($0.series) }) {
             session.warn(
                 "two clusters have used this location, and backup \(backup.id) is of the original. To get the one that was "
                     + "restored from it, use --at \(other.id) (\(WallClock.rfc3339(other.time)))"
@@ -245,8 +246,9 @@ private struct ClusterRestore {
         // A node that was given up has missed the revocations since, even those in earlier backups.
         let others =
             catalog.isAbandoned(backup) ? catalog.backups[...] : catalog.backups.drop { $0.id != backup.id }.dropFirst()
+        let duplicates = catalog.duplicates()
         let candidates = others.filter {
-            !catalog.isAbandoned($0) && ($0.series == backup.series || !catalog.isDuplicate($0.series))
+            !catalog.isAbandoned($0) && ($0.series == backup.series || !duplicates.contains($0.series))
         }
         for later in candidates.reversed() where !otherSeries.contains(later.series) {
             do {

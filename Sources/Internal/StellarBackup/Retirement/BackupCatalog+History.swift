@@ -27,19 +27,27 @@ extension BackupCatalog {
         }
     }
 
-    /// Whether a cluster was restored from one that still makes backups, without recording that it replaces that one, as in
-    /// version 0.4.0. The location then remains the original's.
-    func isDuplicate(_ series: Int64) -> Bool {
-        !retirements.contains { $0.subject == .clusters(before: series) }
-            && backups.contains { $0.series < series && $0.time > series && $0.isComplete && !isAbandoned($0) }
+    /// The series of the clusters that were restored from one that still makes backups, without recording that they replace it, as
+    /// in version 0.4.0. The location then remains the original's.
+    ///
+    /// - Parameter series: those to test; by default, all that have a backup.
+    func duplicates(among series: [Int64]? = nil) -> Set<Int64> {
+        let recorded = Set(retirements.map(\.subject))
+        let valid = backups.filter { $0.isComplete && !isAbandoned($0) }.map { (series: $0.series, time: $0.time) }
+        return Set(series ?? backups.map(\.series)).filter { series in
+            !recorded.contains(.clusters(before: series)) && valid.contains { $0.series < series && $0.time > series }
+        }
     }
+
+    func isDuplicate(_ series: Int64) -> Bool { !duplicates(among: [series]).isEmpty }
 
     /// A cluster's own backups, and those that its predecessors made before it was restored. Oldest first.
     func history(of series: Int64) -> [Backup] {
-        backups.filter { (backup: Backup) -> Bool in
+        let duplicates = duplicates()
+        return backups.filter { (backup: Backup) -> Bool in
             guard !isAbandoned(backup, for: series) else { return false }
             guard backup.series < series else { return backup.series == series }
-            return backup.time <= series && !isDuplicate(backup.series)
+            return backup.time <= series && !duplicates.contains(backup.series)
         }
     }
 

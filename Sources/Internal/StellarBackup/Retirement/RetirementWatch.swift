@@ -63,7 +63,7 @@ package final class RetirementWatch: Sendable {
         }
         return
             "\(summary), so it refuses changes. Use the current cluster (see: sctl context list, or set STELLAR_ADDR to "
-            + "one of its nodes), and shut this server down. To keep using it instead, run on it as root: "
+            + "one of its nodes), and shut this server down. If that is wrong, or to keep using it anyway, run on it as root: "
             + "sctl node uncordon \(context.own) --reinstate"
     }
 

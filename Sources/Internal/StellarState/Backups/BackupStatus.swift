@@ -79,6 +79,7 @@ package struct BackupStatus: Sendable {
     /// Maintenance follows the day's first scheduled backup even if that failed, because it may free the space that was missing.
     /// It goes before the retries, which may never end.
     package func isMaintenanceDue(now: Int64) -> Bool {
+        guard !predatesRotation else { return false }
         let last = time(of: .maintenance, now: now) ?? time(of: .setup, now: now) ?? 0
         let due = preferences.next(after: (last / Self.day + 1) * Self.day - 1)
         return now >= due && (!isBackupDue(now: now) || time(of: .start, now: now) ?? 0 >= due)
