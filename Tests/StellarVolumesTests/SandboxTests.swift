@@ -16,36 +16,45 @@ struct SandboxTests {
         var folders: VolumeFolders
         /// A shell script that runs after the sender has listed its files, and before it reads them.
         var meanwhile = "true"
-        var rejectedStep: TransferStep?
+        var hasCopy = true
 
         func snapshot() async throws -> String? {
             try await ChildProcess.check("sh", ["-ec", meanwhile])
-            return "1"
+            return hasCopy ? "1" : nil
         }
 
         func run(_ step: TransferStep, input: @escaping ByteSource, output: @escaping ByteSink) async throws {
-            guard step != rejectedStep else { throw StellarError(.invalidArgument, "unknown step") }
             try await folders.receive(step, of: SandboxTests.id, token: "1", input: input, output: output)
         }
     }
 
-    @Test(arguments: [TransferStep.overwrite, .overwriteWhole])
-    func aFastLinkGetsWholeFilesUnlessTheReceiverRejectsThem(rejected: TransferStep) async throws {
+    @Test(arguments: [false, true]) func aBusyFileIsSentOnlyByTheFinalPass(hasCopy: Bool) async throws {
         try await TemporaryDirectory.with { directory in
-            let uploader = VolumeUploader(folders: VolumeFolders(directory: "\(directory)/a"), wholeFileRate: 0)
-            let receiver = Receiver(folders: VolumeFolders(directory: "\(directory)/b"), rejectedStep: rejected)
+            let uploader = VolumeUploader(folders: VolumeFolders(directory: "\(directory)/a"))
+            let receiver = Receiver(folders: VolumeFolders(directory: "\(directory)/b"), hasCopy: hasCopy)
+            let (staged, old) = ("\(directory)/b/.staging/1/shop.data/data", "\(directory)/b/shop.data/data")
             func shell(_ script: String) async throws {
-                try await ChildProcess.check("sh", ["-ec", "cd \(directory); f=shop.data/data/table; \(script)"])
+                try await ChildProcess.check(
+                    "sh",
+                    ["-ec", "cd \(directory); mkdir -p b a/shop.data/data; cd a/*/data; \(script)"]
+                )
             }
-            try await shell("mkdir -p a/shop.data/data b/shop.data/data; head -c 4M /dev/urandom > a/$f")
+            try await shell(
+                "mkdir d; for f in table d/table linked renamed '*' later; do head -c 3M /dev/urandom > \"$f\"; done"
+            )
+            if hasCopy { try await shell("cp -a ../../shop.data \(directory)/b; cp -a . \(directory)/before") }
             try await uploader.withCapture(of: [Self.id], token: "1") { capture in
+                try await shell("echo row | tee -a table linked renamed '*'")
                 _ = try await uploader.send(Self.id, to: "b", receiver: receiver, token: "1", isFinal: false) { _ in }
+                try await shell("cd \(staged); test ! -e table; test -e d/table; test -e later")
+                try await shell("echo row >> table; ln linked second; mv renamed d")
                 // Zeros become a hole, which must not keep the old bytes.
-                try await shell("dd if=/dev/zero of=a/$f bs=1M seek=1 count=1 conv=notrunc; truncate -s 3M a/$f")
+                try await shell("dd if=/dev/zero of=later bs=1M seek=1 count=1 conv=notrunc")
                 try await capture.complete()
                 _ = try await uploader.send(Self.id, to: "b", receiver: receiver, token: "1", isFinal: true) { _ in }
             }
-            try await shell("cmp a/$f b/.staging/1/$f")
+            try await shell("diff -r . \(staged); cd \(staged); test linked -ef second")
+            if hasCopy { try await shell("diff -r \(directory)/before \(old)") }
         }
     }
 

@@ -7,7 +7,7 @@ package enum TransferStep: String, Sendable, CaseIterable {
     case checkRoom
     /// Lists the files of the existing copy that have several names.
     case listLinked
-    /// First pass: copies the listed files, sending their differences from the existing copy.
+    /// Both passes: copies listed files that are not staged yet, sending their differences from the existing copy.
     case copyChanged
     /// First pass: links the other files to the existing copy if their size and modification time match, or else copies them.
     case copyRest
@@ -17,8 +17,6 @@ package enum TransferStep: String, Sendable, CaseIterable {
     case flush
     /// Final pass: updates the listed files in place. They must be among those that ``flush`` listed.
     case overwrite
-    /// Like ``overwrite``, but sends whole files. Nodes of version 0.4.0 reject it.
-    case overwriteWhole
     /// Final pass: replaces the listed files.
     case replace
     /// Final pass: adds and deletes files and links, and sets the attributes of directories.
@@ -34,7 +32,6 @@ package enum TransferStep: String, Sendable, CaseIterable {
         switch self {
         case .copyChanged, .replace: return common + listed
         case .overwrite: return common + listed + ["--inplace"]
-        case .overwriteWhole: return common + listed + ["--inplace", "--whole-file"]
         case .copyRest: return common + ["--recursive", "--ignore-existing"]
         case .copyRestByChecksum: return common + ["--recursive", "--ignore-existing", "--checksum"]
         case .finish, .copySeeds: return common + ["--recursive", "--delete"]
@@ -53,6 +50,8 @@ package enum TransferStep: String, Sendable, CaseIterable {
     package static let receiverOptions = ["--server", "-e.LsfxCIvu"]
     /// The options that make the sending rsync read the list of files from its standard input.
     package static let listOptions = ["--files-from=-", "--from0", "--ignore-missing-args"]
+    /// The options that make the sending rsync read the patterns of files to skip from its standard input.
+    package static let exclusionOptions = ["--from0", "--exclude-from=-"]
 
     /// Whether rsync succeeded. While the data changes, files may shrink (status 23) or vanish (24).
     package func accepts(status: Int32) -> Bool {

@@ -94,6 +94,11 @@ package actor VolumeCapture {
         return !changedVolumes.isEmpty
     }
 
+    /// The large files that the second pass will read in any case, by ``FileList/Entry/pathHash``.
+    func busyFiles(of volume: VolumeID) async throws -> Set<Int> {
+        try await withMirror(of: volume) { try $0.busyFiles() }
+    }
+
     /// Builds the trees while the writers run, until little is left for ``complete()``.
     ///
     /// - Returns: false if nothing has changed, so that the trees are complete already.

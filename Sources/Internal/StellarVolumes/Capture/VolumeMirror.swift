@@ -101,6 +101,16 @@ final class VolumeMirror {
         }
     }
 
+    /// The path hashes of the files above 1 MiB that have changed since the baseline, and have only one name.
+    func busyFiles() throws -> Set<Int> {
+        var busy: Set<Int> = []
+        try walk(InodeHandle(home)) { _, _, status, place in
+            guard status.kind == S_IFREG, status.st_nlink == 1, status.st_size > 1 << 20 else { return }
+            if !baseline.contains(status.version(at: place.hash)) { busy.insert(place.hash) }
+        }
+        return busy
+    }
+
     /// Makes `watcher` report reads of placeholders. Returns the path hashes of the other files.
     func watchPlaceholders(with watcher: Int32) throws -> Set<Int> {
         var changed: Set<Int> = []

@@ -25,27 +25,24 @@ package final class VolumeUploader: Sendable {
         var versions: Set<Int>
         /// The staged files that may be updated in place, by ``FileList/Entry/pathHash``.
         var overwritable: Set<Int> = []
-        /// The bytes per second that the first pass sent.
-        var rate = 0.0
+        /// The files that the first pass left to the final one, by ``FileList/Entry/pathHash``.
+        var deferred: Set<Int> = []
     }
 
     /// The coarsest resolution of file times, plus a margin.
     private static let timeResolution = Duration.milliseconds(1100)
+    /// rsync compares every path with each of these.
+    private static let maximumDeferred = 200
     private static let progressInterval = Duration.milliseconds(250)
 
     private let folders: VolumeFolders
-    private let wholeFileRate: Double
     private let unfinished = Mutex<[Route: Baseline]>([:])
     /// Lets the next update of a copy skip unchanged files. Without an entry, it compares checksums.
     private let finished = Mutex<[Route: Baseline]>([:])
     /// By the token of their transfer.
     private let captures = Mutex<[String: VolumeCapture]>([:])
 
-    /// - Parameter wholeFileRate: The bytes per second from which a copy sends changed files again, instead of their
-    ///   differences. rsync searches a large database file with scattered writes at about the default rate, and then
-    ///   still sends half of it.
-    package init(folders: VolumeFolders, wholeFileRate: Double = 15e6) {
-        self.wholeFileRate = wholeFileRate
+    package init(folders: VolumeFolders) {
         self.folders = folders
     }
 
@@ -82,6 +79,7 @@ package final class VolumeUploader: Sendable {
         progress: @escaping @Sendable (UInt64) -> Void
     ) async throws -> UInt64 {
         let route = Route(volume: volume, node: node)
+        let capture = captures.withLock { $0[token] }
         @Sendable func run(from home: String, _ body: (Pass, FileList) async throws -> Void) async throws -> UInt64 {
             let files = try await FileList(of: "\(home)/data", isChanging: !isFinal)
             let pass = Pass(files: files, receiver: receiver, progress: progress)
@@ -92,13 +90,18 @@ package final class VolumeUploader: Sendable {
         }
         guard isFinal else {
             return try await run(from: folders.home(volume)) { pass, files in
-                let start = ContinuousClock.now
-                try await firstPass(pass, files: files, since: finished.withLock { $0[route] })
-                let rate = Double(pass.sentBytes) / (start.duration(to: .now) / .seconds(1))
+                let deferred = try await firstPass(pass, files: files, since: finished.withLock { $0[route] }) {
+                    try await capture?.busyFiles(of: volume) ?? []
+                }
                 let overwritable = try await pass.list(.flush)
                 let versions = Set(files.entries.map(\.version))
                 unfinished.withLock {
-                    $0[route] = Baseline(token: token, versions: versions, overwritable: overwritable, rate: rate)
+                    $0[route] = Baseline(
+                        token: token,
+                        versions: versions,
+                        overwritable: overwritable,
+                        deferred: deferred
+                    )
                 }
             }
         }
@@ -106,31 +109,32 @@ package final class VolumeUploader: Sendable {
             throw StellarError(.failedPrecondition, "volume \(volume) was replaced during the transfer; try again")
         }
         let size: UInt64
-        if let capture = captures.withLock({ $0[token] }) {
+        if let capture {
             size = try await capture.read(volume) { [self] tree in
                 _ = try await run(from: tree.directory) { pass, files in
                     let changed = files.entries.filter { tree.changed.contains($0.pathHash) }
-                    try await finalPass(
-                        pass,
-                        changed: changed,
-                        since: baseline,
-                        sendsWhole: baseline.rate >= wholeFileRate
-                    )
+                    try await finalPass(pass, changed: changed, since: baseline)
                 }
                 return tree.size
             }
         } else {
             size = try await run(from: folders.home(volume)) { pass, files in
                 let changed = files.entries.filter { !baseline.versions.contains($0.version) }
-                // The service is stopped now, and differences are faster if little has changed.
-                try await finalPass(pass, changed: changed, since: baseline, sendsWhole: false)
+                try await finalPass(pass, changed: changed, since: baseline)
             }
         }
         finished.withLock { $0[route] = Baseline(token: token, versions: baseline.versions) }
         return size
     }
 
-    private func firstPass(_ pass: Pass, files: FileList, since earlier: Baseline?) async throws {
+    /// - Parameter busyFiles: finds the files that the final pass must send in any case.
+    /// - Returns: those of them that this pass has skipped, so that a busy database is sent only once.
+    private func firstPass(
+        _ pass: Pass,
+        files: FileList,
+        since earlier: Baseline?,
+        busyFiles: () async throws -> Set<Int>
+    ) async throws -> Set<Int> {
         // After these two steps, every write gives its file a change time other than the listed one. A write through mmap(2)
         // only does so if the page is clean.
         var now = timespec()
@@ -138,10 +142,18 @@ package final class VolumeUploader: Sendable {
         if files.newestChange >= now.tv_sec - 2 { try await Task.sleep(for: Self.timeResolution) }
         try await blocking(evenIfCancelled: true) { try VolumeFolders.flush(pass.source) }
 
+        let busy = try await busyFiles()
+        // These characters would be wildcards in a pattern.
+        let candidates = files.entries.filter {
+            busy.contains($0.pathHash) && !files.path(of: $0).contains(where: "*?[".utf8.contains)
+        }
+        let skipped = Array(candidates.sorted { $0.diskUsage > $1.diskUsage }.prefix(Self.maximumDeferred))
+        let deferred = Set(skipped.map(\.pathHash))
+
         guard let snapshot = try await pass.receiver.snapshot() else {
             try await pass.receiver.checkRoom(for: files.size)
-            try await pass.run(.copyRest)
-            return
+            try await pass.run(.copyRest, skipping: skipped)
+            return deferred
         }
         // Links and special files are always copied, because rsync would change their attributes in place.
         var changed = files.entries.filter { !$0.isRegular }
@@ -153,27 +165,21 @@ package final class VolumeUploader: Sendable {
             let linked = try await pass.list(.listLinked)
             changed += files.entries.filter { $0.isRegular && linked.contains($0.pathHash) }
         }
+        changed.removeAll { deferred.contains($0.pathHash) }
         // A changed file is staged in full, next to its old version.
-        try await pass.receiver.checkRoom(for: changed.reduce(0) { $0 &+ $1.diskUsage })
+        try await pass.receiver.checkRoom(for: (changed + skipped).reduce(0) { $0 &+ $1.diskUsage })
         let isComplete = try await pass.run(.copyChanged, files: changed)
-        try await pass.run(earlier != nil && isComplete ? .copyRest : .copyRestByChecksum)
+        try await pass.run(earlier != nil && isComplete ? .copyRest : .copyRestByChecksum, skipping: skipped)
+        return deferred
     }
 
-    private func finalPass(
-        _ pass: Pass,
-        changed: [FileList.Entry],
-        since baseline: Baseline,
-        sendsWhole: Bool
-    ) async throws {
-        var changed = changed
+    private func finalPass(_ pass: Pass, changed: [FileList.Entry], since baseline: Baseline) async throws {
+        func isDeferred(_ file: FileList.Entry) -> Bool { file.isRegular && baseline.deferred.contains(file.pathHash) }
+        // That step tolerates errors. If it had any, the strict ones below send its files again.
+        let isComplete = try await pass.run(.copyChanged, files: changed.filter(isDeferred))
+        var changed = changed.filter { !isComplete || !isDeferred($0) }
         let split = changed.partition { !$0.isRegular || !baseline.overwritable.contains($0.pathHash) }
-        let large = Array(changed[..<split])
-        do {
-            try await pass.run(sendsWhole ? .overwriteWhole : .overwrite, files: large)
-        } catch let error as StellarError where sendsWhole && error.code != .resourceExhausted {
-            // The receiver may not know the step.
-            try await pass.run(.overwrite, files: large)
-        }
+        try await pass.run(.overwrite, files: Array(changed[..<split]))
         try await pass.run(.replace, files: Array(changed[split...]))
         try await pass.run(.finish)
     }
@@ -219,12 +225,13 @@ package final class VolumeUploader: Sendable {
             return received.withLock { $0.hashes }
         }
 
-        private func write(_ files: [FileList.Entry], to pipes: HostProgram.Pipes) async throws {
+        /// - Parameter asPatterns: starts each path with a slash, which stands for the top of the volume.
+        private func write(_ files: [FileList.Entry], asPatterns: Bool, to pipes: HostProgram.Pipes) async throws {
             var rest = files[...]
             try await pipes.feed {
                 var chunk = ByteBuffer()
                 while chunk.readableBytes < 1 << 16, let file = rest.popFirst() {
-                    chunk.writeBytes(allFiles.path(of: file) + [0])
+                    chunk.writeBytes(allFiles.path(of: file).dropFirst(asPatterns ? 1 : 0) + [0])
                 }
                 return chunk.readableBytes > 0 ? chunk : nil
             }
@@ -232,24 +239,26 @@ package final class VolumeUploader: Sendable {
 
         /// Runs rsync on both nodes.
         ///
-        /// - Parameter files: nil for the whole volume.
+        /// - Parameter files: nil for the whole volume, except for `skipped`.
         /// - Returns: false if rsync skipped a file that still exists.
         @discardableResult
         func run(
             _ step: TransferStep,
             files: [FileList.Entry]? = nil,
+            skipping skipped: [FileList.Entry] = [],
             from directory: String? = nil
         ) async throws -> Bool {
             guard files?.isEmpty != true else { return true }
             let pipes = try await HostProgram.Pipes()
             defer { pipes.close() }
             let source = directory ?? source
-            let selection = files == nil ? [] : TransferStep.listOptions
+            let exclusion = skipped.isEmpty ? [] : TransferStep.exclusionOptions
+            let selection = files == nil ? exclusion : TransferStep.listOptions
             let arguments = step.options + selection + TransferStep.senderOptions + ["\(source)/", "receiver:."]
             let names = try await HostProgram.Pipes()
             defer { names.close() }
             async let end = Sandbox(readable: [source]).run("rsync", arguments, pipes: names, channel: pipes)
-            async let _ = try? write(files ?? [], to: names)
+            async let _ = try? write(files ?? skipped, asPatterns: files == nil, to: names)
             async let _ = { while (try? await names.output.next()) != nil {} }()
             // If the local rsync never started, its error is the cause of the remote one.
             var remoteError: (any Error)?
