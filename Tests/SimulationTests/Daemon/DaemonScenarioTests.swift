@@ -22,6 +22,15 @@ struct DaemonSeedTests {
         )
         #expect(output.contains("\(seeds) passed, 0 failed"))
     }
+
+    /// These seeds have found defects. In 232 and 455, a restore starts while a live node is still suspect.
+    @Test func backupRegressionsPass() async throws {
+        let output = try await ChildProcess.check(
+            BuiltProduct.path("stellar-simulator"),
+            ["--backups", "--seeds", "232,455"]
+        )
+        #expect(output.contains(" passed, 0 failed"))
+    }
 }
 
 /// The scenarios are repeatable, and can find defects.

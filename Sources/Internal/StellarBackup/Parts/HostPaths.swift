@@ -75,7 +75,7 @@ extension BackupSession {
         var status = VolumeStatus(claim: claim, role: .primary, createdAt: 0)
         status.needsAdmin = true
         let current = await context.apps.commands.latest(target.app)
-        let input = await context.apps.placementInput(restoring: App(name: target.app))
+        let input = try await context.placementInput(restoring: App(name: target.app))
         var plan = RestorePlan(for: target.app, attempt: context.randomNumber(), input: input)
         try plan.add(SavedVolume(status: status, snapshot: saved.snapshot, size: saved.size), as: target, in: current)
         plan.warnings += candidates[(index + 1)...].filter { $0.scope == nil }.map {

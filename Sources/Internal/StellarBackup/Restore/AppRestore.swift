@@ -397,6 +397,7 @@ struct AppRestore: Sendable {
         var claims: [VolumeClaim] = []
         for (node, var part) in plan.parts.sorted(by: { $0.key < $1.key }) where nodes?.contains(node) ?? true {
             part.action = action
+            try await session.context.waitWhileInDoubt { $0.id == node }
             claims += try await session.perform(part, on: node)
         }
         return claims

@@ -146,7 +146,7 @@ extension BackupSession {
         let saved = try SavedApp(app, in: manifest)
         let apps = context.apps
         let current = await apps.commands.latest(name)
-        let input = await apps.placementInput(restoring: saved.desired?.app.renamed(to: name) ?? App(name: name))
+        let input = try await context.placementInput(restoring: saved.desired?.app.renamed(to: name) ?? App(name: name))
         let reports = apps.context.cache.volumeReports(of: name, nodes: await apps.context.nodes())
         let intact = reports.filter {
             isPartial ? $0.condition != .deleted : $0.condition == .ready && input.homes[$0.volume] != nil
@@ -174,7 +174,7 @@ extension BackupSession {
         current: DesiredApp?
     ) async throws -> AppRestore {
         let advice = "restore the whole app: sctl backups restore \(volume.app)"
-        let input = await context.apps.placementInput(restoring: current?.app ?? App(name: target.app))
+        let input = try await context.placementInput(restoring: current?.app ?? App(name: target.app))
         if let lost = current?.volumes(tiedTo: target).first(where: { $0 != target && input.homes[$0] == nil }) {
             throw StellarError(
                 .failedPrecondition,
@@ -235,7 +235,7 @@ extension BackupSession {
         }
         let catalog = apps.context.cache.volumeCatalog(of: app)
         try point.checkVolumesStayTogether(in: point.includesSettings ? point.definition : current, catalog)
-        let input = await apps.placementInput(restoring: point.definition?.app ?? App(name: app))
+        let input = try await context.placementInput(restoring: point.definition?.app ?? App(name: app))
         var plan = RestorePlan(for: app, attempt: context.randomNumber(), input: input)
         try plan.undo(to: point, replacing: current, volumes: catalog)
         let secrets = apps.secrets.secrets(of: app)

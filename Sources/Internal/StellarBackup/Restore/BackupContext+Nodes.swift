@@ -1,0 +1,31 @@
+import StellarCore
+import StellarOrchestrator
+import StellarState
+import StellarSystem
+
+// After a short partition, gossip still lists a live node as suspect, or even as down. A restore must not move that node's
+// volumes elsewhere for this reason, nor give up while the app is stopped.
+extension BackupContext {
+    /// How long a node gets to refute its failure. That takes a few probe intervals.
+    private static let refutationLimit = Duration.seconds(10)
+    /// Gossip has no event for the end of a suspicion.
+    private static let doubtPollInterval = Duration.milliseconds(250)
+
+    /// The nodes that a restore can use, with their volumes of an app.
+    func placementInput(restoring app: App) async throws -> PlacementInput {
+        try await waitWhileInDoubt { _ in true }
+        return await apps.placementInput(restoring: app)
+    }
+
+    /// Waits briefly while one of the chosen nodes is suspect, or has only just been declared down.
+    func waitWhileInDoubt(about isChosen: (NodeView) -> Bool) async throws {
+        let deadline = clock.now + Self.refutationLimit
+        while clock.now < deadline {
+            let isInDoubt = await cluster.nodes().filter(isChosen).contains {
+                $0.status == .suspect || $0.status == .dead && $0.lastSeen < Self.refutationLimit
+            }
+            guard isInDoubt else { return }
+            try await clock.sleep(for: Self.doubtPollInterval)
+        }
+    }
+}
