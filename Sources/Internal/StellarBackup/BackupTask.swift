@@ -19,6 +19,7 @@ extension BackupSession {
     /// Runs a task here or on another node, and reports its progress. Fails if that node is lost.
     func perform<Work: BackupTask>(_ task: Work, on node: String) async throws -> Work.Output {
         guard node != context.own else { return try await task.run(in: self) }
+        try await context.waitWhileInDoubt { $0.id == node }
         var request = PeerBackupTask()
         let location = repository.location
         request.storage = .with {

@@ -23,11 +23,11 @@ struct DaemonSeedTests {
         #expect(output.contains("\(seeds) passed, 0 failed"))
     }
 
-    /// These seeds have found defects. In 232 and 455, a restore starts while a live node is still suspect.
+    /// These seeds have found defects. A change in timing can make them take another course.
     @Test func backupRegressionsPass() async throws {
         let output = try await ChildProcess.check(
             BuiltProduct.path("stellar-simulator"),
-            ["--backups", "--seeds", "232,455"]
+            ["--backups", "--seeds", "232,455,994,1048,1217,1669"]
         )
         #expect(output.contains(" passed, 0 failed"))
     }

@@ -1,6 +1,7 @@
 package import StellarCore
 import StellarOrchestrator
 import StellarState
+import StellarSystem
 
 package struct SavedDump: Sendable, Codable {
     var replica: ContainerID
@@ -24,6 +25,9 @@ struct SaveDump: BackupTask {
 
     /// How long a dump may print nothing.
     private static let stallLimit = Duration.seconds(3600)
+    /// How long the replica gets to start, for example after a reboot of its node.
+    private static let startLimit = Duration.seconds(10)
+    private static let pollInterval = Duration.seconds(1)
 
     var backup: String
     var replica: ContainerID
@@ -34,6 +38,9 @@ struct SaveDump: BackupTask {
         guard let commands = app?.service(named: replica.service)?.backup.commands else {
             throw StellarError(.aborted, "\(replica) no longer has a dump command; run the backup again")
         }
+        let clock = session.context.clock
+        let deadline = clock.now + Self.startLimit
+        while !container.isRunning, clock.now < deadline { try await clock.sleep(for: Self.pollInterval) }
         guard container.isRunning else {
             throw StellarError(
                 .failedPrecondition,

@@ -81,6 +81,7 @@ extension BackupSession {
         if let app { missing.removeAll { !needed.users(of: $0).contains(app) } }
         var saved: [SavedImages] = []
         var problems: [String] = []
+        if !missing.isEmpty { try? await context.waitWhileInDoubt { _ in true } }
         // A fixed order gives each node the same file as in the last backup.
         for node in await context.cluster.nodes().sorted(by: { $0.id < $1.id }) where node.belongs && !missing.isEmpty {
             guard node.isSelf || node.isReachable else {

@@ -309,7 +309,8 @@ struct AppRestore: Sendable {
             point.volumes.append(.init(id: volume, claim: claim))
             guard claim != nil, let report = reports.first(where: { $0.volume == volume }) else { continue }
             if report.condition == .conflict { point.obstacle = "volume \(volume) has no single primary to go back to" }
-            if report.condition == .missing || report.isOnForgottenNode {
+            let wasMissing = report.condition == .unreachable && !report.holders.contains { $0.node == claim?.node }
+            if report.condition == .missing || wasMissing || report.isOnForgottenNode {
                 point.obstacle = "the earlier data of volume \(volume) is lost"
             }
         }
@@ -397,7 +398,6 @@ struct AppRestore: Sendable {
         var claims: [VolumeClaim] = []
         for (node, var part) in plan.parts.sorted(by: { $0.key < $1.key }) where nodes?.contains(node) ?? true {
             part.action = action
-            try await session.context.waitWhileInDoubt { $0.id == node }
             claims += try await session.perform(part, on: node)
         }
         return claims

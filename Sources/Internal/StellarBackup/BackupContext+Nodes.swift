@@ -3,8 +3,8 @@ import StellarOrchestrator
 import StellarState
 import StellarSystem
 
-// After a short partition, gossip still lists a live node as suspect, or even as down. A restore must not move that node's
-// volumes elsewhere for this reason, nor give up while the app is stopped.
+// After a short partition, gossip still lists a live node as suspect, or even as down. That must not make a backup partial,
+// leave an app stopped in the middle of a restore, or move its volumes to another node.
 extension BackupContext {
     /// How long a node gets to refute its failure. That takes a few probe intervals.
     private static let refutationLimit = Duration.seconds(10)
