@@ -63,6 +63,26 @@ import Testing
         }
     }
 
+    @Test(.timeLimit(.minutes(2))) func aDeployWithoutABackupCancelsOneThatWaitsForTheStorage() async throws {
+        try await FakeNodes.with { nodes in
+            let one = try nodes["n1"]
+            try await one.apps.create(app) { _ in }
+            let settings = BackupSettings(location: BackupLocation(url: "/backups", password: "secret"), series: 1)
+            try await one.store.write([Tables.backupSettings.put(settings, at: .only)])
+            one.apps.context.backUpApps { _, _ in
+                try await Task.sleep(for: .seconds(100))
+                return "late"
+            }
+            async let first = failure { try await one.apps.commands.run(.deploy(app), backsUp: true) { _ in } }
+            try await eventually("it is pending") {
+                !one.store.pendingCommands(on: ["n1"], one.apps.context.cache.current).isEmpty
+            }
+            try await one.apps.commands.run(.deploy(app), backsUp: false) { _ in }
+            let error = await first
+            #expect((error as? AppError)?.code == .aborted)
+        }
+    }
+
     @Test func aChangeIsExplainedWhileItsImagesArePulled() async throws {
         try await FakeNodes.with { nodes in
             let one = try nodes["n1"]

@@ -102,7 +102,9 @@ package final class BackupCoordinator: Sendable {
 
     package func setUp(_ request: BackupSetupRequest) async throws -> BackupSetupResponse {
         interruptible.withLock { $0 }?.finish()
-        return try await lock.withLock(.only) { try await context.setUp(request) }
+        var response = try await lock.withLock(.only) { try await context.setUp(request) }
+        if let problem = retirement.problem { response.warnings.append(problem) }
+        return response
     }
 
     package func list() async throws -> BackupListResponse {

@@ -25,10 +25,13 @@ struct ClusterRestoreTests {
         _ url: String,
         on node: StellarCluster.Node,
         rehearsal: Bool = false,
-        password: String = password
+        password: String = password,
+        at: String = "",
+        whileInterrupted: () async throws -> Void = {}
     ) async throws -> String {
         let request = BackupRestoreClusterRequest.with {
             ($0.storage.url, $0.storage.password, $0.rehearsal) = (url, password, rehearsal)
+            $0.at = at
         }
         for _ in 0..<2 {
             var last = BackupEvent()
@@ -44,6 +47,7 @@ struct ClusterRestoreTests {
             try await node.start()
             let health = try await node.run("cluster", "health")
             #expect((health.output + health.errors).contains("has not finished"), "\(health)")
+            try await whileInterrupted()
         }
         return "asked for a second restart"
     }
@@ -88,6 +92,32 @@ struct ClusterRestoreTests {
         let registry = try #require(cluster.registry).storage
         try await ChildProcess.check("rm", ["-r", "\(registry)/docker/registry/v2/repositories/dropped"])
         return login
+    }
+
+    private func checkRehearsalIsPassedOver(_ copy: StellarCluster.Node, from laptop: StellarCluster.Node) async throws
+    {
+        let login = try String(contentsOfFile: "\(laptop.directory)/alice", encoding: .utf8)
+        _ = try laptop.file("both", login + "\naddress: \(copy.address):9000\n")
+        let result = try await laptop.asUser("export XDG_CONFIG_HOME=$HOME/other; sctl login both; sctl ls")
+        #expect(result.status != 0 && result.errors.contains("only a rehearsal"), "\(result)")
+    }
+
+    /// The old server comes back for a while, and makes another backup.
+    private func restoreWithInterruption(
+        _ url: String,
+        on new: StellarCluster.Node,
+        replacing old: StellarCluster.Node
+    ) async throws {
+        let refusal = try await restore(url, on: new) { try await old.start() }
+        try #require(refusal.contains("still runs on \(old.name)"), "\(refusal)")
+        try await old.sctl("exec", "notes.db", "--", "sh", "-c", "echo unwanted > /db/row")
+        try await old.sctl("backups", "run", "notes")
+        old.kill()
+        let question = try await restore(url, on: new)
+        let advice = try #require(question.firstMatch(of: /older data, add --at ([0-9T:-]+Z)/), "\(question)")
+        try await expectValue(restore(url, on: new, at: String(advice.1))) {
+            $0.hasPrefix("notes: ") && $0.contains("deploy")
+        }
     }
 
     /// The old server starts again, and CI deploys at once with a login that lists it first.
@@ -153,8 +183,10 @@ struct ClusterRestoreTests {
             try await deployNotes(on: old, image: cluster.push("dropped", .busybox()))
             let login = try await backUpAndDropImage(on: old, in: cluster)
 
-            for node in [old, copy] { node.kill() }
-            try await expectValue(restore(url, on: new)) { $0.hasPrefix("notes: ") && $0.contains("deploy") }
+            old.kill()
+            try await checkRehearsalIsPassedOver(copy, from: laptop)
+            copy.kill()
+            try await restoreWithInterruption(url, on: new, replacing: old)
             try await checkOldServerIsPassedOver(old, for: new, login: login, in: cluster)
             try await expectEqual(contents(of: new), original)
             try await expectStatus(laptop.asUser("sctl login --addr \(new.address) alice"), 0)

@@ -50,6 +50,9 @@ struct RestoreUndoTests {
         try await node.sctl("backups", "run", "ledger")
         let errors = try await node.run("backups", "restore", "ledger", "--yes").errors
         let advice = try #require(errors.firstMatch(of: /before that failure.* --at (\w+)/), "\(errors)")
+        let stuck = try #require(errors.firstMatch(of: /anyway, add --at (\w+)/), "\(errors)")
+        let plan = try await node.run("backups", "restore", "ledger", "--at", String(stuck.1), "--dry-run")
+        #expect((plan.output + plan.errors).contains("sctl backups restore ledger --at \(advice.1)"), "\(plan)")
 
         // A first deploy whose migration failed for lack of data runs it on the restored data.
         try await node.sctl("rm", "ledger")

@@ -106,7 +106,7 @@ struct ClusterDialer: Sendable {
         }
         let addresses = endpoint.addresses
         do {
-            return try await race(count: addresses.count, headStart: Self.tlsHeadStart) {
+            return try await race(addresses.map(\.description), of: endpoint, headStart: Self.tlsHeadStart) {
                 // The handshake proves that the node belongs to the cluster. A client that is dropped closes itself.
                 var node = connection(to: addresses[$0], tls: endpoint.tls)
                 try await node.rpc.connect()
@@ -121,14 +121,21 @@ struct ClusterDialer: Sendable {
     /// Returns the first node that responds. A node that was replaced or removed is the last resort, and explains itself
     /// when it is asked for a change.
     private func race(
-        count: Int,
+        _ candidates: [String],
+        of endpoint: StellarEndpoint,
         headStart: Duration,
         attempt: @escaping @Sendable (Int) async throws -> NodeConnection
     ) async throws -> NodeConnection {
         struct Retired: Error {}
+        let count = candidates.count
         do {
             return try await StaggeredRace<NodeConnection>(headStart: headStart).run(count: count) {
                 let node = try await attempt($0)
+                // A rehearsal accepts the real cluster's logins, so only the user may choose it.
+                if count > 1, node.listing?.rehearsal == true, !(endpoint.isRehearsal ?? ($0 == 0)) {
+                    await node.close()
+                    throw StellarError(.unavailable, "\(candidates[$0]) is only a rehearsal of a restore")
+                }
                 guard count > 1, node.listing?.retired == true else { return node }
                 await node.close()
                 throw Retired()
@@ -153,7 +160,7 @@ struct ClusterDialer: Sendable {
 
     private func connect(through hosts: [SSHHost], to endpoint: StellarEndpoint) async throws -> NodeConnection {
         do {
-            return try await race(count: hosts.count, headStart: Self.sshHeadStart) {
+            return try await race(hosts.map(\.description), of: endpoint, headStart: Self.sshHeadStart) {
                 try await tunnel(to: hosts[$0], of: endpoint, mayPrompt: $0 == 0)
             }
         } catch let lost as StaggeredRace<NodeConnection>.Lost {

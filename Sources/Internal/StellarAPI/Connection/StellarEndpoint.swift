@@ -31,6 +31,8 @@ public struct StellarEndpoint: Sendable, Equatable, CustomStringConvertible {
     private(set) var contextName: String?
     /// The ID of the cluster that an SSH host must belong to; empty to accept any.
     private(set) var cluster = ""
+    /// Whether the context is that of a rehearsed restore; nil before its first connection.
+    private(set) var isRehearsal: Bool?
     /// Whether the user asked for this particular node.
     private(set) var isChosenNode = true
     /// Whether to use the credentials of the saved context whose cluster responds at ``address``.
@@ -158,6 +160,7 @@ public struct StellarEndpoint: Sendable, Equatable, CustomStringConvertible {
             endpoint.isChosenNode = false
         }
         endpoint.contextName = context.name
+        if !learned.cluster.isEmpty { endpoint.isRehearsal = learned.isRehearsal }
         return endpoint
     }
 

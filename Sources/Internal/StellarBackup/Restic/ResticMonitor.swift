@@ -8,7 +8,7 @@ struct ResticMonitor: Sendable {
     static let retryLimit = Duration.seconds(45)
     /// How long restic may do nothing. Flushing a slow disk can take minutes.
     static let stallLimit = Duration.seconds(300)
-    /// The same for a command that only opens the repository.
+    /// The same for a command that only opens the repository or lists its contents.
     static let openingLimit = Duration.seconds(45)
     /// Fewer bytes than this may be just retries and refreshed locks.
     private static let minimumTraffic: UInt64 = 256 << 10

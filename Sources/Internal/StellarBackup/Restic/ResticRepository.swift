@@ -67,14 +67,17 @@ struct ResticRepository: BackupRepository {
     /// Checks that this node can write and delete, by taking a lock.
     func testWriting() async throws {
         let end = try await retryingStaleLocks {
-            try await run(ResticCommand(arguments: ["list", "keys"], access: .write)).end
+            try await run(
+                ResticCommand(arguments: ["list", "keys"], access: .write, stallLimit: ResticMonitor.openingLimit)
+            ).end
         }
         if end.hasLeftLock { throw end.monitor.failure }
     }
 
     /// Lists the snapshots, and says whether a damaged one was left out.
     func listing() async throws -> (snapshots: [Snapshot], hasDamage: Bool) {
-        let (output, end) = try await run(ResticCommand(arguments: ["snapshots", "--json"]))
+        let command = ResticCommand(arguments: ["snapshots", "--json"], stallLimit: ResticMonitor.openingLimit)
+        let (output, end) = try await run(command)
         if end.monitor.hasIgnoredErrors, end.monitor.failure.code != .dataLoss { throw end.monitor.failure }
         let snapshots: [Snapshot] = try (Self.decode([Message]?.self, from: output) ?? []).map { message in
             let time = try? Google_Protobuf_Timestamp(jsonString: "\"\(message.time ?? "")\"")

@@ -98,6 +98,9 @@ extension AppRestore {
     }
 
     private var dataWarnings: [String] {
+        if undone?.definition?.isStuckOnMigratedData == true {
+            return ["a deploy of \(plan.name) had failed before the restore, and this undo brings that failure back"]
+        }
         guard !isCopy, let manifest else { return [] }
         var lines: [String] = []
         for volume in plan.parts.values.flatMap(\.volumes).sorted(by: { $0.id < $1.id }) {
@@ -105,8 +108,8 @@ extension AppRestore {
             lines.append("volume \(volume.id) comes back without its excluded paths: \(paths.joined(separator: ", "))")
         }
         let then = manifest.state.desiredApp(named: plan.name)
-        if then?.rollout?.state == .paused {
-            lines.append("this backup was made during a failed or paused deploy; to choose an earlier one, add --at")
+        if let then, then.rollout?.state == .paused {
+            lines.append("this backup was made during a failed or paused deploy. \(then.adviceToGoBack)")
         }
         guard saved != nil else {
             lines += plan.volumes.filter { current?.app.services(using: $0).isEmpty == true }.map {

@@ -213,10 +213,7 @@ struct AppRestore: Sendable {
         do { if holdsApp { try await start() } } catch { failure = StellarError(of: error) }
         if let failure, isHeld { throw unfinished(because: failure, advice: undo) }
         if let undone { try await finishUndo(to: undone) }
-        if let failure {
-            let problem = "the data of \(plan.name) is restored, but the app does not work: \(failure.message)"
-            throw StartFailure(code: failure.code, message: problem + undo)
-        }
+        if let failure { throw notWorking(because: failure, advice: undo) }
         guard undone == nil else { return }
         // Loading one volume's dump changed the settings only for a while, so its undo must not take back a later deploy.
         if saved == nil, point?.result == point?.definition?.revisionHash,
@@ -232,6 +229,17 @@ struct AppRestore: Sendable {
     private func unfinished(because cause: StellarError, advice: String) -> StellarError {
         let next = isHeld ? "Its services stay stopped until you run this command again" : "Run this command again"
         return StellarError(cause.code, "cannot finish the restore of \(plan.name): \(cause.message). \(next)\(advice)")
+    }
+
+    private func notWorking(because cause: StellarError, advice: String) -> StartFailure {
+        let done = undone == nil ? "the data of \(plan.name) is restored" : "the restore of \(plan.name) is undone"
+        var message = "\(done), but the app does not work: \(cause.message)"
+        if !isCopy, let then = undone?.definition ?? saved?.desired, then.isStuckOnMigratedData {
+            message += ". A deploy had failed at that time. \(then.adviceToGoBack)"
+        } else if advice.isEmpty {
+            message += ". To find the cause: sctl why \(plan.name)"
+        }
+        return StartFailure(code: cause.code, message: message + advice)
     }
 
     /// The services that must not run while the data is replaced.

@@ -118,6 +118,13 @@ struct AppSource: Sendable {
         return "\(app) from \(backup.title)" + (parts.isEmpty ? "" : ", with \(parts)")
     }
 
+    /// Warns that the app comes back in the middle of a failed deploy; nil if it does not.
+    var failedDeploy: String? {
+        guard let desired, desired.isStuckOnMigratedData else { return nil }
+        return
+            "\(backup.title) was made after a deploy of \(app) had failed, so the app may not work. \(desired.adviceToGoBack)"
+    }
+
     /// Explains the missing volumes; nil if there are none.
     var loss: String? {
         guard case let missing = missingVolumes, !missing.isEmpty else { return nil }

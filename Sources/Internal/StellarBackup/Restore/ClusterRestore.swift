@@ -77,8 +77,13 @@ private struct ClusterRestore {
         }
 
         let needsIdentity = status.cluster != nil && status.cluster != context.access?.identity.own.cluster
+        let latest = try await latestState(after: backup, in: catalog, of: status.cluster) ?? manifest.state
+        // The old cluster may have come back since the last run.
+        if earlier != nil, !request.rehearsal {
+            try await checkIsGone(latest)
+            if begun != nil { try checkNoBackup(since: sequence, in: catalog, continuing: candidates.first ?? backup) }
+        }
         if earlier == nil || needsIdentity {
-            let latest = try await latestState(after: backup, in: catalog, of: status.cluster) ?? manifest.state
             if earlier == nil { try await begin(status, chosen: manifest.state, latest: latest, catalog: catalog) }
             if let identity = context.access?.identity, let cluster = latest.cluster, let authority = latest.authority {
                 try identity.adopt(authority, of: cluster)
@@ -152,7 +157,7 @@ private struct ClusterRestore {
         for source in sources {
             session.step("  \(source.summary)")
             source.warnings.forEach(session.warn)
-            if let loss = source.loss { session.warn(loss) }
+            [source.loss, source.failedDeploy].compactMap(\.self).forEach(session.warn)
         }
         for path in backup.hostPaths.keys.map(\.description).sorted() {
             session.warn(
@@ -183,7 +188,7 @@ private struct ClusterRestore {
     private func occupied(_ reason: String) -> StellarError {
         StellarError(
             .failedPrecondition,
-            "\(context.own) \(reason); restore the cluster on a new server, or restore one app with: sctl backups restore APP"
+            "\(context.own) \(reason); restore the cluster on a new or reinstalled server, or restore one app with: sctl backups restore APP"
         )
     }
 
@@ -202,7 +207,7 @@ private struct ClusterRestore {
     private func checkIsGone(_ state: ClusterState) async throws {
         session.step("Checking that the old nodes are gone")
         let authority = state.authority
-        let own = store.outsideAddresses(of: context.own, announced: context.cluster.own.address)
+        let own = await context.cluster.nodes().flatMap { store.outsideAddresses(of: $0.id, announced: $0.address) }
         let living = await withTaskGroup(of: [String].self) { group in
             for (name, addresses) in state.nodes {
                 // Without a CA, any open port counts as a node, so more addresses would mean more false alarms.
@@ -216,8 +221,23 @@ private struct ClusterRestore {
         guard !living.isEmpty else { return }
         throw StellarError(
             .failedPrecondition,
-            "the original cluster still runs on \(living.joined(separator: ", ")); shut down its servers first, or add "
-                + "--rehearsal to test the restore"
+            "the original cluster still runs on \(living.joined(separator: ", ")); shut down its servers first, or "
+                + (store.contains(.only, in: Tables.clusterRestore)
+                    ? "keep using it and delete this server" : "add --rehearsal to test the restore")
+        )
+    }
+
+    /// Throws if the old cluster has made a backup since the restore began, which finishing it would abandon.
+    private func checkNoBackup(
+        since sequence: Int64,
+        in catalog: BackupCatalog,
+        continuing backup: BackupCatalog.Backup
+    ) throws {
+        guard let newer = catalog.history(of: .max).last, newer.sequence >= sequence else { return }
+        throw StellarError(
+            .failedPrecondition,
+            "the original cluster has made \(newer.title) since this restore began. To get that data, restore on a new or "
+                + "reinstalled server. To go on with the older data, add --at \(WallClock.rfc3339(backup.time))"
         )
     }
 
@@ -397,7 +417,7 @@ private struct ClusterRestore {
     }
 
     private func waitUntilRunning(_ app: String) async throws {
-        session.step("Waiting for \(app), which already has its data")
+        session.step("Waiting for \(app), which already has its data, to start (see: sctl why \(app))")
         let end = context.clock.now + Self.startLimit
         while try !isRunning(app) {
             guard context.clock.now < end else { throw Self.notRunning(app) }

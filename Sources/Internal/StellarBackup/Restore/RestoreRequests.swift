@@ -52,7 +52,7 @@ extension BackupSession {
         guard let at = request.beforeDeploy ? current?.deployBackup : request.at else {
             throw StellarError(
                 .notFound,
-                "no backup was made for the last deploy of \(names.app). To go back to another one: "
+                "no backup was made in this cluster for the last deploy of \(names.app). To go back to another one: "
                     + "sctl backups restore \(names.app) --at ID (see: sctl backups list)"
             )
         }
@@ -115,6 +115,12 @@ extension BackupSession {
                 continue
             }
             try catalog.checkNoneIsHidden(after: backup, at: at)
+            let newer = catalog.backups.filter { at.isEmpty && $0.time > backup.time && $0.apps.contains(app) }
+            if let other = newer.last(where: { catalog.isAbandoned($0) }), !candidates.contains(other), failing == nil {
+                skipped.append(
+                    "\(other.title) is of a server that was replaced or removed; to use it, add --at \(other.id)"
+                )
+            }
             let chosen = ChosenBackup(backup: backup, manifest: manifest, skipped: skipped.map { "the newer \($0)" })
             if at.isEmpty, names.volume == nil, desired?.isStuckOnMigratedData == true {
                 failing = failing ?? chosen
@@ -222,7 +228,10 @@ extension BackupSession {
             "To go back to a backup: sctl backups restore \(app) --at ID (see: sctl backups list)"
             + (current?.restore == nil ? "" : ". To give up, and deploy the app afresh: sctl rm \(app)")
         guard let point = apps.context.cache.restorePoint(of: app, now: context.clock.unixSeconds) else {
-            throw StellarError(.notFound, "\(app) has no restore from the last 24 hours to undo. \(advice)")
+            throw StellarError(
+                .notFound,
+                "\(app) has no restore to undo: a restore can be undone once, within 24 hours. \(advice)"
+            )
         }
         if let volume, !point.volumes.contains(where: { $0.id == volume }) {
             throw StellarError(
@@ -292,9 +301,14 @@ private struct SavedParts {
 
 extension DesiredApp {
     /// Whether a deploy has failed, and the previous version may no longer work with the data.
-    fileprivate var isStuckOnMigratedData: Bool {
+    var isStuckOnMigratedData: Bool {
         guard let rollout, rollout.state == .paused, !rollout.reason.isEmpty else { return false }
         return rollout.migrated != nil || hasFailedRollback
+    }
+
+    /// Tells the user how to get the state before the last deploy.
+    var adviceToGoBack: String {
+        "For the state before that deploy: sctl backups restore \(app.name) --at \(deployBackup ?? "ID (see: sctl backups list)")"
     }
 }
 

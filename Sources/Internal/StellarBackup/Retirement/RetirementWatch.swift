@@ -58,7 +58,7 @@ package final class RetirementWatch: Sendable {
     package var problem: String? {
         guard let summary = retirement?.summary(for: context.own) else { return nil }
         guard !isReinstated else {
-            return "\(summary), so a restore of the cluster uses its later backups only if you name their id. "
+            return "\(summary), so the backups that it now makes at this location are skipped in a cluster restore. "
                 + "Choose a new location with: sctl backups setup URL"
         }
         return

@@ -62,7 +62,9 @@ extension BackupRestoreSummary {
         }
         if !irreversible.isEmpty {
             lines.append("This cannot be undone: \(irreversible).")
-        } else if !request.undo, request.newName.isEmpty {
+        } else if request.undo {
+            lines.append("An undo cannot be undone. To keep the current state, first run: sctl backups run \(app)")
+        } else if request.newName.isEmpty {
             lines.append(
                 "To undo it (within 24 hours, before the next restore, and while the disk has room): sctl backups restore \(app) --undo"
             )

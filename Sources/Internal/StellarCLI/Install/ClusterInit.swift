@@ -1,6 +1,8 @@
 import ArgumentParser
 import StellarAPI
+import StellarCore
 import StellarPlatform
+import StellarRPC
 
 struct ClusterInit: Verb {
     static let configuration = CommandConfiguration.verb(
@@ -110,6 +112,9 @@ struct ClusterInit: Verb {
             result = try await restore(from: storage, on: installer.host, context: context)
         } catch {
             var failure = Failure(error, endpoint: try? .context(context))
+            if (error as? StellarError)?.code == .unavailable || (error as? RPCError)?.code == .unavailable {
+                failure.notes.append("To continue the restore, run this command again.")
+            }
             failure.notes.append(Self.destination(restored: context))
             throw failure
         }

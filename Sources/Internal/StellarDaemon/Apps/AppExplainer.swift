@@ -58,8 +58,8 @@ struct AppExplainer {
         }
         return isNew
             ? "\(start) and is pulling the images. \(cancel)"
-            : "\(start) and is pulling the images. The app is unchanged until the pull finishes. "
-                + "To cancel it, deploy the version that you want instead."
+            : "\(start) and is pulling the images or making a backup. The app is unchanged until that finishes. "
+                + "To cancel it, deploy the version that you want instead (with --no-backup to skip the backup)."
     }
 
     private func recorded(now: Int64) -> [String]? {

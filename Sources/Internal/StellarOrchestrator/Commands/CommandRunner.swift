@@ -61,7 +61,13 @@ package struct CommandRunner: Sendable {
         // check is repeated below, once the per-app lock is held and the app's latest records are fetched.
         try checks.checkAccess(for: command)
         let isCancelled =
-            expectedVersion == nil ? try await cancelEarlierCommand(for: command, pulls: pulls, progress) : false
+            expectedVersion == nil
+            ? try await cancelEarlierCommand(for: command, pulls: pulls, backsUp: backsUp, progress) : false
+        if !isCancelled, context.store.pendingCommands(on: [context.node.id], cache)[command.app] != nil {
+            progress(
+                SlotProgress(.note("Waiting for an earlier command (see: sctl why \(command.app))."), app: command.app)
+            )
+        }
         let requester = Requester.current
         let record = PendingCommand.Record(
             command: command,
@@ -248,13 +254,14 @@ package struct CommandRunner: Sendable {
         }
     }
 
-    /// Cancels the image pulls of an earlier command for the same app, if `command` (a delete or a different deploy) would
-    /// discard the result anyway. `command` then need not wait for the pulls to release the per-app lock.
+    /// Cancels the pulls or the backup of an earlier command for the same app, if `command` (a delete or a different deploy) would
+    /// discard the result anyway. `command` then need not wait for the per-app lock.
     ///
     /// - Returns: whether an earlier command was cancelled.
     private func cancelEarlierCommand(
         for command: AppCommand,
         pulls: ImagePulls,
+        backsUp: Bool?,
         _ progress: @escaping ProgressHandler
     ) async throws -> Bool {
         let name = command.app
@@ -262,6 +269,7 @@ package struct CommandRunner: Sendable {
         guard command.isDeploy, let spec = command.spec(given: cache.apps[name]),
             let earlier = context.store.pendingCommands(on: [context.node.id], cache)[name],
             earlier.command.spec(given: cache.apps[name])?.withoutSecretVersions != spec.withoutSecretVersions
+                || backsUp == false && earlier.record.backsUp != false
         else { return false }
         // Validate the new deploy before cancelling the pending one, so that an invalid deploy does not abort a valid one.
         do {

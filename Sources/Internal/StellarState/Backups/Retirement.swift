@@ -59,7 +59,7 @@ package struct Retirement: Sendable, Hashable, Codable {
     package func summary(for node: String) -> String {
         switch subject {
         case .clusters:
-            "\(node) was replaced by a cluster that was restored from its backups at \(WallClock.rfc3339(time))"
+            "\(node) was replaced at \(WallClock.rfc3339(time)) by a restored cluster"
         case .node: "\(node) was removed from its cluster at \(WallClock.rfc3339(time))"
         }
     }
