@@ -367,9 +367,9 @@ let testTargets = [
     tests(
         "SimulationTests",
         [
-            "SeededRandom", "SimulatedGossip", "StellarAgent", "StellarBackup", "StellarCore", "StellarDaemon",
-            "StellarGossip", "StellarOrchestrator", "StellarSimulator", "StellarState", "StellarStore",
-            "StellarTestKit",
+            "SeededRandom", "SimulatedGossip", "StellarAPI", "StellarAgent", "StellarBackup", "StellarCore",
+            "StellarDaemon", "StellarGossip", "StellarOrchestrator", "StellarSimulator", "StellarState", "StellarStore",
+            "StellarTestKit", protobuf,
         ]
     ),
     tests("StellarAPITests", ["StellarAPI", "StellarCore", "StellarRPC", "StellarTestKit", nioCore, protobuf]),

@@ -1,7 +1,10 @@
+import SimulatedGossip
+import StellarAPI
 import StellarBackup
 import StellarCore
 import StellarState
 import StellarStore
+import SwiftProtobuf
 import Synchronization
 import Testing
 
@@ -58,6 +61,26 @@ import Testing
             return "\(before), then \(isKnown())"
         }
         #expect(outcome == "false, then true")
+    }
+
+    @Test func aRestoreLeavesAVolumeOnANodeThatMissedAPing() async throws {
+        let outcome = try await afterFirstBackup { cluster in
+            let home = cluster.hosts[0].disk.volumes[DatabaseCluster.volume] == nil ? 1 : 0
+            cluster.gossip.network.groups = [home: 1]
+            let isSuspect = cluster.run(within: .seconds(10)) {
+                cluster.views(of: 1 - home).contains { $0.status == .suspect }
+            }
+            guard isSuspect, let backups = cluster.lives[1 - home]?.backups else { return "never suspected" }
+            cluster.after(2_000_000_000) { cluster.gossip.network.groups = [:] }
+            let node = Mutex<String?>(nil)
+            _ = try? OperatorTerminal(cluster).run(nil) { _, _ in
+                try await backups.planRestore(.with { $0.name = "shop" }) { event in
+                    if event.hasPlan { node.withLock { $0 = event.plan.volumes.first?.node } }
+                }
+            }
+            return node.withLock { $0 == "n\(home)" ? "stays" : "goes to \($0 ?? "no node")" }
+        }
+        #expect(outcome == "stays")
     }
 
     /// Runs `body` on two nodes that have deployed and backed up the app `shop`.

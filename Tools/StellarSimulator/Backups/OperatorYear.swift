@@ -1,6 +1,7 @@
 import SeededRandom
 import SimulatedGossip
 import StellarAPI
+import StellarAgent
 import StellarBackup
 import StellarCore
 import StellarOrchestrator
@@ -234,9 +235,17 @@ final class OperatorYear {
 
     /// Whether or not a move succeeds, it changes no data.
     private func move() throws {
-        let (volumes, _, target) = try prepareTransfer()
-        _ = try terminal.run("volumes move shop.\(volumes[0]) --to \(target)", fault: anyFault()) { daemon, _ in
+        let (volumes, source, target) = try prepareTransfer()
+        let result = try terminal.run("volumes move shop.\(volumes[0]) --to \(target)", fault: anyFault()) {
+            daemon,
+            _ in
             try await daemon.apps.volumes.move("shop.\(volumes[0])", to: target) { _ in }
+        }
+        guard case .failure = result else { return }
+        // The source may still get the request and carry it out. The next command must not overlap with that.
+        cluster.run(for: .seconds(1))
+        _ = try terminal.run(nil) { [cluster] _, _ in
+            try await cluster.lives[source]?.daemon?.reconciler.volumes.waitForOperations(of: SimulatedShop.name)
         }
     }
 
