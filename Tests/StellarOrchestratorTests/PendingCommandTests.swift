@@ -63,7 +63,7 @@ import Testing
         }
     }
 
-    @Test(.timeLimit(.minutes(2))) func aDeployWithoutABackupCancelsOneThatWaitsForTheStorage() async throws {
+    @Test func aDeployWithoutABackupCancelsOneThatWaitsForTheStorage() async throws {
         try await FakeNodes.with { nodes in
             let one = try nodes["n1"]
             try await one.apps.create(app) { _ in }

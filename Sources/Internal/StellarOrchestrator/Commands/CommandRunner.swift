@@ -60,14 +60,6 @@ package struct CommandRunner: Sendable {
         // Check the user's permissions first, so that an unauthorized user cannot cancel another user's pending deploy. The
         // check is repeated below, once the per-app lock is held and the app's latest records are fetched.
         try checks.checkAccess(for: command)
-        let isCancelled =
-            expectedVersion == nil
-            ? try await cancelEarlierCommand(for: command, pulls: pulls, backsUp: backsUp, progress) : false
-        if !isCancelled, context.store.pendingCommands(on: [context.node.id], cache)[command.app] != nil {
-            progress(
-                SlotProgress(.note("Waiting for an earlier command (see: sctl why \(command.app))."), app: command.app)
-            )
-        }
         let requester = Requester.current
         let record = PendingCommand.Record(
             command: command,
@@ -78,6 +70,7 @@ package struct CommandRunner: Sendable {
             expectedVersion: expectedVersion,
             backsUp: backsUp
         )
+        let isCancelled = try await cancelOrAnnounceEarlierCommand(before: record, progress)
         return try await context.witnesses.publishing(command.app) {
             var started: Started?
             let write = try await ImageUpdateCheck(context: context).reportingWarnings(
@@ -254,22 +247,34 @@ package struct CommandRunner: Sendable {
         }
     }
 
-    /// Cancels the pulls or the backup of an earlier command for the same app, if `command` (a delete or a different deploy) would
-    /// discard the result anyway. `command` then need not wait for the per-app lock.
+    /// Returns whether an earlier command was cancelled. If one is still pending, tells the user about the wait.
+    private func cancelOrAnnounceEarlierCommand(
+        before record: PendingCommand.Record,
+        _ progress: @escaping ProgressHandler
+    ) async throws -> Bool {
+        if record.expectedVersion == nil, try await cancelEarlierCommand(before: record, progress) { return true }
+        let name = record.command.app
+        if context.store.pendingCommands(on: [context.node.id], cache)[name] != nil {
+            progress(SlotProgress(.note("Waiting for an earlier command (see: sctl why \(name))."), app: name))
+        }
+        return false
+    }
+
+    /// Cancels the pulls or the backup of an earlier command for the same app, if the new one (a delete or a different deploy) would
+    /// discard the result anyway. It then need not wait for the per-app lock.
     ///
     /// - Returns: whether an earlier command was cancelled.
     private func cancelEarlierCommand(
-        for command: AppCommand,
-        pulls: ImagePulls,
-        backsUp: Bool?,
+        before record: PendingCommand.Record,
         _ progress: @escaping ProgressHandler
     ) async throws -> Bool {
+        let (command, pulls) = (record.command, record.pulls ?? ImagePulls())
         let name = command.app
         if command == .delete(name) { return pending.pulls.end(name) }
         guard command.isDeploy, let spec = command.spec(given: cache.apps[name]),
             let earlier = context.store.pendingCommands(on: [context.node.id], cache)[name],
             earlier.command.spec(given: cache.apps[name])?.withoutSecretVersions != spec.withoutSecretVersions
-                || backsUp == false && earlier.record.backsUp != false
+                || record.backsUp == false && earlier.record.backsUp != false
         else { return false }
         // Validate the new deploy before cancelling the pending one, so that an invalid deploy does not abort a valid one.
         do {
