@@ -77,9 +77,12 @@ import Testing
             try await eventually("it is pending") {
                 !one.store.pendingCommands(on: ["n1"], one.apps.context.cache.current).isEmpty
             }
+            let check = one.apps.commands.pending.cancellationCheck(for: .deploy(app))
+            try check()
             try await one.apps.commands.run(.deploy(app), backsUp: false) { _ in }
             let error = await first
             #expect((error as? AppError)?.code == .aborted)
+            #expect(throws: AppError.self, "a deploy that was waiting behind it") { try check() }
         }
     }
 

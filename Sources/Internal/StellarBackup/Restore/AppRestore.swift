@@ -185,6 +185,7 @@ struct AppRestore: Sendable {
         var point = await restorePoint()
         var hold = RestoreHold(id: plan.attempt, source: source, services: affectedServices)
         hold.copy = isCopy ? plan.name : undone == nil ? nil : current?.restore?.copy
+        hold.backup = backup?.id
         let holdsApp = plan.definition != nil || current != nil && !isCopy
         let canUndo = undone == nil && point != nil && point?.obstacle == nil
         let undo =

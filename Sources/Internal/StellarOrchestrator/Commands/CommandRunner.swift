@@ -57,20 +57,19 @@ package struct CommandRunner: Sendable {
         watchesStartup: Bool = false,
         _ progress: @escaping ProgressHandler
     ) async throws -> AppVersion.Write? {
-        // Check the user's permissions first, so that an unauthorized user cannot cancel another user's pending deploy. The
-        // check is repeated below, once the per-app lock is held and the app's latest records are fetched.
+        // An unauthorized user must not cancel a pending deploy. This is checked again below, with the app's latest records.
         try checks.checkAccess(for: command)
-        let requester = Requester.current
         let record = PendingCommand.Record(
             command: command,
-            requester: requester.name,
-            isRestricted: !requester.isAdmin,
+            requester: Requester.current.name,
+            isRestricted: !Requester.current.isAdmin,
             allowsEmptyVolumes: allowsEmptyVolumes,
             pulls: pulls,
             expectedVersion: expectedVersion,
             backsUp: backsUp
         )
         let isCancelled = try await cancelOrAnnounceEarlierCommand(before: record, progress)
+        let checkNotCancelled = pending.cancellationCheck(for: command)
         return try await context.witnesses.publishing(command.app) {
             var started: Started?
             let write = try await ImageUpdateCheck(context: context).reportingWarnings(
@@ -80,6 +79,7 @@ package struct CommandRunner: Sendable {
             ) {
                 try await rollouts.watching(command, progress) {
                     let result: (write: AppVersion.Write?, started: Started?) = try await context.withApp(command.app) {
+                        try checkNotCancelled()
                         try await checks.check(command, expecting: expectedVersion, at: .run)
                         if let spec = command.newSpec {
                             try await AppFiles(app: spec.name, store: context.store)
@@ -270,7 +270,7 @@ package struct CommandRunner: Sendable {
     ) async throws -> Bool {
         let (command, pulls) = (record.command, record.pulls ?? ImagePulls())
         let name = command.app
-        if command == .delete(name) { return pending.pulls.end(name) }
+        if command == .delete(name) { return pending.cancel(name) }
         guard command.isDeploy, let spec = command.spec(given: cache.apps[name]),
             let earlier = context.store.pendingCommands(on: [context.node.id], cache)[name],
             earlier.command.spec(given: cache.apps[name])?.withoutSecretVersions != spec.withoutSecretVersions
@@ -283,7 +283,7 @@ package struct CommandRunner: Sendable {
         } catch {
             throw AppError(of: error)
         }
-        return pending.pulls.end(name, as: "superseded by a newer deploy of \(name)")
+        return pending.cancel(name, as: "superseded by a newer deploy of \(name)")
     }
 
     // MARK: Commands that start replicas

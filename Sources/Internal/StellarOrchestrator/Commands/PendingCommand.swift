@@ -64,6 +64,8 @@ final class PendingCommands: Sendable {
     let pulls = CancellableTasks<String>()
     /// The records of finished commands that could not be deleted yet, for example on a full disk. They must not be resumed.
     private let finished = Mutex<[String: AppVersion.Write]>([:])
+    /// How often a command was cancelled, by app.
+    private let cancellations = Mutex<[String: Int]>([:])
     private let controller: Controller
 
     private var store: any StoreBackend { context.store }
@@ -100,6 +102,25 @@ final class PendingCommands: Sendable {
                 do { try await deleteObsolete() } catch { controller.wake() }
             }
             return try result.get()
+        }
+    }
+
+    /// Cancels an app's running command, and returns whether there was one.
+    func cancel(_ app: String, as reason: String? = nil) -> Bool {
+        cancellations.withLock { counts in
+            guard pulls.end(app, as: reason) else { return false }
+            counts[app, default: 0] += 1
+            return true
+        }
+    }
+
+    /// Returns a check that throws if ``cancel(_:as:)`` has ended a command since this call. A deploy that was waiting behind that
+    /// command is then unwanted too.
+    func cancellationCheck(for command: AppCommand) -> @Sendable () throws -> Void {
+        let count = cancellations.withLock { $0[command.app] }
+        return { [self] in
+            guard command.isDeploy, cancellations.withLock({ $0[command.app] }) != count else { return }
+            throw AppError(.aborted, "superseded by a newer command for \(command.app)")
         }
     }
 

@@ -149,7 +149,9 @@ struct RolloutDriver {
             let isReachable = await context.nodes().availableIDs.isSuperset(of: desired.assignment.entries.map(\.node))
             let state =
                 isReachable
-                ? "which is running"
+                ? stillFailingReplica(of: desired).map {
+                    "but \($0) fails with that version too (see: sctl why \(name))"
+                } ?? "which is running"
                 : "but some of its nodes are unreachable and have not received the rollback yet"
             return AppError(
                 outcome: .rolledBack,
@@ -169,6 +171,15 @@ struct RolloutDriver {
         }
         if case .restore? = watcher?.command { return AppError(.aborted, rollout.reason) }
         return AppError(.aborted, "\(rollout.reason). Fix that and deploy again, or remove the app: sctl rm \(name)")
+    }
+
+    /// The replica that caused a rollback, if the rollback had nothing to change about it.
+    private func stillFailingReplica(of desired: DesiredApp) -> ContainerID? {
+        guard let id = desired.failedReplica, let node = desired.assignment[id],
+            let service = desired.placed.service(of: id),
+            let status = context.store.status(of: id, on: node), status.describes(SpecificationHash(of: service))
+        else { return nil }
+        return [.known(.failed), .known(.restarting)].contains(status.state) ? id : nil
     }
 
     private func dispatch(_ desired: DesiredApp, _ version: AppVersion) async -> [SlotFailure] {

@@ -7,6 +7,8 @@ package struct RestoreHold: Sendable, Hashable, Codable {
     package var services: Set<String>
     /// The app's name, if it is a copy of the source.
     package var copy: String?
+    /// The id of the backup; nil for an undo, and in version 0.4.0.
+    package var backup: String?
 
     package init(id: UInt64, source: String, services: Set<String>) {
         self.id = id
@@ -16,7 +18,8 @@ package struct RestoreHold: Sendable, Hashable, Codable {
 
     /// Tells the user why the services do not run.
     package var explanation: String {
-        let again = "sctl backups restore \(source)" + (copy.map { " --as \($0)" } ?? "")
+        let again =
+            "sctl backups restore \(source)" + (copy.map { " --as \($0)" } ?? "") + (backup.map { " --at \($0)" } ?? "")
         return "the restore of \(copy ?? source) has not finished. If it was interrupted, repeat it: \(again). "
             + "To give up: sctl backups restore \(copy ?? source) --undo"
     }
