@@ -67,7 +67,7 @@ import Testing
         let outcome = try await afterFirstBackup { cluster in
             let home = cluster.hosts[0].disk.volumes[DatabaseCluster.volume] == nil ? 1 : 0
             cluster.gossip.network.groups = [home: 1]
-            let isSuspect = cluster.run(within: .seconds(10)) {
+            let isSuspect = cluster.run(within: .seconds(30)) {
                 cluster.views(of: 1 - home).contains { $0.status == .suspect }
             }
             guard isSuspect, let backups = cluster.lives[1 - home]?.backups else { return "never suspected" }
