@@ -20,7 +20,7 @@ struct BackupRetention: Sendable {
         let whole = backups.filter { $0.scope == nil }
         // Partial backups never displace complete ones, nor the newest copy of any data that has been failing since.
         var kept = matchingRules(whole).union(matchingRules(whole.filter(\.isComplete)))
-        // Anyone who can deploy can make backups of one app, each with new names. Those do not count.
+        // Only names from cluster backups count. Otherwise a deployer could keep every backup of an app by renaming a volume.
         var unseen = Set(whole.flatMap(\.names))
         for backup in backups.reversed().prefix(while: { !$0.isComplete }) {
             if !unseen.isDisjoint(with: backup.names) { kept.insert(backup.id) }

@@ -279,7 +279,7 @@ struct ChosenBackup: Sendable {
     var skipped: [String] = []
 }
 
-/// What one backup has of an app.
+/// The volumes and settings that a backup contains for one app.
 private struct SavedParts {
     var backup: BackupCatalog.Backup
     var volumes: [VolumeID]

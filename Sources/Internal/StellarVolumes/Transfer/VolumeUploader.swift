@@ -31,7 +31,7 @@ package final class VolumeUploader: Sendable {
 
     /// The coarsest resolution of file times, plus a margin.
     private static let timeResolution = Duration.milliseconds(1100)
-    /// rsync compares every path with each of these.
+    /// Limits the files that a first pass skips, because rsync matches every path against each exclusion.
     private static let maximumDeferred = 200
     private static let progressInterval = Duration.milliseconds(250)
 
@@ -175,7 +175,7 @@ package final class VolumeUploader: Sendable {
 
     private func finalPass(_ pass: Pass, changed: [FileList.Entry], since baseline: Baseline) async throws {
         func isDeferred(_ file: FileList.Entry) -> Bool { file.isRegular && baseline.deferred.contains(file.pathHash) }
-        // That step tolerates errors. If it had any, the strict ones below send its files again.
+        // `copyChanged` tolerates errors. If it had any, `replace` sends its files again.
         let isComplete = try await pass.run(.copyChanged, files: changed.filter(isDeferred))
         var changed = changed.filter { !isComplete || !isDeferred($0) }
         let split = changed.partition { !$0.isRegular || !baseline.overwritable.contains($0.pathHash) }
