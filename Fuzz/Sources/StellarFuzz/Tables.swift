@@ -18,6 +18,7 @@
     check(Tables.replicas)
     check(Tables.jobRuns)
     check(Tables.nodeLabels)
+    check(Tables.nodeGroups)
     check(Tables.volumes)
     check(Tables.nodeNetwork)
     check(Tables.nodeAddresses)

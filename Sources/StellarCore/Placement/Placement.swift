@@ -17,7 +17,7 @@ public enum Placement {
 
     private static func meets(_ wanted: Labels, _ node: Node) -> Bool {
         wanted.allSatisfy { key, value in
-            guard let has = node.labels[key] else { return false }
+            guard let has = key == NodeGroups.label ? node.group : node.labels[key] else { return false }
             return has.isEmpty || has == value
         }
     }

@@ -5,6 +5,8 @@ package struct DesiredApp: StoredValue {
     package var app: App
     /// The node of each replica. A replica that the user deleted individually has no entry.
     package var assignment: Assignment
+    /// The group of nodes that the app stays in; see ``NodeGroups``. nil if the app predates groups, and may use every node.
+    package var group: String?
     /// When the app was created, in seconds since 1970.
     package var createdAt: Int64
     /// The latest command, for display only: `create`, `scale demo.web to 3`.

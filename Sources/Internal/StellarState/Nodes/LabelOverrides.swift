@@ -40,12 +40,15 @@ package struct LabelOverrides: StoredValue {
 }
 
 extension StoreBackend {
-    /// Applies the stored label changes to the nodes that gossip reports.
+    /// Applies the stored label changes and groups to the nodes that gossip reports.
     package func labeled(_ nodes: [NodeView]) -> [NodeView] {
         nodes.map { view in
-            guard let overrides = self.get(view.id, from: Tables.nodeLabels) else { return view }
             var view = view
-            view.labels = overrides.applied(to: view.labels)
+            if let overrides = self.get(view.id, from: Tables.nodeLabels) {
+                view.labels = overrides.applied(to: view.labels)
+            }
+            let group = self.group(of: view.id)
+            if group != NodeGroups.main, view.labels[NodeGroups.label] == nil { view.labels[NodeGroups.label] = group }
             return view
         }
     }

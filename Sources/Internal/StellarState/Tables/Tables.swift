@@ -17,7 +17,7 @@ package enum Tables {
         pendingCommands(of: Never.self).layout,
         secrets.layout, secretValues.layout, secretSalts.layout, pushedImages.layout, registryLogins.layout,
         nodeInfo.layout, nodeNetwork.layout, nodeProxy.layout, nodeSchedule.layout, nodeTrouble.layout,
-        nodeAddresses.layout, nodeTunnels.layout,
+        nodeAddresses.layout, nodeTunnels.layout, nodeGroups.layout,
         replicas.layout, networkMembers.layout, jobRuns.layout, nodeLabels.layout, outOfMemoryKills.layout,
         volumeClaims.layout, volumes.layout, volumeTrash.layout, volumeDisks.layout, hostPaths.layout,
         volumeBackups.layout,
@@ -133,6 +133,7 @@ package enum Tables {
     /// Each node's hardware. A tombstone here means that the node was forgotten.
     package static let nodeInfo: Table<String, NodeCapacity> = nodeTable("info/", isCached: true)
     package static let nodeTunnels: Table<String, TunnelStatus> = nodeTable("tunnel/")
+    package static let nodeGroups: Table<String, NodeGroupRecord> = nodeTable("group/", isCached: true)
     package static let nodeNetwork: Table<String, NetworkStatus> = nodeTable("network/")
     package static let nodeAddresses: Table<String, NodeAddresses> = nodeTable("host-addresses/")
     /// The state of each node's HTTP proxy. A node has a record only while its proxy is running or could be started.
