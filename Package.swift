@@ -368,7 +368,8 @@ let testTargets = [
         "SimulationTests",
         [
             "SeededRandom", "SimulatedGossip", "StellarAPI", "StellarAgent", "StellarBackup", "StellarCore",
-            "StellarDaemon", "StellarGossip", "StellarOrchestrator", "StellarSimulator", "StellarState", "StellarStore",
+            "StellarDaemon", "StellarGossip", "StellarMonitoring", "StellarOrchestrator", "StellarSimulator",
+            "StellarState", "StellarStore",
             "StellarTestKit", protobuf,
         ]
     ),

@@ -164,6 +164,7 @@ function history(app, versions) {
       version.current && h('span.tag.current', 'current'),
       version.failure && h('span.tag', 'failed'),
       version.image_missing && h('span.tag', 'image missing'),
+      version.lost && h('span.tag', 'lost'),
       h('span.grow.muted', `${version.command} · `, ago(version.created_at)),
       version.id !== current?.id && !version.failure && !version.image_missing && canChange(app) && action({
         label: 'Roll back',

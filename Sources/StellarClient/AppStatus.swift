@@ -164,10 +164,12 @@ public struct AppRevision: Sendable, Hashable, Codable {
     public var changedFields: [DeployPlan.Change] = []
     /// Whether one of its images has been removed, which prevents a rollback to it.
     public var isImageMissing = false
+    /// Whether a concurrent command displaced it, for example during a network partition.
+    public var isLost = false
     package var source = SourceMessage(ApplicationVersion())
 
     private enum CodingKeys: CodingKey {
-        case number, time, command, changes, isCurrent, failure, id, node, changedFields, isImageMissing
+        case number, time, command, changes, isCurrent, failure, id, node, changedFields, isImageMissing, isLost
     }
 
     init(_ version: ApplicationVersion) {
@@ -181,6 +183,7 @@ public struct AppRevision: Sendable, Hashable, Codable {
         node = version.node
         changedFields = version.diff.map { DeployPlan.Change($0) }
         isImageMissing = version.imageMissing
+        isLost = version.lost
         source = SourceMessage(version)
     }
 

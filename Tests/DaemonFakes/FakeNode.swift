@@ -67,7 +67,7 @@ struct NoNode: AppNode {
 
     func responds() -> Bool { true }
 
-    func records(of app: String, newerThan known: AppVersion?) async -> AppRecords? { nil }
+    func records(of app: String, differentFrom known: AppVersion?) async -> AppRecords? { nil }
 
     func store(_ records: AppRecords) throws { throw Called() }
 

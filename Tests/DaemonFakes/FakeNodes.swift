@@ -183,6 +183,7 @@ final class FakeNodes: Sendable {
         let (one, other) = (try self[one], try self[other])
         let buckets = [
             StoreBucket.apps, StoreBucket.rollouts, StoreBucket.placements, StoreBucket.confirmed, StoreBucket.history,
+            StoreBucket.amendments, StoreBucket.choices,
             StoreBucket.files, StoreBucket.nodes, StoreBucket.volumes,
         ]
         try await other.store.take(one.store.everything.filter { buckets.contains($0.key.bucket) })
@@ -285,8 +286,8 @@ final class FakeNodes: Sendable {
 
         func responds() -> Bool { true }
 
-        func records(of app: String, newerThan known: AppVersion?) async throws -> AppRecords? {
-            try await nodes.witness(name).records(of: app, newerThan: known)
+        func records(of app: String, differentFrom known: AppVersion?) async throws -> AppRecords? {
+            try await nodes.witness(name).records(of: app, differentFrom: known)
         }
 
         func store(_ records: AppRecords) async throws { try await nodes.witness(name).store(records) }

@@ -81,6 +81,22 @@ import Testing
         }
     }
 
+    @Test func aScaleHoldsUntilTheFileChangesItsCount() async throws {
+        try await FakeNodes.with { nodes in
+            let apps = try nodes["n1"].apps
+            try await apps.create(app) { _ in }
+            try await apps.scale("demo.web", to: 5) { _ in }
+            let plan = try await apps.commands.dryRun(.deploy(app))
+            #expect(plan.warnings == ["demo.web stays scaled to 5; to use the app file's count: sctl scale demo.web 3"])
+            try await apps.create(app) { _ in }
+            #expect(nodes.running.values.joined().count == 6)
+            var changed = app
+            changed.setReplicas(of: "web", to: 2)
+            try await apps.create(changed) { _ in }
+            #expect(nodes.running.values.joined().count == 3)
+        }
+    }
+
     @Test func aStoppedAppKeepsItsNumbersThroughARollback() async throws {
         try await FakeNodes.with { nodes in
             let apps = try nodes["n1"].apps

@@ -130,9 +130,9 @@ struct SimulatedRemoteNode: AppNode {
         (try? await cluster.call(index, from: life, limit: PeerTimeout.quick) { $0.node.responds() }) ?? false
     }
 
-    func records(of app: String, newerThan known: AppVersion?) async throws -> AppRecords? {
+    func records(of app: String, differentFrom known: AppVersion?) async throws -> AppRecords? {
         try await cluster.call(index, from: life, silence: PeerTimeout.witness, limit: PeerTimeout.witness) {
-            $0.node.records(of: app, newerThan: known)
+            $0.node.records(of: app, differentFrom: known)
         }
     }
 

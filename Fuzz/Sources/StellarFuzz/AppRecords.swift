@@ -12,7 +12,10 @@
         return
             (index == 0
             ? [StoreBucket.apps]
-            : [StoreBucket.rollouts, StoreBucket.confirmed, StoreBucket.placements, StoreBucket.volumes]).map {
+            : [
+                StoreBucket.rollouts, StoreBucket.confirmed, StoreBucket.placements, StoreBucket.volumes,
+                StoreBucket.amendments, StoreBucket.choices,
+            ]).map {
                 bucket in
                 let stamp = StoreStamp(rawValue: UInt64(index + 1))
                 return StoreEntry(

@@ -10,10 +10,9 @@ package struct LocalNode: LocalAppNode {
 
     package func responds() -> Bool { true }
 
-    package func records(of app: String, newerThan known: AppVersion?) -> AppRecords? {
+    package func records(of app: String, differentFrom known: AppVersion?) -> AppRecords? {
         guard let records = reconciler.store.records(of: app) else { return nil }
-        if let known, records.version == known || records.version.command < known.command { return nil }
-        return records
+        return records.version == known ? nil : records
     }
 
     package func store(_ records: AppRecords) async throws {

@@ -16,7 +16,7 @@ extension ClusterSnapshot {
     package var alerts: [Alert] {
         let ofNodes: [Alert] = nodeAlerts + diskAlerts + proxyAlerts
         let all =
-            ofNodes + memoryAlerts + services.compactMap(alert) + failedDeploys.compactMap(alert)
+            ofNodes + memoryAlerts + services.compactMap(alert) + deployAlerts
             + jobs.compactMap(alert) + volumeAlerts + backupAlerts + certificateAlerts + receiverAlerts
         return Alert.Severity.allCases.reversed().flatMap { severity in all.filter { $0.severity == severity } }
     }
@@ -124,6 +124,22 @@ extension ClusterSnapshot {
                 app: String(name.prefix { $0 != "." })
             )
         }
+    }
+
+    private var deployAlerts: [Alert] { failedDeploys.compactMap(alert) + lostDeploys.map(alert(aboutLost:)) }
+
+    private func alert(aboutLost revision: Revision) -> Alert {
+        let app = revision.app.name
+        return Alert(
+            kind: Alert.deployLost,
+            subject: app,
+            severity: .warning,
+            summary:
+                "Version \(revision.number) of \(app), deployed through \(revision.node), was lost to a command on another node. "
+                + "Deploy the version that you want.",
+            hint: "sctl history \(app)",
+            app: app
+        )
     }
 
     private func alert(_ deploy: FailedDeploy) -> Alert? {
@@ -269,6 +285,9 @@ extension Alert {
     /// Warning. A failure paused a rolling update, or a deploy was rolled back. After a rollback, clears at the next
     /// deploy or after 24 hours.
     static let deployFailed = "deploy_failed"
+    /// Warning. A deploy or rollback was displaced by a concurrent one, for example during a network partition. Clears at
+    /// the next deploy or rollback.
+    static let deployLost = "deploy_lost"
     /// Warning. A job's last run failed. If the job has no schedule, the alert clears after 24 hours.
     static let jobFailed = "job_failed"
     /// Warning. A scheduled run is over 2 minutes late.

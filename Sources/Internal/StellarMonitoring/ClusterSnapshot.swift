@@ -64,6 +64,8 @@ package struct ClusterSnapshot: Sendable {
     package var services: [ServiceState] = []
     package var jobs: [JobsJob] = []
     var failedDeploys: [FailedDeploy] = []
+    /// The newest version of each app that a concurrent command has displaced.
+    var lostDeploys: [Revision] = []
     /// The notifications about tags that have moved. They are not problems, so ``alerts`` leaves them out.
     var imageUpdates: [Alert] = []
     /// The record of each node, by `app.service`.
@@ -153,10 +155,12 @@ extension ClusterSnapshot {
                 app: app
             )
         }
+        let history = AppHistory(of: app, in: store)
+        lostDeploys += history.lost(in: desired).prefix(1)
         if let rollout = desired.rollout, rollout.state == .paused, !rollout.reason.isEmpty {
             failedDeploys.append(FailedDeploy(app: app, isPaused: true, time: now))
         } else if !desired.rollbackReason.isEmpty, !desired.isRollbackRequested {
-            let time = AppHistory(of: app, in: store).revisions.first?.time ?? 0
+            let time = history.revisions.first?.time ?? 0
             failedDeploys.append(FailedDeploy(app: app, time: time))
         }
     }

@@ -83,6 +83,7 @@ struct AppFiles {
         add(Tables.apps, where: { $0 == app }, specs: \.specs)
         add(Tables.confirmed, where: { $0 == app }, specs: \.specs)
         add(Tables.rollouts, where: { $0.app == app }, specs: \.specs)
+        add(Tables.amendments, where: { $0.app == app }, specs: \.specs)
         add(Tables.history, where: { $0.parent == app }, specs: { [$0.app] })
         add(Tables.restorePoints, where: { $0.parent == app }, specs: { $0.definition?.specs ?? [] })
         add(PendingCommand.table, where: { $0.child == app }, specs: { $0.command.newSpec.map { [$0] } ?? [] })

@@ -13,28 +13,63 @@ struct AppWriter {
 
     let context: OrchestratorContext
 
-    /// Writes the result of a user's command as the app's new revision.
+    /// Writes the result of a user's command as the app's new revision, and the choices that it makes.
+    ///
+    /// A command that does not name the whole app writes an amendment instead, unless it is known to be up to date.
     ///
     /// - Parameter desired: the app's new state; nil deletes the app.
     /// - Parameter basis: the version that `desired` was computed from.
     /// - Returns: the written revision; nil if the app has changed since `basis`.
-    func writeRevision(of name: String, _ desired: DesiredApp?, after basis: AppVersion?) async throws -> AppRecords? {
-        let previous = context.cache.current.apps[name]
+    func write(_ desired: DesiredApp?, for command: AppCommand, after basis: AppVersion?) async throws -> AppRecords? {
+        let name = command.app
+        let allowsChoices = FeatureLevel.allowsChoices(among: await context.members())
+        var amends = allowsChoices && command.scope != .app && desired != nil
+        if amends { amends = await !context.witnesses.confirmUpToDate(name) }
+        let (cache, records) = (context.cache.current, context.store.records(of: name))
+        guard cache.versions[name] == basis else { return nil }
+        let previous = cache.apps[name]
+        var amendment: AmendmentKey?
+        if amends, let previous, let records {
+            amendment = AmendmentKey(
+                after: records,
+                scope: command.scope,
+                hasRollout: previous.rollout != nil,
+                node: context.node.id,
+                stamp: records.nextStamp(at: context.clock.unixMilliseconds)
+            )
+        }
         var desired = desired
-        var claims: [StoreChange] = []
-        let history: [StoreChange]
+        var changes: [StoreChange] = []
         if var next = desired {
             next.requester = Requester.current.name
             next.placementVersions = placementVersions(of: name, replicas: next.assignment)
             next.confirmed = context.store.entry(name, in: Tables.confirmed).map { AppVersion.Write($0) }
-            claims = claimNewVolumes(of: &next, isCommand: true)
-            history = AppHistory(of: name, in: context.store)
-                .record(&next, replacing: previous, node: context.node.id, time: context.clock.unixSeconds)
+            changes += claimNewVolumes(of: &next, isCommand: true)
+            next.choices = previous?.choices ?? storedChoices(of: name)
+            if allowsChoices, let previous {
+                let secrets = next.hasSucceeded ? next.app.secretChanges(since: previous.rollbackTarget.app) : []
+                changes += record(try command.choices(in: previous) + secrets, in: &next)
+            }
+            let history = AppHistory(of: name, in: context.store)
+            changes += history.inheritLineage(
+                &next,
+                from: previous,
+                choosesVersion: command.scope == .app || command.isRollback
+            )
+            changes += history.record(
+                &next,
+                replacing: previous,
+                node: context.node.id,
+                time: context.clock.unixSeconds
+            )
             desired = next
         } else {
-            history = AppHistory.removal(of: name, in: context.store)
+            changes += AppHistory.removal(of: name, in: context.store)
         }
-        var changes = [Tables.apps.put(desired, at: name)] + claims + history
+        changes.insert(
+            amendment.map { Tables.amendments.put(desired, at: $0) } ?? Tables.apps.put(desired, at: name),
+            at: 0
+        )
         if desired == nil, let previous, !previous.volumes.claims.isEmpty {
             changes.append(Tables.imageUpdates.put(ImageUpdates(removing: previous), at: name))
         }
@@ -42,8 +77,18 @@ struct AppWriter {
         if let uses = previous?.hostPathUses(after: remembered), uses != remembered {
             changes.append(Tables.hostPaths.put(uses, at: name))
         }
-        if desired?.rollout == nil { changes.append(Tables.confirmed.put(desired, at: name)) }
+        if desired?.rollout == nil, amendment?.decidesVersion != false {
+            changes.append(Tables.confirmed.put(desired, at: name))
+        }
         guard let written = try await write(changes, of: name, after: basis) else { return nil }
+        logCommand(of: name, leadingTo: desired)
+        logEvents(from: previous, to: desired)
+        // Return the revision just written. The cache may already hold a later command that arrived during the write.
+        guard amendment != nil, let records else { return AppRecords(revision: written[0], others: []) }
+        return AppRecords(revision: records.revision, others: [written[0]])
+    }
+
+    private func logCommand(of name: String, leadingTo desired: DesiredApp?) {
         let command = desired?.commandText ?? "delete"
         context.events.add(
             .command,
@@ -51,9 +96,23 @@ struct AppWriter {
             "received command: \(command)",
             fields: ["command": desired?.command ?? command, "user": Requester.current.name]
         )
-        logEvents(from: previous, to: desired)
-        // Return the revision just written. The cache may already hold a later command that arrived during the write.
-        return AppRecords(revision: written[0], others: [])
+    }
+
+    /// The choices that are left over from a deleted app, which a new app of that name must ignore.
+    private func storedChoices(of name: String) -> [String: StoreStamp] {
+        context.store.rows(in: Tables.choices, under: name).reduce(into: [:]) { $0[$1.key.child] = $1.value.stamp }
+    }
+
+    /// Notes that `desired` includes these choices, and returns their store writes.
+    private func record(_ changes: [AppChoice.Change], in desired: inout DesiredApp) -> [StoreChange] {
+        let name = desired.app.name
+        guard !changes.isEmpty,
+            let stamp = context.store.records(of: name)?.nextStamp(at: context.clock.unixMilliseconds)
+        else { return [] }
+        desired.choices = changes.reduce(into: desired.choices ?? [:]) { $0[$1.subject] = stamp }
+        return changes.map {
+            Tables.choices.put(AppChoice($0, in: desired, stamp: stamp), at: NestedKey(name, $0.subject))
+        }
     }
 
     /// Writes a rollout status record: the next batch, a pause, a rollback or the final state. Does nothing if the app has
@@ -62,14 +121,23 @@ struct AppWriter {
     /// - Parameter isWatched: whether a user is waiting for the rollout. An outcome shown to a user is recorded as final.
     func writeStatus(_ desired: DesiredApp, after basis: AppVersion, isWatched: Bool) async throws {
         let name = desired.app.name
+        let allowsChoices = FeatureLevel.allowsChoices(among: await context.members())
         let previous = context.cache.current.apps[name]
         var rank: RolloutStatusKey.Rank = desired.hasSucceeded ? .succeeded : .provisional
         if isWatched, desired.rollout?.state != .running { rank = .reported }
         let key = RolloutStatusKey(app: name, command: basis.command, rank: rank)
         var desired = desired
         var changes = claimNewVolumes(of: &desired, isCommand: false)
+        let succeeded = rank == .reported && desired.hasSucceeded ? context.store.records(of: name) : nil
+        if allowsChoices, desired.rollbackReason.isEmpty, !desired.app.secretVersions.isEmpty,
+            let replaced = succeeded?.replacedSpec
+        {
+            changes += record(desired.app.secretChanges(since: replaced), in: &desired)
+        }
         changes.append(Tables.rollouts.put(desired, at: key))
-        if rank == .reported, desired.hasSucceeded { changes.append(Tables.confirmed.put(desired, at: name)) }
+        if let succeeded, succeeded.amendment?.decidesVersion != false {
+            changes.append(Tables.confirmed.put(desired, at: name))
+        }
         if let previous, previous.rollbackReason.isEmpty != desired.rollbackReason.isEmpty {
             // A rollback begins, or is undone.
             let deploy = previous.rollbackReason.isEmpty ? previous : desired
@@ -176,6 +244,16 @@ struct AppWriter {
                 "rollout is \(rollout.state.rawValue)\(rollout.reason.isEmpty ? "" : ": \(rollout.reason)")",
                 fields: ["reason": rollout.reason]
             )
+        }
+    }
+}
+
+extension App {
+    /// A choice for each secret that has another version than in `earlier`.
+    fileprivate func secretChanges(since earlier: App) -> [AppChoice.Change] {
+        let old = earlier.secretVersions
+        return secretVersions.sorted(by: <).filter { old[$0.key] ?? $0.value != $0.value }.map {
+            .secret(name: $0.key, version: $0.value)
         }
     }
 }

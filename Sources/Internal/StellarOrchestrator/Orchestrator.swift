@@ -141,6 +141,24 @@ package final class OrchestratorContext: Sendable {
 
     package func nodes() async -> [NodeView] { await environment.nodes() }
 
+    /// The nodes that have not been removed, including those that have left or that gossip has not seen.
+    func members() async -> [NodeView] {
+        let known = await nodes()
+        let machines = Set(store.machines)
+        return known.filter { $0.isAvailable || machines.contains($0.id) }
+            + machines.subtracting(known.map(\.id)).sorted().map(NodeView.unknown)
+    }
+
+    /// The warning for a command on a node that cannot reach most of the cluster; nil if it can.
+    package func minorityWarning() async -> String? {
+        let members = await members()
+        let reached = members.count(where: \.isAlive)
+        guard reached * 2 <= members.count else { return nil }
+        return
+            "\(node.id) can reach only \(reached) of \(members.count) nodes. The others do not have this command yet, "
+            + "and may have accepted one that conflicts with it (see: sctl cluster nodes)"
+    }
+
     func agent(of view: NodeView) -> any AppNode { view.id == node.id ? agent : environment.agent(of: view) }
 
     /// Runs `body` with an alarm that wakes whenever a replica's status, a job run or an app's desired state changes.

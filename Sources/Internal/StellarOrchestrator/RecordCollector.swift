@@ -3,7 +3,7 @@ import StellarState
 import StellarStore
 import StellarSystem
 
-/// Deletes the rollout statuses and placement records that a later command has made obsolete, and unused files.
+/// Deletes the records of an app that a later command has made obsolete, and unused files.
 ///
 /// Writes can arrive in any order. A node that received the deletion before the later command would briefly go back to an older
 /// state. So the node that ran the command deletes the records, and only after every node has that command.
@@ -29,6 +29,7 @@ struct RecordCollector {
         let feeds = [
             store.changes(in: Tables.apps), store.changes(in: Tables.rollouts), store.changes(in: Tables.placements),
             store.changes(in: Tables.confirmed), store.changes(in: Tables.history),
+            store.changes(in: Tables.amendments), store.changes(in: Tables.choices),
         ]
         let files = FileCollector()
         await controller.run(on: feeds) {
@@ -76,7 +77,7 @@ struct RecordCollector {
     }
 }
 
-/// The obsolete rollout, placement and confirmed-state records that this node must delete.
+/// The obsolete records of apps that this node must delete.
 struct ObsoleteRecords: Sendable, Hashable {
     var entries: [StoreEntry] = []
     /// The stamp of the latest command that made ``entries`` obsolete. Every node must have received this node's writes up
@@ -89,6 +90,14 @@ extension ObsoleteRecords {
         for entry in store.entries(in: Tables.rollouts) {
             guard let key = Tables.rollouts.key(of: entry) else { continue }
             add(entry, of: key.app, writtenAfter: key.command, in: store) { _ in true }
+        }
+        for entry in store.entries(in: Tables.amendments) {
+            guard let key = Tables.amendments.key(of: entry) else { continue }
+            add(entry, of: key.app, writtenAfter: key.revision, in: store) { _ in true }
+        }
+        for entry in store.entries(in: Tables.choices) {
+            guard let key = Tables.choices.key(of: entry) else { continue }
+            add(entry, of: key.parent, writtenAfter: .init(stamp: .zero, origin: ""), in: store) { $0.value == nil }
         }
         // Collect the confirmed-state records of deleted apps. Such a record is left behind if a rollout finishes on one
         // node after another node has deleted the app.

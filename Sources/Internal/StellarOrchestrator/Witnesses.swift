@@ -26,12 +26,15 @@ struct Witnesses {
     let context: OrchestratorContext
 
     /// Fetches an app's latest records into the local store.
-    func catchUp(_ app: String) async {
+    ///
+    /// - Returns: whether every node that it asked has responded.
+    @discardableResult
+    func catchUp(_ app: String) async -> Bool {
         await context.agent.waitForInitialSync()
         context.cache.refresh(app)
         let known = context.cache.current.versions[app]
         let read: @Sendable (any AppNode) async throws -> [StoreEntry] = {
-            try await $0.records(of: app, newerThan: known)?.entries ?? []
+            try await $0.records(of: app, differentFrom: known)?.entries ?? []
         }
         let nodes = await context.nodes()
         let witnesses = Self.of(app, among: nodes)
@@ -39,6 +42,7 @@ struct Witnesses {
         let returned = nodes.filter(\.hasJustJoined)
         let majority = witnesses.count / 2 + 1
         var (found, hasQuorum) = await call(witnesses, needing: majority, andAllOf: returned, read)
+        let isComplete = found.count == Set((witnesses + returned).filter(\.isReachable).map(\.id)).count
         if !hasQuorum {
             context.logger.warning(
                 "witnesses did not respond; the app's records may be outdated",
@@ -59,6 +63,13 @@ struct Witnesses {
             await context.store.sync(with: [latest.origin])
         }
         context.cache.refresh(app)
+        return isComplete
+    }
+
+    /// Fetches an app's latest records, and returns false if a node may have confirmed a command that they lack.
+    func confirmUpToDate(_ app: String) async -> Bool {
+        guard await context.members().allSatisfy(\.isAlive) else { return false }
+        return await catchUp(app)
     }
 
     /// Runs a command, and then sends the app's records to its witnesses if they have changed, even if the command failed.

@@ -195,7 +195,7 @@ extension ServiceField {
         ServiceField(
             "replicas",
             \.replicas,
-            summary: "The number of replicas. Default: 1, or the number set with `sctl scale`.",
+            summary: "The number of replicas. Default: 1. A number set with `sctl scale` holds until this one changes.",
             format: FieldFormat(
                 schema: AppSchema.replicas,
                 decode: { $0.replicas(ofService: $1.service, $1.fields) },

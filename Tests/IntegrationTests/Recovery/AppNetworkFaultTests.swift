@@ -32,8 +32,10 @@ struct AppNetworkFaultTests {
     private func split(_ cluster: StellarCluster, _ image: String, _ seconds: Int) async throws {
         let when = "split for \(seconds) s"
         let (first, second, third) = (cluster.nodes[0], cluster.nodes[1], cluster.nodes[2])
-        for (app, replicas) in [("both", 3), ("goes", 3)] { try await first.create(app, image, replicas: replicas) }
-        try await cluster.isWhole(["both": 3, "goes": 3], when)
+        for (app, replicas) in [("both", 3), ("goes", 3), ("gone", 1)] {
+            try await first.create(app, image, replicas: replicas)
+        }
+        try await cluster.isWhole(["both": 3, "goes": 3, "gone": 1], when)
         for name in ["erased", "kept"] { try await first.write(name, "before") }
         try await cluster.agree(on: ["erased": ["before"], "kept": ["before"]], when)
         let end = ContinuousClock.now + .seconds(seconds)
@@ -43,9 +45,15 @@ struct AppNetworkFaultTests {
         async let theirs: Void = third.create("theirs", image, replicas: 2)
         _ = try await (ours, theirs)
         try await second.sctl("apps", "scale", "both", "4")
-        // Of two commands for the same app, the later one wins.
+        // Of two counts for the same service, the later one wins.
         try await third.sctl("apps", "scale", "both", "5")
         try await third.sctl("apps", "delete", "goes")
+        // A later scale does not bring back a deleted app.
+        try await first.sctl("apps", "delete", "gone")
+        try await third.sees([(first, "dead"), (second, "dead")])
+        try await expectValue(third.run("apps", "scale", "gone", "2")) {
+            $0.status == 0 && $0.errors.contains("can reach only 1 of 3 nodes")
+        }
         try await first.write("one", "of the majority")
         try await third.write("other", "of the other")
         try await second.write("twice", "majority")
@@ -54,7 +62,6 @@ struct AppNetworkFaultTests {
         try await cluster.agree(on: ["one": ["of the majority"], "other": [nil]], among: [first, second], when)
         if seconds > 60 {
             try await first.sees([(second, "alive"), (third, "dead")])
-            try await third.sees([(first, "dead"), (second, "dead")])
             for side in [[first, second], [third]] {
                 try await cluster.resolves("both", among: side, when)
                 try await cluster.connected("both", among: side, when)
@@ -65,7 +72,7 @@ struct AppNetworkFaultTests {
         try await ContinuousClock().sleep(until: end)
         try await cluster.heal()
         try await cluster.seeEachOther()
-        try await cluster.isWhole(["both": 5, "ours": 3, "theirs": 2, "goes": 0], when)
+        try await cluster.isWhole(["both": 5, "ours": 3, "theirs": 2, "goes": 0, "gone": 0], when)
         let wanted: [String: Set<String?>] = [
             "one": ["of the majority"], "other": ["of the other"], "twice": ["minority"], "erased": [nil],
             "kept": ["before"],

@@ -12,6 +12,9 @@ final class AppClient: Sendable {
         var random: SplitMix64
         /// The replica counts that the app may have now. 0 means that the app does not exist.
         var possible: Set<Int> = [0]
+        /// The counts that files have stated, and that were set with `scale`.
+        var declared: Set<Int> = []
+        var scaled: Set<Int> = []
         var isFinished = false
         /// Whether commands on different nodes may be concurrent, in which case any acknowledged one can win.
         var isConcurrent = false
@@ -52,6 +55,11 @@ final class AppClient: Sendable {
             }
             let result = try await ChildProcess.run(BuiltProduct.path("sctl"), ["--addr", node.socket] + command)
             state.withLock { state in
+                // A file whose count is unchanged keeps an earlier scale.
+                let kept = creates && state.declared.contains(replicas) ? state.possible.intersection(state.scaled) : []
+                defer { state.possible.formUnion(kept) }
+                if replicas > 0, creates { state.declared.insert(replicas) }
+                if replicas > 0, !creates { state.scaled.insert(replicas) }
                 switch result.status {
                 // The command was accepted. Exit status 9 means that some replicas are not running yet.
                 case 0, 9:

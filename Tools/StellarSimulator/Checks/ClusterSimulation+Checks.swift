@@ -82,18 +82,25 @@ extension ClusterSimulation {
         for index in up { ledger.add(inspect(index)) }
     }
 
-    /// Returns the rollout statuses and placement records in a store, each with the name of its app.
-    private func amendments(in store: ReplicatedStore) -> [(app: String, entry: StoreEntry)] {
-        (store.entries(in: Tables.rollouts) + store.entries(in: Tables.placements)).map { entry in
-            (Tables.rollouts.key(of: entry)?.app ?? Tables.placements.key(of: entry)?.app ?? "", entry)
+    /// Returns the records that `RecordCollector` deletes, each with its app and the command that it followed.
+    private func collectable(
+        in store: ReplicatedStore
+    ) -> [(app: String, entry: StoreEntry, command: AppVersion.Write?)] {
+        var found: [(app: String, entry: StoreEntry, command: AppVersion.Write?)] = []
+        for entry in store.entries(in: Tables.rollouts) + store.entries(in: Tables.amendments) {
+            if let key = Tables.rollouts.key(of: entry) { found.append((key.app, entry, key.command)) }
+            if let key = Tables.amendments.key(of: entry) { found.append((key.app, entry, key.revision)) }
         }
+        for row in store.rows(in: Tables.placements) { found.append((row.key.app, row.entry, row.value.command)) }
+        for row in store.rows(in: Tables.choices) { found.append((row.key.parent, row.entry, nil)) }
+        return found
     }
 
     /// Whether a deleted app has a record that cannot be collected yet, because the node that deleted the app has
     /// purged the tombstone but the node that wrote the record has not. See `RecordCollector`.
     private var hasRecordOfAHalfPurgedApp: Bool {
         let stores = up.compactMap { lives[$0]?.daemon?.store }
-        return stores.flatMap(amendments).contains { name, entry in
+        return stores.flatMap(collectable).contains { name, entry, _ in
             let delete = stores.first { $0.node == entry.origin }?.entry(name, in: Tables.apps)
             guard let delete, delete.value == nil else { return false }
             return stores.contains { $0.node == delete.origin && $0.entry(name, in: Tables.apps) == nil }
@@ -166,7 +173,7 @@ extension ClusterSimulation {
     private func recordDifferences(_ app: String, _ record: AppRecords?) -> [Violation] {
         let commands = ledger.commands.filter { $0.app == app }
         let held = quarantined(app)
-        let kept = commands.filter { !$0.isGone }.compactMap(\.version).filter { version in
+        let kept = commands.filter { !$0.isGone && !$0.mayBeAmendment }.compactMap(\.version).filter { version in
             !held.contains { version <= $0 }
         }.max()
         // Treat an old tombstone as no record. It can come from a node that was offline while a newer one was purged.
@@ -181,7 +188,7 @@ extension ClusterSimulation {
             } ?? []
         }
         let version = record.version.command
-        if let kept, version < kept {
+        if let kept, AppVersion.Write(record.revision) < kept {
             return [
                 Violation(
                     rule: .lost,
@@ -191,7 +198,9 @@ extension ClusterSimulation {
             ]
         }
         let desired = try? record.merged()
-        guard commands.contains(where: { $0.explains(desired, version) }), desired.map({ ledger.gave($0.app) }) ?? true
+        let withoutChoices = record.entries.filter { Tables.choices.key(of: $0) == nil }
+        let written = try? AppRecords(revision: record.revision, others: withoutChoices)?.merged()
+        guard commands.contains(where: { $0.explains(written, version) }), desired.map({ ledger.gave($0.app) }) ?? true
         else {
             let content = desired?.app.services.map { "\($0.name) x \($0.replicas) of \($0.image)" } ?? ["deleted"]
             let detail = "\(app): \(version.short), \(content)\(ledger.history(of: app))"
@@ -299,14 +308,14 @@ extension ClusterSimulation {
             + answerDifferences(index, daemon, inspection)
     }
 
-    /// Returns a violation for each record that should have been garbage-collected: rollout statuses of earlier
-    /// commands, and any rollout status or placement of a deleted app.
+    /// Returns a violation for each record that should have been garbage-collected: rollout statuses and amendments of
+    /// earlier revisions, and the placements and choices of a deleted app.
     private func leakedRecords(_ index: Int, _ daemon: SimulatedDaemon) -> [Violation] {
-        amendments(in: daemon.store).compactMap { app, entry in
-            if let revision = daemon.store.entry(app, in: Tables.apps), revision.value != nil,
-                Tables.rollouts.key(of: entry).map({ $0.command == AppVersion.Write(revision) }) ?? true
-            {
-                return nil
+        collectable(in: daemon.store).compactMap { app, entry, command in
+            if let revision = daemon.store.entry(app, in: Tables.apps) {
+                if let command, command >= AppVersion.Write(revision) { return nil }
+                let outlivesRevisions = [StoreBucket.placements, StoreBucket.choices].contains(entry.key.bucket)
+                if outlivesRevisions, revision.value != nil { return nil }
             }
             return Violation(rule: .leak, time: time, detail: "node \(index): obsolete record \(entry.key.key)")
         }

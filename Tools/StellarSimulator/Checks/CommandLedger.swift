@@ -44,6 +44,8 @@ struct CommandLedger {
         /// Whether the command may run again, because its node was restored from a disk on which it may still be
         /// pending.
         var mayRepeat = false
+        /// Whether the command may have been stored as an amendment, which gives way to a deploy or delete that it missed.
+        var mayBeAmendment = false
 
         /// Whether this command may have left the app deleted.
         ///
@@ -114,6 +116,10 @@ struct CommandLedger {
                 // A stopped service stays stopped, and remembers the new count.
                 var started = desired.app
                 for (service, count) in desired.stopped { started.setReplicas(of: service, to: count) }
+                // A count that was set with `scale` holds while the file's count is unchanged.
+                for (service, count) in desired.declaredReplicas ?? [:] where desired.scaled.contains(service) {
+                    started.setReplicas(of: service, to: count)
+                }
                 return started.services.map(Shape.init) == app.services.map(Shape.init)
             // A failed create deletes the app again if none of its replicas ever ran. So can one that runs again.
             case (.create, nil): return self.version == nil || mayRepeat
@@ -221,6 +227,14 @@ struct CommandLedger {
         commands[number].outcome = outcome
         commands[number].endTime = time
         commands[number].report = report
+    }
+
+    /// Notes which revision the app had when a command ended.
+    mutating func noteRevision(_ revision: AppVersion.Write?, after number: Int) {
+        switch commands[number].kind {
+        case .create, .delete: break
+        default: commands[number].mayBeAmendment = commands[number].version != revision
+        }
     }
 
     mutating func crashed(_ node: Int) {

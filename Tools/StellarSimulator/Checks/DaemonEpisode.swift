@@ -181,7 +181,7 @@ extension ClusterSimulation {
         ledger.lostDisk(of: node) { app, version in
             lastDaemons.enumerated().contains { index, daemon in
                 guard index != node, let records = daemon?.store.records(of: app) else { return false }
-                return records.version.command >= version
+                return AppVersion.Write(records.revision) >= version
             }
         }
     }

@@ -591,6 +591,9 @@ public nonisolated struct ApplicationVersion: Sendable {
   /// registry are not checked, because a rollback pulls them again.
   public var imageMissing: Bool = false
 
+  /// Whether a concurrent command displaced the version, for example during a network partition.
+  public var lost: Bool = false
+
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
   public init() {}
@@ -1647,7 +1650,7 @@ nonisolated extension ApplicationHistoryResponse: SwiftProtobuf.Message, SwiftPr
 
 nonisolated extension ApplicationVersion: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".Version"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}id\0\u{3}created_at\0\u{1}node\0\u{1}command\0\u{1}changes\0\u{1}current\0\u{1}failure\0\u{1}number\0\u{1}diff\0\u{3}image_missing\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}id\0\u{3}created_at\0\u{1}node\0\u{1}command\0\u{1}changes\0\u{1}current\0\u{1}failure\0\u{1}number\0\u{1}diff\0\u{3}image_missing\0\u{1}lost\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -1665,6 +1668,7 @@ nonisolated extension ApplicationVersion: SwiftProtobuf.Message, SwiftProtobuf._
       case 8: try { try decoder.decodeSingularUInt32Field(value: &self.number) }()
       case 9: try { try decoder.decodeRepeatedMessageField(value: &self.diff) }()
       case 10: try { try decoder.decodeSingularBoolField(value: &self.imageMissing) }()
+      case 11: try { try decoder.decodeSingularBoolField(value: &self.lost) }()
       default: break
       }
     }
@@ -1705,6 +1709,9 @@ nonisolated extension ApplicationVersion: SwiftProtobuf.Message, SwiftProtobuf._
     if self.imageMissing != false {
       try visitor.visitSingularBoolField(value: self.imageMissing, fieldNumber: 10)
     }
+    if self.lost != false {
+      try visitor.visitSingularBoolField(value: self.lost, fieldNumber: 11)
+    }
     try unknownFields.traverse(visitor: &visitor)
   }
 
@@ -1719,6 +1726,7 @@ nonisolated extension ApplicationVersion: SwiftProtobuf.Message, SwiftProtobuf._
     if lhs.number != rhs.number {return false}
     if lhs.diff != rhs.diff {return false}
     if lhs.imageMissing != rhs.imageMissing {return false}
+    if lhs.lost != rhs.lost {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }

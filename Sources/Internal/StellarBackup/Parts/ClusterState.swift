@@ -86,7 +86,8 @@ struct ClusterState: Sendable, Codable {
         stored.removeAll {
             let entry = Self.decoded($0)
             return Tables.rollouts.key(of: entry)?.app == app || Tables.confirmed.key(of: entry) == app
-                || Tables.placements.key(of: entry)?.app == app
+                || Tables.placements.key(of: entry)?.app == app || Tables.amendments.key(of: entry)?.app == app
+                || Tables.choices.key(of: entry)?.parent == app
         }
         for index in stored.indices where StoreKey(stored[index].bucket, stored[index].key) == change.key {
             stored[index].value = Data(change.value ?? [])

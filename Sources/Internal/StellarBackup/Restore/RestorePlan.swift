@@ -256,6 +256,7 @@ struct RestorePlan: Sendable {
         desired.imagePlatforms = old.imagePlatforms
         desired.stopped = old.stopped
         desired.scaled = old.scaled
+        desired.declaredReplicas = current?.declaredReplicas ?? old.declaredReplicas
         // A command from the deploy role must not run in an app that only admins control.
         let acceptsCommands = !desired.isAdminOnly || current?.isAdminOnly == true
         let remaining = Set(old.assignment.entries.map(\.slot.service))

@@ -43,6 +43,7 @@ struct ApplicationsHistory: AppVerb {
         for version in versions {
             let changes = version.changes.joined(separator: "; ").singleLine
             var marks = (version.current ? ["current"] : []) + (version.failure.isEmpty ? [] : ["failed"])
+            if version.lost { marks.append("lost") }
             if version.imageMissing { marks.append("image missing") }
             let note = marks.isEmpty ? "" : " (\(marks.joined(separator: ", ")))"
             table.add(

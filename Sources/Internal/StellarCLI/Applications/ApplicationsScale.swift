@@ -10,7 +10,7 @@ struct ApplicationsScale: AppVerb {
         usage: "sctl [global options] applications scale <service> <replicas> [--dry-run] [--progress <mode>]",
         discussion: """
             New replicas go to the nodes with the fewest, and the command waits until they are ready. Scaling down \
-            removes the highest-numbered replicas. Later deploys keep the new number unless the file sets 'replicas'.
+            removes the highest-numbered replicas. Later deploys keep the new number unless they change 'replicas'.
 
             EXAMPLES:
               sctl scale shop.web 3  # Run three replicas

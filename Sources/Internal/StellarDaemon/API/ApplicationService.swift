@@ -236,6 +236,7 @@ struct ApplicationService: Sendable {
             outcome.fail(error)
         }
         let desired = app.flatMap { apps.context.cache.current.apps[$0] }
+        if let warning = await apps.context.minorityWarning() { outcome.warn([warning]) }
         if outcome.error == nil {
             // Warn about problems that may keep clients from reaching the replicas.
             if warnsOfProblems { outcome.warn(await problems().map { "\(node): \($0)" }) }

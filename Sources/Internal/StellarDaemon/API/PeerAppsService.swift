@@ -25,7 +25,7 @@ struct PeerAppsService: Sendable {
                 .unary(StellarMethods.PeerApps.newest) { (request: PeerAppNewestRequest, _) in
                     let records = node.records(
                         of: request.app,
-                        newerThan: request.hasKnown ? AppVersion(request.known) : nil
+                        differentFrom: request.hasKnown ? AppVersion(request.known) : nil
                     )
                     return PeerAppNewestResponse.with { $0.records = records?.messages ?? [] }
                 },

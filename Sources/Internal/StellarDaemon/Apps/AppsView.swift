@@ -56,6 +56,7 @@ package struct AppsView: Sendable {
         let desired = try reconciler.cache.current.desired(name)
         let history = AppHistory(of: name, in: reconciler.store)
         let current = history.current(in: desired)
+        let lost = history.lost(in: desired)
         let ids = RevisionIDs(reconciler.store)
         return history.revisions.map { revision in
             .with { version in
@@ -67,6 +68,7 @@ package struct AppsView: Sendable {
                 version.changes = revision.changes
                 version.current = revision == current
                 version.failure = revision.failure
+                version.lost = revision.wasLost == true || lost.contains(revision)
                 guard let earlier = history.revisions.first(where: { $0.hash == revision.predecessor }) else { return }
                 version.diff = ApplicationFieldChange.between(
                     (earlier.app, earlier.images),

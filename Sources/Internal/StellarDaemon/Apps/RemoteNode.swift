@@ -21,7 +21,7 @@ struct RemoteNode: AppNode {
 
     func responds() async -> Bool { await !clients.responding([view], limit: PeerTimeout.quick).isEmpty }
 
-    func records(of app: String, newerThan known: AppVersion?) async throws -> AppRecords? {
+    func records(of app: String, differentFrom known: AppVersion?) async throws -> AppRecords? {
         let request = PeerAppNewestRequest.with { request in
             request.app = app
             if let known { request.known = known.message }

@@ -88,7 +88,7 @@ struct DatastoreService: Sendable {
     private var copyMethods: [RPCMethodHandler] {
         [
             .unary(StellarMethods.Datastore.backup) { (_: DatastoreBackupRequest, _) in
-                let entries = store.everything.filter { !$0.isTombstone }
+                let entries = Tables.foldingAmendments(in: store.everything.filter { !$0.isTombstone })
                 guard entries.count <= StoreBackup.maximumEntries else {
                     throw RPCError(.resourceExhausted, "\(StoreBackupError.tooManyEntries)")
                 }

@@ -7,7 +7,7 @@ package import StellarState
 /// call it. Names are `app`, `app.service` or `app.service.replica`.
 package indirect enum AppCommand: Sendable, Hashable, Codable {
     /// Creates or replaces an app, and resolves its image tags again. The services in `keepingScaleOf` have no replica count in
-    /// the app file, and keep a count that was set with `scale`.
+    /// the app file. They keep a count that was set with `scale`, and so do those whose count in the file is unchanged.
     case deploy(App, keepingScaleOf: Set<String> = [])
     /// Changes an existing app, but keeps its image digests and does not rerun finished replicas.
     case update(App, keepingScaleOf: Set<String> = [])
@@ -66,6 +66,36 @@ package indirect enum AppCommand: Sendable, Hashable, Codable {
     /// Whether this is the last step of a restore, which starts the app.
     var endsRestore: Bool { if case .restore(_, let step) = self { step.hold == nil } else { false } }
 
+    var scope: CommandScope {
+        switch self {
+        case .deploy: .app
+        case .delete: service == nil ? .app : .choice
+        case .restore(_, let step): step.definition != nil && step.attempt == nil ? .app : .version
+        case .rollout(_, .pause): .pause
+        case .update, .rollback, .addReplica, .rollout: .version
+        case .scale, .stop, .start, .changeSecret: .choice
+        }
+    }
+
+    /// The choices about services that the command makes. A new secret value becomes a choice only once it has worked.
+    func choices(in current: DesiredApp) throws -> [AppChoice.Change] {
+        switch self {
+        case .scale(_, let replicas):
+            let service = try current.scalableService(name)
+            let scale = AppChoice.Change.scale(
+                service: service,
+                replicas: replicas,
+                declared: current.declaredReplicas?[service]
+            )
+            guard current.stopped[service] != nil else { return [scale] }
+            return replicas > 0 ? [scale, .start(service: service)] : []
+        case .stop: return try replicaCounts(in: current).keys.sorted().map { .stop(service: $0) }
+        case .start: return try replicaCounts(in: current).keys.sorted().map { .start(service: $0) }
+        case .delete: return service.map { [.remove(service: $0, replica: Selection(name)?.replica)] } ?? []
+        case .deploy, .update, .rollback, .changeSecret, .addReplica, .rollout, .restore: return []
+        }
+    }
+
     /// Tells the agents whether this command should also restart replicas that have exited (`requested`) or not (`noticed`).
     var occasion: Occasion {
         switch self {
@@ -105,7 +135,10 @@ package indirect enum AppCommand: Sendable, Hashable, Codable {
     private func startedSpec(given current: DesiredApp?) -> App? {
         switch self {
         case .deploy(var app, let services), .update(var app, let services):
-            for name in services.intersection(current?.scaled ?? []) {
+            let unchanged = app.services.filter {
+                isDeploy && !$0.isGlobal && current?.declaredReplicas?[$0.name] == $0.replicas
+            }
+            for name in services.union(unchanged.map(\.name)).intersection(current?.scaled ?? []) {
                 if let replicas = current?.wantedReplicas(of: name) { app.setReplicas(of: name, to: replicas) }
             }
             return app
@@ -129,12 +162,13 @@ package indirect enum AppCommand: Sendable, Hashable, Codable {
         }
     }
 
-    /// Notes for the user about services that keep a count set with `sctl scale`, because the app file omits `replicas`.
+    /// Notes for the user about services that keep a count set with `sctl scale`.
     package func notes(given current: DesiredApp?) -> [String] {
         zip(spec(given: nil)?.services ?? [], startedSpec(given: current)?.services ?? []).compactMap { given, kept in
             guard given.replicas != kept.replicas else { return nil }
             return
-                "\(app).\(kept.name) stays scaled to \(kept.replicas); to change that, set \"replicas\" in the app file"
+                "\(app).\(kept.name) stays scaled to \(kept.replicas); to use the app file's count: "
+                + "sctl scale \(app).\(kept.name) \(given.replicas)"
         }
     }
 
@@ -201,8 +235,11 @@ package indirect enum AppCommand: Sendable, Hashable, Codable {
         try checkAllowed(during: current?.restore)
         switch self {
         case .restore(_, let step): return try step.apply(to: current, named: app, now: inputs.now)
-        case .deploy:
+        case .deploy(let spec, let undeclared):
             var next = try deploy(images: inputs.digests)
+            next?.declaredReplicas = spec.services.filter { !undeclared.contains($0.name) }.reduce(into: [:]) {
+                $0[$1.name] = $1.replicas
+            }
             for service in startedSpec(given: current)?.services ?? []
             where service.replicas > 0 && next?.stopped[service.name] != nil {
                 if next?.stopped.updateValue(service.replicas, forKey: service.name) != service.replicas {
@@ -221,6 +258,11 @@ package indirect enum AppCommand: Sendable, Hashable, Codable {
             var next = try deploy(images: try existing().images)
             next?.scaled = try existing().scaled
             next?.isRestricted = try existing().isRestricted
+            // A service that was removed with `sctl rm` is still in the spec.
+            let remaining = Set(try existing().services.map(\.name))
+            for (id, _) in next?.assignment.entries ?? [] where !remaining.contains(id.service) {
+                next?.assignment[id] = nil
+            }
             return next
         case .scale, .stop, .start: return try resize(try existing(), with: inputs)
         case .delete:

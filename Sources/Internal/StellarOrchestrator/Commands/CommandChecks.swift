@@ -152,8 +152,7 @@ struct CommandChecks {
     /// Throws if another app already uses one of the app's host names or ports, or if a node or the proxy would reject its
     /// settings.
     func checkConflicts(of app: App) async throws {
-        // A node that has left is still a member unless it was removed.
-        let members = await context.nodes().filter { $0.isAvailable || context.store.machines.contains($0.id) }
+        let members = await context.members()
         if let objection = FeatureLevel.objection(to: app, among: members) {
             throw AppError(.failedPrecondition, objection)
         }

@@ -154,6 +154,7 @@ package struct CommandRunner: Sendable {
             isDryRun: true
         )
         if let next, command.isDeployOrUpdate {
+            preview.warnings += command.notes(given: current) + command.warnings(given: next)
             preview.backupReason = try context.reasonToBackUp(current, before: next, choice: backsUp)
         }
         return preview
@@ -394,7 +395,7 @@ package struct CommandRunner: Sendable {
             try pending.checkNotSuperseded(name, since: start, peers: peers)
             // Write the revision even if it equals the current one, so that it overrides any different revision on an
             // unreachable node.
-            if let records = try await context.writer.writeRevision(of: name, desired, after: basis) {
+            if let records = try await context.writer.write(desired, for: command, after: basis) {
                 return (previous, desired, records)
             }
         }
@@ -461,7 +462,7 @@ package struct CommandRunner: Sendable {
         // caused by the daemon shutting down, and the next start retries the replicas.
         if isNewApp, !hasRun, !Task.isCancelled, let version = cache.versions[records.app],
             version.command == records.version.command,
-            let tombstone = try await context.writer.writeRevision(of: records.app, nil, after: version)
+            let tombstone = try await context.writer.write(nil, for: .delete(records.app), after: version)
         {
             _ = await context.dispatcher.apply(tombstone, plan, on: Set(plan.nodes), .noticed) { _ in }
         }
@@ -491,7 +492,7 @@ package struct CommandRunner: Sendable {
             // `cache.basis` throws if the app's records cannot be decoded. Bypass it for a delete, so that a corrupt app can
             // be removed.
             let basis = try desired == nil ? cache.versions[name] : cache.basis(name).version
-            if let records = try await context.writer.writeRevision(of: name, desired, after: basis) {
+            if let records = try await context.writer.write(desired, for: command, after: basis) {
                 return (cache.apps[name], desired, records)
             }
         }
@@ -506,7 +507,7 @@ package struct CommandRunner: Sendable {
         // running on another node, or waiting to resume on this one after a restart.
         if command == .delete(name), cache.apps[name] == nil,
             context.store.pendingCommands(on: members, cache)[name] != nil,
-            let tombstone = try await context.writer.writeRevision(of: name, nil, after: cache.versions[name])
+            let tombstone = try await context.writer.write(nil, for: command, after: cache.versions[name])
         {
             return tombstone.version.command
         }

@@ -20,6 +20,7 @@ extension DesiredApp {
         if let previous {
             moves = previous.moves.filter { id, _ in assignment[id] != nil && assignment[id] == previous.assignment[id]
             }
+            declaredReplicas = previous.declaredReplicas
             stopped = previous.stopped.filter { app.service(named: $0.key)?.replicas == 0 }
             scaled = previous.scaled.filter { wantedReplicas(of: $0) == previous.wantedReplicas(of: $0) }
         }
@@ -89,6 +90,7 @@ extension DesiredApp {
         let idle = Set(stopped(selection).map(\.name))
         guard !replicas.isEmpty || !idle.isEmpty else { throw AppError.notFound(selection.description) }
         for id in replicas { next.assignment[id] = nil }
+        next.underplaced = underplaced?.filter { $0 != selection.service }
         next.app.services.removeAll { idle.contains($0.name) }
         if selection.replica != nil, let service = selection.service {
             // Lower the service's replica count to the number of replicas left. If none is left, keep the count: a count of

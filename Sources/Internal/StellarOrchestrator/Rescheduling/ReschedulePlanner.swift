@@ -86,6 +86,7 @@ package struct ReschedulePlanner {
                 revertIfOverdue(id, in: &next)
             }
         }
+        placeAddedReplicas(&next)
         if next.rollout == nil { placeGlobalServices(&next) }
         next.followNetworkLeaders()
         return next
@@ -242,6 +243,15 @@ package struct ReschedulePlanner {
             let isDone = completed.contains(id) && service.job == nil && !service.runsOnce
             app.startMove(of: id, to: node, .drained, now: now, stopsFirst: !service.startsFirst && !isDone)
             budget -= 1
+        }
+    }
+
+    /// Places the replicas that an operator added on the other side of a network partition.
+    private func placeAddedReplicas(_ app: inout DesiredApp) {
+        let unplaced = app.unplacedReplicas
+        for service in app.app.services {
+            let ids = unplaced.filter { $0.service == service.name }
+            for (id, node) in app.nodes(for: ids, of: service, input) { app.assignment[id] = node }
         }
     }
 

@@ -117,9 +117,9 @@ actor Rescheduler {
         return conditions
     }
 
-    /// Whether any of the app's replicas is moving, or is on a node that is down, forgotten or draining.
+    /// Whether any of the app's replicas is moving, has no node, or is on a node that is down, forgotten or draining.
     private func isDisrupted(_ desired: DesiredApp, _ conditions: [String: ReschedulePlanner.NodeCondition]) -> Bool {
-        !desired.moves.isEmpty
+        !desired.moves.isEmpty || desired.underplaced != nil
             || desired.assignment.entries.contains { _, node in
                 conditions[node].map { $0.absence != nil || $0.isForgotten || $0.schedule == .draining } ?? false
             }

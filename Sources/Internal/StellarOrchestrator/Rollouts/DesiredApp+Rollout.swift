@@ -152,11 +152,13 @@ extension DesiredApp {
             revision.slots.formIntersection(slots)
             return revision
         }
-        let own = Rollout.OldRevision(
+        var own = Rollout.OldRevision(
             app: app,
             images: images,
             slots: earlier.reduce(into: slots) { $0.subtract($1.slots) }
         )
+        own.scaled = scaled.nonEmpty
+        own.declaredReplicas = declaredReplicas
         var revisions = [own] + earlier
         // The first revision is the rollback target. If the current revision is only partly deployed, keep the target of its
         // unfinished rollout instead.
@@ -292,6 +294,8 @@ extension DesiredApp {
         var target = self
         target.app = good.app
         target.images = good.images
+        target.scaled.formUnion(good.scaled ?? [])
+        target.declaredReplicas = good.declaredReplicas
         target.rollout = nil
         target.rollbackReason = reason
         target.assignment = try target.place(good.app, input, keeping: assignment)

@@ -3,7 +3,7 @@ package import StellarStore
 
 /// One entry in an app's history: a deployed spec, with the image digests that it used.
 ///
-/// Only ``failure`` changes after the entry is written.
+/// Only ``failure`` and ``wasLost`` change after the entry is written.
 package struct Revision: StoredValue {
     /// Counts the app's entries from 1. Concurrent commands on different nodes can use the same number.
     package var number: Int
@@ -23,6 +23,10 @@ package struct Revision: StoredValue {
     package var changes: [String]
     /// Why the rollout of this revision was rolled back or abandoned; empty if the rollout did not fail.
     package var failure = ""
+    /// Whether more than secret values changed; nil if version 0.4.0 wrote the entry.
+    var changesCode: Bool?
+    /// True if the entry was among ``AppHistory/lost(in:)``, and the user has chosen a version since.
+    package var wasLost: Bool?
 
     fileprivate var key: NestedKey<String> { NestedKey(app.name, "\(number)/\(node)") }
 
@@ -47,14 +51,58 @@ package struct AppHistory {
 
     /// Newest first.
     package let revisions: [Revision]
+    private let store: any StoreBackend
 
     package init(of name: String, in store: any StoreBackend) {
+        self.store = store
         revisions = store.rows(in: Tables.history, under: name).map(\.value)
             .sorted { ($0.number, $0.time, $0.node) > ($1.number, $1.time, $1.node) }
     }
 
     /// The entry of the app's desired state.
-    package func current(in desired: DesiredApp) -> Revision? { revision(withHash: desired.revisionHash) }
+    package func current(in desired: DesiredApp) -> Revision? {
+        // A secret that was changed on the other side of a network partition gives a state that no command has recorded.
+        revision(withHash: desired.revisionHash)
+            ?? revisions.first { $0.failure.isEmpty && $0.hasSameCode(as: desired) }
+    }
+
+    /// The versions that a concurrent command has displaced, until the next deploy or rollback. Newest first.
+    package func lost(in desired: DesiredApp) -> [Revision] {
+        unknown(to: desired).filter { $0.changesCode == true && $0.failure.isEmpty && !$0.hasSameCode(as: desired) }
+    }
+
+    /// The entries that did not lead to `desired`.
+    private func unknown(to desired: DesiredApp) -> [Revision] {
+        guard let lineage = desired.lineage else { return [] }
+        return revisions.filter { revision in
+            guard !lineage.contains(revision.key.child), let entry = store.entry(revision.key, in: Tables.history)
+            else { return false }
+            // An entry can arrive before its revision.
+            return store.hasWrites(of: entry.origin, upTo: entry.stamp)
+        }
+    }
+
+    /// Continues the lineage of `previous` in `next`. Call it before ``record(_:replacing:node:time:)``.
+    ///
+    /// - Parameter choosesVersion: whether the command settles which version should run.
+    /// - Returns: the writes that mark the versions that were lost.
+    package func inheritLineage(
+        _ next: inout DesiredApp,
+        from previous: DesiredApp?,
+        choosesVersion: Bool
+    ) -> [StoreChange] {
+        let keys = revisions.reversed().map(\.key.child)
+        let inherited = previous?.lineage ?? keys
+        // The newest entries may not have reached this node yet.
+        next.lineage = inherited.dropLast(Self.limit).filter { keys.contains($0) } + inherited.suffix(Self.limit)
+        guard choosesVersion, let previous else { return [] }
+        next.lineage?.append(contentsOf: unknown(to: previous).map(\.key.child))
+        return lost(in: previous).map { revision in
+            var revision = revision
+            revision.wasLost = true
+            return Tables.history.put(revision, at: revision.key)
+        }
+    }
 
     /// The last revision that was fully deployed before the current one, and differs from it in more than secret values.
     package func rollbackTarget(for desired: DesiredApp) -> Revision? {
@@ -86,7 +134,7 @@ package struct AppHistory {
         if let hold = previous?.restore, next.restore?.id ?? hold.id == hold.id { return [] }
         next.latestRevision = min(next.latestRevision, .max - 1) + 1
         var writes: [StoreChange] = []
-        var predecessor = previous?.revisionHash
+        var predecessor = previous.map { current(in: $0)?.hash ?? $0.revisionHash }
         if let previous, let rollout = previous.rollout, previous.rollbackReason.isEmpty {
             // This command interrupts a rollout, so the previous revision was never fully deployed.
             let reason = rollout.reason.isEmpty ? "its rollout was not completed" : rollout.reason
@@ -103,8 +151,10 @@ package struct AppHistory {
             images: next.images,
             hash: hash,
             predecessor: predecessor,
-            changes: previous.map(next.changeSummary) ?? []
+            changes: previous.map(next.changeSummary) ?? [],
+            changesCode: previous?.hasSameCode(as: next.app, images: next.images) != true
         )
+        next.lineage?.append(entry.key.child)
         // Keep the rollback target, however many deploys have failed since.
         let kept = Set(
             [predecessor.flatMap(revision(withHash:)), rollbackTarget(for: next, startingAt: predecessor)].compactMap {

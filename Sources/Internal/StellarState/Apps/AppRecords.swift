@@ -6,6 +6,8 @@ package import StellarStore
 /// | record | written by | when two versions meet |
 /// |---|---|---|
 /// | revision | user commands | the later command wins |
+/// | amendment | other commands than deploy and delete, if they may be outdated | see ``AmendmentKey`` and ``CommandScope`` |
+/// | choice | see ``AppChoice`` | the later write wins, for that service or secret only |
 /// | rollout status | the rollout controller | the higher ``RolloutStatusKey/Rank`` wins, then the later write |
 /// | confirmed state | commands that succeed | the later write wins; it replaces a rollback that did not know about it |
 /// | placement | the rescheduler | the later write wins, for that replica only |
@@ -14,16 +16,19 @@ package import StellarStore
 /// Entries arrive one by one and in any order. So a revision and a rollout status each contain a complete, valid placement,
 /// and a placement record only amends it.
 package struct AppRecords: Sendable, Hashable {
-    /// The most placement records and volume claims to send in one call to another node, so that the request stays within
+    /// The most choices, placement records and volume claims to send in one call to another node, so that the request stays within
     /// the size limits that `RequestCheck` enforces.
-    private static let maximumAmendmentsPerCall = 1000
+    private static let maximumSmallRecordsPerCall = 1000
     /// Larger than the default, because these values share their bytes with the store.
     fileprivate static let collected = DecodingCache<AppRecords?>(bytes: 256 << 10)
     private static let decoded = DecodingCache<DesiredApp>()
 
     /// The store entry with the app's current revision, or a tombstone if the app was deleted.
     package private(set) var revision: StoreEntry
-    /// The rollout status record of this revision with the highest rank and, within that rank, the latest write.
+    /// The store entry of the command that is in effect: the revision, or one of its amendments.
+    private var command: StoreEntry
+    private var choices: [StoreEntry] = []
+    /// The rollout status record of that command with the highest rank and, within that rank, the latest write.
     package private(set) var status: StoreEntry?
     /// The app's state after the most recent command that was reported to a user as successful.
     private var confirmed: StoreEntry?
@@ -38,17 +43,24 @@ package struct AppRecords: Sendable, Hashable {
     package init?(revision: StoreEntry, others: some Collection<StoreEntry>) {
         guard Tables.apps.key(of: revision) != nil else { return nil }
         self.revision = revision
+        command = revision
         let rows = others.compactMap(Tables.volumeClaims.row).filter { $0.value.volume.app == revision.key.key }
         let current = Set(VolumeCatalog(rows.map(\.value)).claims)
         claims = rows.filter { current.contains($0.value) }.map(\.entry).sorted { $0.key < $1.key }
         guard revision.value != nil else { return }
-        var best: (rank: RolloutStatusKey.Rank, write: AppVersion.Write)?
+        var statuses: [AppVersion.Write: (rank: RolloutStatusKey.Rank, entry: StoreEntry)] = [:]
+        var commands = [revision]
         for entry in others where entry.value != nil {
             let write = AppVersion.Write(entry)
-            if let key = Tables.rollouts.key(of: entry), key.app == app, key.command == AppVersion.Write(revision) {
-                guard best.map({ $0 < (key.rank, write) }) ?? true else { continue }
-                best = (key.rank, write)
-                status = entry
+            if let key = Tables.rollouts.key(of: entry), key.app == app {
+                if let best = statuses[key.command], (best.rank, AppVersion.Write(best.entry)) >= (key.rank, write) {
+                    continue
+                }
+                statuses[key.command] = (key.rank, entry)
+            } else if let key = Tables.amendments.key(of: entry), key.app == app {
+                if key.revision == AppVersion.Write(revision) { commands.append(entry) }
+            } else if Tables.choices.key(of: entry)?.parent == app {
+                choices.append(entry)
             } else if Tables.confirmed.key(of: entry) == app {
                 confirmed = entry
             } else if let replica = Tables.placements.key(of: entry), replica.app == app {
@@ -56,53 +68,84 @@ package struct AppRecords: Sendable, Hashable {
                 placements[replica] = entry
             }
         }
+        func precedence(of entry: StoreEntry) -> (StoreStamp, RolloutStatusKey.Rank, AppVersion.Write) {
+            let (key, write) = (Tables.amendments.key(of: entry), AppVersion.Write(entry))
+            return (key?.versionChange ?? .zero, key?.outcome ?? statuses[write]?.rank ?? .provisional, write)
+        }
+        command = commands.max { precedence(of: $0) < precedence(of: $1) } ?? revision
+        status = statuses[AppVersion.Write(command)]?.entry
+        choices.sort { AppVersion.Write($0) < AppVersion.Write($1) }
     }
 
     package var app: String { revision.key.key }
 
+    /// The key of the amendment that is in effect, if any.
+    package var amendment: AmendmentKey? { Tables.amendments.key(of: command) }
+
+    var statusRank: RolloutStatusKey.Rank { status.flatMap(Tables.rollouts.key)?.rank ?? .provisional }
+
+    /// The spec that the command's rollout set out to replace; nil if it started no rollout.
+    package var replacedSpec: App? { command.value.flatMap { DesiredApp($0) }?.rollout?.former.first?.app }
+
+    /// Whether a newer confirmed state can replace a rollback. A command that has written its own cannot be corrected.
+    private var isCorrectable: Bool { status != nil || amendment?.decidesVersion == false }
+
+    /// A time that is later than all of these records, even if the clock is behind.
+    package func nextStamp(at unixMilliseconds: Int64) -> StoreStamp {
+        let stamps = entries.map(\.stamp) + choices.compactMap { Tables.choices.row($0)?.value.stamp }
+        let latest = stamps.reduce(amendment?.versionChange ?? .zero, max)
+        let now = StoreStamp(milliseconds: UInt64(clamping: unixMilliseconds), epoch: latest.epoch)
+        return max(now, StoreStamp(rawValue: latest.rawValue &+ 1))
+    }
+
     /// The store entries to send to another node, with the revision first. Only the newest placement records and volume
     /// claims are included; older ones reach the node through normal store replication.
     package var entries: [StoreEntry] {
-        let newest = (claims + placements.values).sorted { AppVersion.Write($0) > AppVersion.Write($1) }
-        return [revision] + [status, confirmed].compactMap { $0 } + newest.prefix(Self.maximumAmendmentsPerCall)
+        let newest = (claims + choices + placements.values).sorted { AppVersion.Write($0) > AppVersion.Write($1) }
+        let states: [StoreEntry?] = [revision, amendment == nil ? nil : command, status, confirmed]
+        return states.compactMap { $0 } + newest.prefix(Self.maximumSmallRecordsPerCall)
     }
 
     package var version: AppVersion {
-        // The confirmed state is only used to correct a rollback, so it affects the version only if a rollout status exists.
-        let amendments = claims + placements.values + [confirmed].compactMap { status == nil ? nil : $0 }
+        var others = claims + choices + placements.values
+        if isCorrectable, let confirmed { others.append(confirmed) }
         return AppVersion(
-            command: AppVersion.Write(revision),
+            command: AppVersion.Write(command),
             status: status.map { AppVersion.Write($0) },
-            placements: amendments.reduce(0) { $0 &+ $1.stamp.rawValue }
+            placements: others.reduce(0) { $0 &+ $1.stamp.rawValue }
         )
     }
 
     /// Whether the rollout's outcome was reported to a user. No other rollout status can override a reported outcome.
-    package var isReported: Bool { status.flatMap(Tables.rollouts.key)?.rank == .reported }
+    package var isReported: Bool { statusRank == .reported }
 
-    /// Merges the revision, rollout status, placement records and volume claims into the app's desired state.
+    /// Merges the records into the app's desired state.
     ///
     /// - Returns: nil if the app was deleted.
     /// - Throws: `DecodingError` if a record is malformed, or was written by a newer release.
     package func merged() throws -> DesiredApp? {
-        let latest = status ?? revision
+        let latest = status ?? command
         guard let value = latest.value else { return nil }
         var desired = try correctingRollback(Self.decoded.value(for: [latest]) { try DesiredApp(decoding: value) })
         guard desired.app.name == app, desired.rollout?.former.isEmpty != true else {
             throw DecodingError.dataCorrupted(.init(codingPath: [], debugDescription: "invalid record for \(app)"))
         }
+        desired.apply(try choices.compactMap(\.value).map { try AppChoice(decoding: $0) }, revision: revision.stamp)
+        let unplaced = Set(desired.unplacedReplicas)
         let placed = placements.isEmpty ? nil : desired.placed
         for (id, entry) in placements {
             let write = AppVersion.Write(entry)
             guard desired.placementVersions[id].map({ $0 < write }) ?? true, let value = entry.value else { continue }
             desired.placementVersions[id] = write
             let placement = try ReplicaPlacement(decoding: value)
-            guard let service = placed?.service(of: id), service.isGlobal || desired.assignment[id] != nil,
+            guard let service = placed?.service(of: id),
+                service.isGlobal || desired.assignment[id] != nil || unplaced.contains(id),
                 placement.applies(to: service)
             else { continue }
             desired.assignment[id] = placement.node
             desired.moves[id] = placement.move
         }
+        desired.underplaced = Set(desired.unplacedReplicas.map(\.service)).nonEmpty
         desired.volumes.add(claims.compactMap { Tables.volumeClaims.row($0)?.value })
         desired.followVolumes()
         desired.moves = desired.moves.filter { desired.assignment[$0.key] != nil }
@@ -116,7 +159,7 @@ package struct AppRecords: Sendable, Hashable {
     /// since, for example on the other side of a network partition, the rollback must not undo that command.
     /// A paused rollback is left alone, because it is waiting for the user to decide.
     private func correctingRollback(_ desired: DesiredApp) throws -> DesiredApp {
-        guard status != nil, !desired.rollbackReason.isEmpty, !desired.isRollbackRequested,
+        guard isCorrectable, !desired.rollbackReason.isEmpty, !desired.isRollbackRequested,
             desired.rollout?.state != .paused, let confirmed, let value = confirmed.value,
             desired.confirmed.map({ $0 < AppVersion.Write(confirmed) }) ?? true
         else { return desired }
@@ -196,7 +239,7 @@ package struct ReplicaPlacement: StoredValue {
     /// the rescheduler decides again.
     fileprivate func applies(to current: Service) -> Bool { service == Self.hash(of: current) }
 
-    private static func hash(of service: Service) -> String {
+    static func hash(of service: Service) -> String {
         Revision.id(of: App(name: "", services: [service]), [:])
     }
 }
@@ -205,9 +248,10 @@ extension StoreBackend {
     /// The records of an app; nil if the store has neither a revision nor a tombstone for it.
     package func records(of app: String) -> AppRecords? {
         guard let revision = entry(app, in: Tables.apps) else { return nil }
-        let others =
-            entries(in: Tables.rollouts, prefix: app + "/") + entries(in: Tables.placements, prefix: app + ".")
-            + entries(in: Tables.volumeClaims, prefix: app + ".") + [entry(app, in: Tables.confirmed)].compactMap { $0 }
+        var others = entries(in: Tables.rollouts, prefix: app + "/") + entries(in: Tables.amendments, prefix: app + "/")
+        others += entries(in: Tables.choices, under: app) + entries(in: Tables.placements, prefix: app + ".")
+        others +=
+            entries(in: Tables.volumeClaims, prefix: app + ".") + [entry(app, in: Tables.confirmed)].compactMap { $0 }
         return AppRecords.collected.value(for: [revision] + others) { AppRecords(revision: revision, others: others) }
     }
 }

@@ -2,7 +2,7 @@ package import StellarStore
 
 /// Identifies one state of an app by the store writes that its ``DesiredApp`` was merged from.
 ///
-/// Only ``command`` can be ordered. For two versions with the same command, there is no way to tell which is newer.
+/// Versions cannot be ordered. Even ``command`` goes back in time when a deploy arrives that an amendment had missed.
 package struct AppVersion: Sendable, Hashable {
     /// One write to the replicated store. Writes are ordered the same way on every node.
     package struct Write: Sendable, Hashable, Comparable, Codable {
@@ -29,7 +29,7 @@ package struct AppVersion: Sendable, Hashable {
     package var command: Write
     /// The store write of the app's current rollout status; nil if the latest command has no rollout status.
     package var status: Write?
-    /// A checksum of the stamps of the placement records, the volume claims and the confirmed state.
+    /// A checksum of the stamps of the choices, the placement records, the volume claims and the confirmed state.
     package var placements: UInt64
 
     package init(command: Write, status: Write?, placements: UInt64) {

@@ -1,4 +1,5 @@
 package import StellarCore
+package import StellarStore
 
 /// The desired state of one app: its spec, the node of each replica, and its rollout. It is merged from ``AppRecords``.
 package struct DesiredApp: StoredValue {
@@ -26,9 +27,17 @@ package struct DesiredApp: StoredValue {
     package var volumes = VolumeCatalog()
     /// The replica count that each stopped service had before `sctl apps stop`.
     package var stopped: [String: Int] = [:]
-    /// The services whose replica count was set with `sctl apps scale`. Deploying an app file that omits `replicas` keeps
-    /// that count.
+    /// The services whose replica count was set with `sctl apps scale`. A deploy keeps that count, unless it changes
+    /// ``declaredReplicas``.
     package var scaled: Set<String> = []
+    /// The replica counts that the app file states; nil if version 0.4.0 wrote this state.
+    package var declaredReplicas: [String: Int]?
+    /// The ``AppChoice/stamp`` of each choice that this state already includes, by subject.
+    package var choices: [String: StoreStamp]?
+    /// The services that have ``unplacedReplicas``; nil if there are none.
+    package var underplaced: Set<String>?
+    /// The history entries that were known to the commands that led to this state, oldest first.
+    package var lineage: [String]?
     /// When each scheduled job got its schedule, in seconds since 1970.
     package var scheduledSince: [String: Int64] = [:]
     /// The replicas that are moving to another node.
@@ -171,7 +180,7 @@ package struct DesiredApp: StoredValue {
 
     /// The app's services. This includes services scaled to 0, but not those whose replicas were all deleted.
     package var services: [Service] {
-        let placed = Set(assignment.entries.map(\.slot.service))
+        let placed = Set(assignment.entries.map(\.slot.service)).union(underplaced ?? [])
         return app.services.filter { $0.replicas == 0 || placed.contains($0.name) }
     }
 

@@ -15,6 +15,9 @@ package struct Rollout: Sendable, Hashable, Codable {
         /// The digest of each image tag in ``app``.
         package var images: [String: String]
         package var slots: Set<ContainerID>
+        /// The revision's ``DesiredApp/scaled`` and ``DesiredApp/declaredReplicas``, which a rollback brings back.
+        package var scaled: Set<String>?
+        package var declaredReplicas: [String: Int]?
 
         package init(app: App, images: [String: String], slots: Set<ContainerID> = []) {
             self.app = app

@@ -10,8 +10,8 @@ package typealias ProgressHandler = @Sendable (SlotProgress) -> Void
 package protocol AppNode: Sendable {
     /// Whether the node answers a small request quickly.
     func responds() async -> Bool
-    /// Fetches the node's records of an app. Returns nil if the records are not newer than version `known`.
-    func records(of app: String, newerThan known: AppVersion?) async throws -> AppRecords?
+    /// Fetches the node's records of an app. Returns nil if they are at version `known`.
+    func records(of app: String, differentFrom known: AppVersion?) async throws -> AppRecords?
     /// Stores an app's records on the node, without waiting for its replicas.
     func store(_ records: AppRecords) async throws
     /// Resolves an image name to the digest that the node would run. `policy` decides whether the node asks the registry.

@@ -6,6 +6,11 @@ package import StellarCore
 package enum FeatureLevel {
     package static let current: UInt32 = 1
 
+    /// Whether all of these nodes merge amendments and choices into an app's state.
+    package static func allowsChoices(among nodes: [NodeView]) -> Bool {
+        nodes.allSatisfy { $0.featureLevel ?? current >= 1 }
+    }
+
     /// Explains why a node could not read an app; nil if all of them can.
     package static func objection(to app: App, among nodes: [NodeView]) -> String? {
         for service in app.services {

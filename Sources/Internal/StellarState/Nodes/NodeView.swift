@@ -68,6 +68,9 @@ package struct NodeView: Sendable, Hashable {
     /// Whether commands can be sent to the node: it is either this node or a reachable peer.
     package var isAvailable: Bool { isSelf || isReachable }
 
+    /// Whether the node is this one, or a peer that is not even suspect.
+    package var isAlive: Bool { isSelf || status == .alive }
+
     /// Whether new replicas may be placed on the node. Suspect nodes are excluded, because they are likely to be
     /// declared dead soon.
     package var takesContainers: Bool { isSelf || (isReachable && status == .alive && !isUnfit) }

@@ -35,6 +35,24 @@ extension Tables {
         }
     }
 
+    /// Prepares entries for a backup that has no stamps, without which amendments cannot be matched to their revisions. An app
+    /// that has amendments, or may have rollout statuses of one, gets its merged state as its revision.
+    package static func foldingAmendments(in entries: [StoreEntry]) -> [StoreEntry] {
+        let amended = Set(entries.compactMap { amendments.key(of: $0)?.app })
+        let statuses = entries.compactMap(rollouts.key)
+        var folded: Set<String> = []
+        let merged = entries.map { entry -> StoreEntry in
+            guard let name = apps.key(of: entry),
+                amended.contains(name)
+                    || statuses.contains(where: { $0.app == name && $0.command > AppVersion.Write(entry) }),
+                let desired = try? AppRecords(revision: entry, others: entries)?.merged()
+            else { return entry }
+            folded.insert(name)
+            return StoreEntry(entry.key, desired.encoded, stamp: entry.stamp, origin: entry.origin)
+        }
+        return merged.filter { amendments.key(of: $0) == nil && !folded.contains(rollouts.key(of: $0)?.app ?? "") }
+    }
+
     /// The writes that restore a backup, following each table's ``TableLayout/Restore`` rule.
     package static func changes(restoring backup: [StoreChange], over present: [StoreEntry]) -> [StoreChange] {
         func rule(_ key: StoreKey) -> TableLayout.Restore {

@@ -14,7 +14,7 @@ package enum Tables {
     /// each table's owner and restore policy here.
     package static let all: [TableLayout] = [
         apps.layout, rollouts.layout, confirmed.layout, placements.layout, history.layout, files.layout,
-        pendingCommands(of: Never.self).layout,
+        amendments.layout, choices.layout, pendingCommands(of: Never.self).layout,
         secrets.layout, secretValues.layout, secretSalts.layout, pushedImages.layout, registryLogins.layout,
         nodeInfo.layout, nodeNetwork.layout, nodeProxy.layout, nodeSchedule.layout, nodeTrouble.layout,
         nodeAddresses.layout, nodeTunnels.layout, nodeGroups.layout,
@@ -33,12 +33,25 @@ package enum Tables {
     ]
 
     // MARK: Apps
-    // `AppRecords` explains how `apps`, `rollouts`, `confirmed` and `placements` are merged into an app's desired state.
+    // `AppRecords` explains how the tables from `apps` to `placements` are merged into an app's desired state.
 
     /// Each app's current revision, which is the desired state written by its latest command. Keyed by app name.
     package static let apps = Table<String, DesiredApp>(
         "apps",
         bucket: StoreBucket.apps,
+        codec: .json,
+        restore: .replace
+    )
+    package static let amendments = Table<AmendmentKey, DesiredApp>(
+        "app amendments",
+        bucket: StoreBucket.amendments,
+        codec: .json,
+        restore: .replace
+    )
+    /// By app and ``AppChoice/Change/subject``.
+    package static let choices = Table<NestedKey<String>, AppChoice>(
+        "operator choices",
+        bucket: StoreBucket.choices,
         codec: .json,
         restore: .replace
     )

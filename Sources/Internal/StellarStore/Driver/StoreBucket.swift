@@ -3,6 +3,10 @@ package enum StoreBucket {
     package static let apps = "stellar.v1.services.application"
     /// The nodes of replicas that moved outside of a command or rollout.
     package static let placements = "stellar.v1.placements"
+    /// The states of apps after commands that may have missed a deploy.
+    package static let amendments = "stellar.v1.amendments"
+    /// What operators have scaled, stopped and removed, and the secrets that they have changed.
+    package static let choices = "stellar.v1.choices"
     /// The status of rollouts.
     package static let rollouts = "stellar.v1.rollouts"
     /// The last state of each app that a user was told had succeeded.
