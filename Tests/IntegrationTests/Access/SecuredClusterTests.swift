@@ -105,12 +105,19 @@ struct SecuredClusterTests {
 
             // Any node can create a token, and each token admits one node.
             let token = String(try await second.sctl("cluster", "token", "create").dropLast())
+            try await eventually("the first node has the token") {
+                try await first.sctl("cluster", "admission").contains(token.dropFirst(5).prefix(8))
+            }
+            // The first node must learn of the use without gossip, which can be slower than the next join.
+            let dropGossip = ["INPUT", "-p", "udp", "--dport", "7946", "-j", "DROP"]
+            try await expectStatus(first.inside(["iptables", "-I"] + dropGossip), 0)
             third.flags = ["--peer", second.address, "--join", token]
             try await third.start()
             fourth.flags = ["--peer", first.address, "--join", token]
             try fourth.launch()
             let status = try await eventually("the token is used up") { fourth.daemon?.status }
             #expect(status == 78 && fourth.logs("token"), "\(fourth.tailOfLog())")
+            try await expectStatus(first.inside(["iptables", "-D"] + dropGossip), 0)
             // The node waits for approval like any other, and joins when a new window opens.
             fourth.flags = ["--peer", first.address]
             try fourth.launch()

@@ -176,7 +176,7 @@ extension AccessParts {
                 mode: context.configuration.admission,
                 usesWireGuard: context.configuration.overlay == .wireguard,
                 keys: { await cluster.keyring.keys },
-                state: { name in await cluster.gossip.members().first { $0.name == name }?.state },
+                members: { await cluster.gossip.members() },
                 isNear: { caller in
                     let nodes = await cluster.gossip.members().filter { [.alive, .suspect].contains($0.state) }
                     let own = AddressDetection.candidates()

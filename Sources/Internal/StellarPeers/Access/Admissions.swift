@@ -37,6 +37,9 @@ package final class Admissions: Sendable {
     /// How often to check whether an operator has opened the admission window for a waiting host.
     private static let windowPeriod = Duration.seconds(1)
 
+    /// The number of nodes that are told of each use of a token at once.
+    private static let tokenWitnesses = 3
+
     private struct Waiting: Sendable {
         var host: AccessWaitingHost
         var code: AdmissionCode
@@ -49,8 +52,7 @@ package final class Admissions: Sendable {
     private let mode: AdmissionPolicy
     private let usesWireGuard: Bool
     private let keys: @Sendable () async -> [GossipKey]
-    /// Returns the gossip state of the node with this name, or nil if there is none.
-    private let state: @Sendable (String) async -> ClusterMember.State?
+    private let members: @Sendable () async -> [ClusterMember]
     /// Whether a caller is eligible for the admission window (``NearbyHosts``).
     private let isNear: @Sendable (Caller) async -> Bool
     private let events: EventLog?
@@ -66,7 +68,7 @@ package final class Admissions: Sendable {
         mode: AdmissionPolicy,
         usesWireGuard: Bool,
         keys: @escaping @Sendable () async -> [GossipKey],
-        state: @escaping @Sendable (String) async -> ClusterMember.State?,
+        members: @escaping @Sendable () async -> [ClusterMember],
         isNear: @escaping @Sendable (Caller) async -> Bool,
         events: EventLog? = nil,
         clock: HostClock = .system,
@@ -75,7 +77,7 @@ package final class Admissions: Sendable {
         self.clock = clock
         self.usesWireGuard = usesWireGuard
         (self.identity, self.records, self.mode, self.events) = (identity, records, mode, events)
-        (self.keys, self.state, self.isNear, self.logger) = (keys, state, isNear, logger)
+        (self.keys, self.members, self.isNear, self.logger) = (keys, members, isNear, logger)
     }
 
     // MARK: Join and login requests
@@ -205,6 +207,11 @@ package final class Admissions: Sendable {
         }
     }
 
+    /// Returns the gossip state of the node with this name, or nil if there is none.
+    private func state(_ name: String) async -> ClusterMember.State? {
+        await members().first { $0.name == name }?.state
+    }
+
     private func check(_ name: String) async throws {
         // A suspect node may still be alive, and admitting its name again would revoke its key for good.
         guard name != identity.own.name, ![.alive, .suspect].contains(await state(name)) else {
@@ -255,21 +262,35 @@ package final class Admissions: Sendable {
 
     /// Validates a token and consumes one use.
     ///
-    /// During a network partition, both sides can consume the last use.
+    /// Gossip is slower than a second use at another node, so every use syncs with the same few nodes before and after. Two
+    /// nodes can still both consume the last use during a network partition, or at the same instant.
     private func use(_ token: JoinToken, forLogin: Bool) async throws -> AccessToken {
-        let refused = StellarError(
-            .permissionDenied,
-            "the token is unknown, used up, expired or not a \(forLogin ? "login" : "join") token; create a new one"
-        )
-        return try await turn.withLock(token.id) {
-            guard token.isFor(try identity.authority), var known = records.token(token.id),
-                Digest.isEqual(Array(known.hash), forLogin ? token.loginHash : token.hash), known.uses > 0,
-                known.expiry.seconds > WallClock.now()
-            else { throw refused }
+        // A stranger without a token must not cause any syncing.
+        _ = try validRecord(of: token, forLogin: forLogin)
+        let live = await members().filter { $0.state == .alive }.ranked(for: token.id, by: \.name)
+        let witnesses = live.prefix(Self.tokenWitnesses).map(\.name).filter { $0 != identity.own.name }
+        await records.store.sync(with: witnesses)
+        let used = try await turn.withLock(token.id) {
+            var known = try validRecord(of: token, forLogin: forLogin)
             known.uses -= 1
             try await records.setToken(token.id, known.uses > 0 ? known : nil)
             return known
         }
+        await records.store.sync(with: witnesses)
+        return used
+    }
+
+    private func validRecord(of token: JoinToken, forLogin: Bool) throws -> AccessToken {
+        guard token.isFor(try identity.authority), let known = records.token(token.id),
+            Digest.isEqual(Array(known.hash), forLogin ? token.loginHash : token.hash), known.uses > 0,
+            known.expiry.seconds > WallClock.now()
+        else {
+            throw StellarError(
+                .permissionDenied,
+                "the token is unknown, used up, expired or not a \(forLogin ? "login" : "join") token; create a new one"
+            )
+        }
+        return known
     }
 
     private func wait(for name: String, _ code: AdmissionCode, _ caller: Caller, _ address: String) async throws {
