@@ -39,6 +39,8 @@ struct ConcurrentCommandTests {
         Case(majority: [.scale(4), .rotate], isolated: [stopKiosk], running: "1111", secret: "new"),
         Case(majority: [.rollBack], isolated: [.scale(1), .rotate], running: "0k", secret: "new"),
         Case(majority: [.scale(3), stopKiosk, .rotate], isolated: [.deploy("2")], running: "222", secret: "new"),
+        Case(majority: [.run(.delete("shop.kiosk")), .rotate], isolated: [], running: "11", secret: "new"),
+        Case(majority: [.scale(4), .deploy("bad", replicas: 3), .deploy("2")], isolated: [], running: "2222k"),
         Case(majority: [.scale(4)], isolated: [.deploy("2", replicas: 1)], running: "2k"),
         Case(majority: [.run(.stop("shop.web"))], isolated: [.scale(3)], running: "k"),
         Case(majority: [.deploy("2")], isolated: [.deploy("bad"), .scale(3)], running: "222k"),

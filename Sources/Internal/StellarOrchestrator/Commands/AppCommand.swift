@@ -255,6 +255,10 @@ package indirect enum AppCommand: Sendable, Hashable, Codable {
             next?.scaled = try existing().scaled
             return next
         case .changeSecret:
+            // The new rollout would complete the one that the user has paused.
+            if let rollout = current?.rollout, rollout.state == .paused, rollout.reason.isEmpty {
+                try existing().checkNoRollout()
+            }
             var next = try deploy(images: try existing().images)
             next?.scaled = try existing().scaled
             next?.isRestricted = try existing().isRestricted
