@@ -14,7 +14,7 @@ import Testing
 /// - Paths stay relative, `$` is not escaped, and a port range stays one entry.
 /// - The target of a secret or a config is always an absolute path.
 /// - Extensions, `version`, unused resources and empty or default values are kept.
-/// - The default network, the default Dockerfile and the full names of resources are not added.
+/// - The default network, Dockerfile and port mode, and the full names of resources are not added.
 /// - Unset variables, `profiles` and optional dependencies on inactive services are removed.
 ///
 /// These differences would show up in the comparison, but are also intended:
@@ -219,6 +219,7 @@ private struct Comparison {
     private func isAdded(_ text: String, at path: [String]) -> Bool {
         if path[0] != "services" { return path.count == 3 && path[2] == "name" && text.hasSuffix(path[1]) }
         return path.suffix(2) == ["build", "dockerfile"] && text == "Dockerfile"
+            || path.count == 5 && path[2] == "ports" && path[4] == "mode" && text == "ingress"
             || path.count == 5 && path[2] == "depends_on" && path[4] == "restart"
     }
 

@@ -160,12 +160,12 @@ struct LoaderFixture: Sendable, CustomTestStringConvertible {
                 restart: "no"
                 healthcheck: {test: [CMD-SHELL, curl x]}
                 ports:
-                  - {target: 80, protocol: tcp, mode: ingress}
-                  - {target: 80, published: "8080", protocol: udp, mode: ingress}
-                  - {target: 81, host_ip: 127.0.0.1, protocol: tcp, mode: ingress}
-                  - {target: 82, published: "82", host_ip: "::1", protocol: tcp, mode: ingress}
-                  - {target: 70-71, published: 90-91, protocol: tcp, mode: ingress}
-                  - {target: 83, published: "84", protocol: tcp, mode: ingress}
+                  - {target: 80, protocol: tcp}
+                  - {target: 80, published: "8080", protocol: udp}
+                  - {target: 81, host_ip: 127.0.0.1, protocol: tcp}
+                  - {target: 82, published: "82", host_ip: "::1", protocol: tcp}
+                  - {target: 70-71, published: 90-91, protocol: tcp}
+                  - {target: 83, published: "84", protocol: tcp}
                 volumes:
                   - {type: volume, target: /anonymous}
                   - {type: volume, source: data, target: /data, volume: {nocopy: true}}
@@ -234,7 +234,7 @@ struct LoaderFixture: Sendable, CustomTestStringConvertible {
                 image: new
                 command: [c]
                 environment: {KEPT: "1", CHANGED: "2"}
-                ports: [{target: 80, protocol: tcp, mode: ingress}, {target: 81, protocol: tcp, mode: ingress}]
+                ports: [{target: 80, protocol: tcp}, {target: 81, protocol: tcp}]
                 volumes: [{type: tmpfs, target: /data}, {type: bind, source: /b, target: /b, bind: {create_host_path: true}}]
                 cap_add: [CHOWN, KILL]
                 dns: [8.8.8.8]

@@ -93,6 +93,10 @@ struct TranslationTests {
             "x-ports: ['a.test:80', '81:80@host']",
             #""endpoints": ["a.test:80/https"], "ports": [{"port": "81:80", "mode": "host"}]"#
         ),
+        ("ports: ['0.0.0.0:25:25']", #""ports": ["0.0.0.0:25:25"]"#),
+        ("ports: ['0.0.0.0:25:25', '[::]:25:25']", #""ports": ["25:25"]"#),
+        ("ports: [{target: 80, published: 81}]", #""ports": ["81:80"]"#),
+        ("ports: [{target: 80, published: 81, mode: ingress}]", #""ports": [{"port": "81:80", "mode": "mesh"}]"#),
         ("network_mode: host, ports: ['80:80']", #""network": "host""#),
         (
             "container_name: My_Web, hostname: www",

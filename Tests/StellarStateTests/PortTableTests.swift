@@ -28,12 +28,20 @@ struct PortTableTests {
         return DesiredApp(app: App(name: name, services: [service]), assignment: assignment, createdAt: created)
     }
 
+    private let nodes = ["n1", "n2", "n3"].map { PortNode(Node(id: $0, address: ""), isPublic: false) }
+
+    private func makeTable(_ apps: [DesiredApp]) -> PortTable { PortTable(apps, nodes: nodes) }
+
+    private func conflict(of new: DesiredApp, with old: DesiredApp) -> String? {
+        makeTable([old]).conflict(with: makeTable([new]).entries)
+    }
+
     private let one = IPv4Address(10, 0, 0, 2)
     private let two = IPv4Address(10, 0, 1, 2)
 
     @Test func portForwardsToLocalOrAllReplicas() throws {
         let apps = try [app("a", ["80:80"], on: ["n1", "n2"]), app("b", ["81:81"], mode: .host, on: ["n1", "n2"])]
-        let table = PortTable(apps)
+        let table = makeTable(apps)
         let own = ["a.web": [Replica(address: one)], "b.web": [Replica(address: one)]]
         let all = own.mapValues { [Replica(address: two)] + $0 }
         let ports = table.forwards(on: "n1", all: all, own: own).map(\.1)
@@ -44,26 +52,30 @@ struct PortTableTests {
 
     /// The apps were created on opposite sides of a network partition.
     @Test func theOlderAppKeepsItsPort() throws {
-        let table = PortTable(try [app("new", ["80:80"], created: 2), app("old", ["80:81"], created: 1)])
+        let table = makeTable(try [app("new", ["80:80"], created: 2), app("old", ["80:81"], created: 1)])
         #expect(table.entries.map(\.service) == ["old.web"])
         #expect(table.refused.map(\.holder) == ["old.web"] && table.refused.map(\.entry.service) == ["new.web"])
         // On different nodes, both apps keep their port.
         let apart = try [app("new", ["80:80"], mode: .host), app("old", ["80:81"], mode: .host, on: ["n2"])]
-        #expect(PortTable(apart).refused.isEmpty)
+        #expect(makeTable(apart).refused.isEmpty)
     }
 
     @Test func portConflictNamesTheOtherApp() throws {
         let old = try app("old", ["80:81", "9000:9000"], mode: .host)
         let new = try app("new", ["80:80"])
-        let objection = try #require(PortTable.objection(to: new.app, among: [old], front: []))
+        let objection = try #require(conflict(of: new, with: old))
         #expect(objection.contains("80:80") && objection.contains("old.web"))
         // The placement finds a node where it is free.
-        let alike = try app("new", ["80:80"], mode: .host)
-        #expect(PortTable.objection(to: alike.app, among: [old], front: []) == nil)
-        #expect(PortTable.taken(by: [old, alike], without: "new")["n1"]?.map(\.service) == ["old.web", "old.web"])
-        #expect(PortTable.taken(by: [old], without: "old").isEmpty)
+        let alike = try app("new", ["80:80"], mode: .host, on: ["n2"])
+        #expect(conflict(of: alike, with: old) == nil)
+        #expect(
+            PortTable.taken(by: [old, alike], without: "new", nodes: nodes)["n1"]?.map(\.service) == [
+                "old.web", "old.web",
+            ]
+        )
+        #expect(PortTable.taken(by: [old], without: "old", nodes: nodes).isEmpty)
         // An app does not conflict with its own ports.
-        try expectNil(PortTable.objection(to: app("old", ["80:80"]).app, among: [old], front: []))
+        try expectNil(conflict(of: app("old", ["80:80"]), with: old))
     }
 
     @Test func proxyPortsAreReservedWhileAnAppHasAHostName() throws {
@@ -86,7 +98,7 @@ struct PortTableTests {
     /// Otherwise, the older app would receive the other app's connections.
     @Test func portConflictIsDetectedBetweenInterfaceAndSubnet() throws {
         let (thief, victim) = (try app("a", ["eth0:5432:5432"]), try app("b", ["10.0.0.0/8:5432:5432"]))
-        #expect(PortTable.objection(to: thief.app, among: [victim], front: [])?.contains("b.web") == true)
+        #expect(conflict(of: thief, with: victim)?.contains("b.web") == true)
     }
 
     /// The ports are reserved even while no proxy is running, or the next proxy would send its queries to the app.
@@ -95,7 +107,7 @@ struct PortTableTests {
         let thief = try app("a", [port])
         #expect(PortTable.objection(to: thief.app, among: [], front: [])?.contains("920 to 980") == true)
         // An earlier version has accepted it.
-        #expect(PortTable([thief]).entries.isEmpty && PortTable([thief]).refused.map(\.holder) == ["the proxy"])
+        #expect(makeTable([thief]).entries.isEmpty && makeTable([thief]).refused.map(\.holder) == ["the proxy"])
     }
 
     @Test func duringARolloutOldReplicasKeepTheirPort() throws {
@@ -103,7 +115,7 @@ struct PortTableTests {
         let old = try app("a", ["80:8080"])
         changing.rollout = Rollout(former: [.init(app: old.app, images: [:], slots: Set(old.ids(on: "n1")))])
         let all = ["a.web": [Replica(address: one), Replica(address: two, number: 1)]]
-        let rules = PortTable([changing]).forwards(on: "n1", all: all, own: all).flatMap(\.1.rules)
+        let rules = makeTable([changing]).forwards(on: "n1", all: all, own: all).flatMap(\.1.rules)
         #expect(rules.map { $0.split(separator: " ").last } == ["10.0.0.2:8080", "10.0.1.2:9090"])
     }
 }

@@ -102,8 +102,8 @@ extension SimulatedEnvironment: OrchestratorEnvironment {
 
     func findHostPaths(_ paths: [String]) -> [String: HostPathContents] { [:] }
 
-    func firstConflict(with ports: [PublishedPort], on names: Set<String>?) async -> PortConflict? {
-        let nodes = nodes().filter { $0.isAvailable && names?.contains($0.id) ?? true }
+    func firstConflict(with ports: [PublishedPort], on names: Set<String>) async -> PortConflict? {
+        let nodes = nodes().filter { $0.isAvailable && names.contains($0.id) }
         let conflicts = await call(nodes, limit: PeerTimeout.quick) { peer, _ in peer.conflicts(with: ports) }
         return nodes.flatMap { conflicts[$0.id] ?? [] }.first
     }

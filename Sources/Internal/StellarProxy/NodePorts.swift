@@ -11,7 +11,8 @@ package actor NodePorts {
     /// The interval for retrying failures and checking whether a conflicting port has been released.
     private static let period = Duration.seconds(5)
 
-    private let node: String
+    /// This node, with the labels of its configuration.
+    private let node: Node
     private let cache: LiveAppCache
     private let directory: ServiceDirectory
     /// Replaces the host's port forwards.
@@ -22,8 +23,8 @@ package actor NodePorts {
     private let logger: Logger
     private let turn = AsyncLock()
 
-    /// The app versions from the last update, and the services that publish ports.
-    private var basis: (versions: [String: AppVersion], services: Set<String>)?
+    /// The app versions and node labels from the last update, and the services that publish ports.
+    private var basis: (versions: [String: AppVersion], labels: Labels, services: Set<String>)?
     /// The forwards in the firewall; nil until they have been applied.
     private var published: [PortForward]?
     /// Why the last change of the firewall failed; nil if it succeeded.
@@ -32,7 +33,7 @@ package actor NodePorts {
     package private(set) var taken: [PublishedPort: String] = [:]
 
     package init(
-        node: String,
+        node: Node,
         cache: LiveAppCache,
         directory: ServiceDirectory,
         publish: @escaping @Sendable ([PortForward]) async throws -> Void,
@@ -52,14 +53,16 @@ package actor NodePorts {
     }
 
     /// All published ports of the cluster, with the number of replicas behind them.
-    package func all() -> [(entry: PortTable.Entry, replicas: Int)] {
+    package func all(on nodes: [PortNode]) -> [(entry: PortTable.Entry, replicas: Int)] {
         let serving = directory.reachable()
-        return PortTable(cache.current.apps.values).entries.map { ($0, serving[$0.service]?.count ?? 0) }
+        return PortTable(cache.current.apps.values, nodes: nodes).entries.map { ($0, serving[$0.service]?.count ?? 0) }
     }
 
-    /// Watches apps and replicas until cancelled. The ports stay published afterwards.
+    /// Watches apps, replicas and node labels until cancelled. The ports stay published afterwards.
     package func run() async {
-        await controller.run(on: [cache.changes(), directory.news()]) { await follow() }
+        let labels = cache.store.changes(in: Tables.nodeLabels)
+        let groups = cache.store.changes(in: Tables.nodeGroups)
+        await controller.run(on: [cache.changes(), directory.news(), labels, groups]) { await follow() }
     }
 
     /// Nothing signals that the firewall works again or that another process has released a port.
@@ -68,7 +71,9 @@ package actor NodePorts {
     /// Applies a change of apps or replicas, ignoring replicas that publish no ports.
     private func follow() async {
         let changed = directory.takeChanges(for: .ports)
-        if !needsRetry, let basis, basis.versions == cache.current.versions, basis.services.isDisjoint(with: changed) {
+        if !needsRetry, let basis, basis.versions == cache.current.versions, basis.services.isDisjoint(with: changed),
+            basis.labels == cache.store.portNode(own: node).node.labels
+        {
             return
         }
         await update()
@@ -82,19 +87,20 @@ package actor NodePorts {
 
     private func updateInTurn() async {
         let current = cache.current
-        let table = PortTable(current.apps.values)
+        let local = cache.store.portNode(own: node)
+        let table = PortTable(current.apps.values, nodes: [local])
         let services = table.entries.map(\.service)
-        basis = (current.versions, Set(services))
+        basis = (current.versions, local.node.labels, Set(services))
         _ = directory.takeChanges(for: .ports)
         var wanted: [PortForward] = []
         var taken: [PublishedPort: String] = [:]
-        for (entry, holder) in table.refused where entry.mode == .mesh || entry.nodes.contains(node) {
+        for (entry, holder) in table.refused where entry.isOpen(on: node.id) {
             taken[entry.port] = "it is in use by \(holder), so \(entry.service) cannot use it"
         }
         if !table.entries.isEmpty {
             let present = Set(published?.map(\.port) ?? [])
-            let (all, own) = (directory.reachable(services), directory.reachable(services, on: node))
-            for (_, forward) in table.forwards(on: node, all: all, own: own) {
+            let (all, own) = (directory.reachable(services), directory.reachable(services, on: node.id))
+            for (_, forward) in table.forwards(on: node.id, all: all, own: own) {
                 if !present.contains(forward.port), let program = holder(forward.port) {
                     taken[forward.port] = "it is in use by \(program); stop that process, or publish another port"
                 } else {

@@ -98,6 +98,8 @@ public struct DeployPlan: Sendable, Hashable, Codable {
         steps = plan.steps.map { Step($0) }
         changes = plan.changes.map { Change($0) }
         risks = plan.downtime.map { DeployRisk(kind: .downtime, subject: $0.name, message: $0.reason) }
+        risks += plan.publicPorts.map { DeployRisk(kind: .publicPort, subject: $0.name, message: $0.message) }
+        risks += plan.closedPorts.map { DeployRisk(kind: .closedPort, subject: $0.name, message: $0.message) }
         warnings = plan.warnings
         questions = []
     }

@@ -2,7 +2,7 @@ import StellarCore
 
 /// Something that a change would do, and that the user may not intend.
 public struct DeployRisk: Sendable, Hashable, Codable {
-    /// The kinds of risk. All but ``downtime`` must be accepted before a deploy.
+    /// The kinds of risk. All but ``downtime``, ``publicPort`` and ``closedPort`` must be accepted before a deploy.
     public enum Kind: String, Sendable, Codable, CaseIterable {
         /// A service has no running replica for a time.
         case downtime
@@ -18,6 +18,10 @@ public struct DeployRisk: Sendable, Hashable, Codable {
         case newPrivileges = "new_privileges"
         /// A gigabyte or more is uploaded.
         case largeUpload = "large_upload"
+        /// A port or host name becomes reachable on a node with a public address.
+        case publicPort = "public_port"
+        /// A published port closes on nodes where its service cannot run.
+        case closedPort = "closed_port"
     }
 
     /// What would happen.

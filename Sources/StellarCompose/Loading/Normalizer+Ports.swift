@@ -22,7 +22,7 @@ extension Normalizer {
             return context.reject(place, "invalid host port \(quoted(published)): use a number from 1 to 65535")
         }
         port.setDefault(.string("tcp"), forKey: "protocol")
-        port.setDefault(.string("ingress"), forKey: "mode")
+        // Compose defaults `mode` to `ingress`. Here that mode opens the port on every node, so the file must ask for it.
         return port
     }
 

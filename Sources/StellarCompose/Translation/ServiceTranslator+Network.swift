@@ -152,18 +152,29 @@ extension ServiceTranslator {
                 diagnostics.warn(port, "port \(published) is not published, because the proxy uses it to serve x-ports")
                 continue
             }
-            let host = port["host_ip"]?.text ?? ""
-            let address = ["", "0.0.0.0", "::"].contains(host) ? "" : host.contains(":") ? "[\(host)]:" : "\(host):"
-            if address.isEmpty, Self.databasePorts.contains(target) {
+            let address = Self.addressPrefix(of: port, among: value.items)
+            if ["", "0.0.0.0:"].contains(address), Self.databasePorts.contains(target) {
                 let advice = "Other services do not need that; remove it, or write 127.0.0.1:\(published):\(target)"
-                diagnostics.warn(port, "port \(published) opens a database on all addresses of every node. \(advice)")
+                diagnostics.warn(port, "port \(published) opens a database on all addresses of its nodes. \(advice)")
             }
             // For a single container port, Docker picks one host port from a range.
             let chosen = target.contains("-") ? published[...] : published.prefix { $0 != "-" }
             let text = "\(address)\(chosen):\(target)"
             guard seen.insert(text).inserted else { continue }
-            publish(text, isOnHost: port["mode"]?.text == "host", at: port)
+            let mode = port["mode"]?.text ?? ""
+            publish(text, mode: mode == "ingress" ? .mesh : PublishedPort.Mode(rawValue: mode), at: port)
         }
+    }
+
+    /// The `ADDRESS:` of a port's short form. It is empty for all addresses, which a file may write as `0.0.0.0` and `::`.
+    private static func addressPrefix(of port: ComposeValue, among all: [ComposeValue]) -> String {
+        let host = port["host_ip"]?.text ?? ""
+        func addsIPv6(_ other: ComposeValue) -> Bool {
+            ["", "::"].contains(other["host_ip"]?.text ?? "")
+                && ["published", "target", "protocol"].allSatisfy { other[$0]?.text == port[$0]?.text }
+        }
+        if ["", "::"].contains(host) || host == "0.0.0.0" && all.contains(where: addsIPv6) { return "" }
+        return host.contains(":") ? "[\(host)]:" : "\(host):"
     }
 
     /// Translates uncloud's `x-ports`: `HOST:PORT/https` for the proxy, and `[ADDRESS:]PORT:PORT[/udp][@host]` to publish.
@@ -175,14 +186,14 @@ extension ServiceTranslator {
                 output.append(lacksScheme ? port.with(port.text + "/https") : port.node, to: "endpoints")
             } else {
                 let isOnHost = port.text.hasSuffix("@host")
-                publish(String(port.text.dropLast(isOnHost ? 5 : 0)), isOnHost: isOnHost, at: port)
+                publish(String(port.text.dropLast(isOnHost ? 5 : 0)), mode: isOnHost ? .host : nil, at: port)
             }
         }
     }
 
-    private mutating func publish(_ text: String, isOnHost: Bool, at port: ComposeValue) {
+    private mutating func publish(_ text: String, mode: PublishedPort.Mode?, at port: ComposeValue) {
         output.append(
-            isOnHost ? port.with(["port": port.with(text), "mode": port.with("host")]) : port.with(text),
+            mode.map { port.with(["port": port.with(text), "mode": port.with($0.rawValue)]) } ?? port.with(text),
             to: "ports"
         )
     }

@@ -243,7 +243,8 @@ extension AppSchema {
                     """
                     With `mesh`, every node opens the port and forwards to all replicas. With `host`, each node that \
                     runs a replica forwards to its own replicas, which see the client's IP address. Default: `host` if \
-                    the service is global or sets `node`, otherwise `mesh`.
+                    the service is global or sets `node`. Otherwise the port works as with `mesh`, but only on the \
+                    nodes where the service may run.
                     """
                 )
             ),
@@ -255,14 +256,14 @@ extension AppSchema {
 
         - `8080:80` forwards port 8080 on the nodes to port 80 of the replicas.
         - `127.0.0.1:5432:5432` listens on one IP address, `10.0.0.0/8:80:80` on the addresses in a subnet, and \
-        `eth1:80:80` on one network interface.
+        `eth1:80:80` on one network interface. `0.0.0.0:80:80` listens on IPv4 only.
         - `53:53/udp` uses UDP instead of TCP.
         - `9000-9100:9000-9100` publishes a range. If the container's port numbers differ, the range can have up to \
         \(PublishedPort.maximumMoved) ports.
         - `3000`, `53/udp` and `7000-7005` publish nothing. They create an endpoint for each port, named like \
         `tcp-3000` or `udp-53`.
 
-        A published port belongs to one service. You can publish TCP ports 80 and 443 only while no app has an HTTP \
+        On each node, a port belongs to one service. You can publish TCP ports 80 and 443 only while no app has an HTTP \
         endpoint, because the proxy then needs them on every node. A deploy that would cause this conflict is refused.
         """
     )

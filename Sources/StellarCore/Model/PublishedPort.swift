@@ -28,6 +28,9 @@ public struct PublishedPort: Sendable, Hashable {
         case subnet(IPv4Subnet)
         /// The addresses reached through a network interface, such as `eth1`.
         case interface(String)
+
+        /// All IPv4 addresses of the node, and none of its IPv6 addresses. An app file writes this as `0.0.0.0`.
+        public static let allIPv4: Place = IPv4Subnet("0.0.0.0/0").map { .subnet($0) } ?? .everywhere
     }
 
     /// The node addresses on which the port is published.
@@ -40,8 +43,8 @@ public struct PublishedPort: Sendable, Hashable {
     public var containerPort: UInt16
     /// The transport protocol.
     public var transport: Transport
-    /// The publishing mode. If `nil`, it is ``Mode/host`` for a global service or one that sets ``Service/node``, and
-    /// ``Mode/mesh`` otherwise.
+    /// The publishing mode. If `nil`, it is ``Mode/host`` for a global service or one that sets ``Service/node``.
+    /// Otherwise the port works as in ``Mode/mesh``, but only on the nodes where the service may run.
     public var mode: Mode?
 
     /// Creates a published port. ``App/validate()`` checks its values.
@@ -74,7 +77,7 @@ extension PublishedPort.Place {
     /// Treats an interface and a subnet as disjoint, because only the node knows the interface's addresses.
     fileprivate func overlaps(_ other: Self) -> Bool {
         switch (self, other) {
-        case (.everywhere, _), (_, .everywhere): true
+        case (.everywhere, _), (_, .everywhere), (.allIPv4, _), (_, .allIPv4): true
         case (.subnet(let one), .subnet(let two)): one.overlaps(two)
         case (.interface(let one), .interface(let two)): one == two
         default: false
@@ -83,7 +86,7 @@ extension PublishedPort.Place {
 }
 
 extension Service {
-    /// Returns the effective mode of one of the service's published ports.
+    /// Returns how a node that opens one of the service's ports forwards it.
     package func mode(of port: PublishedPort) -> PublishedPort.Mode {
         port.mode ?? (node == nil && !isGlobal ? .mesh : .host)
     }
@@ -142,11 +145,11 @@ extension PublishedPort: CustomStringConvertible {
     }
 
     private static func place(_ text: String) -> Place? {
-        if text == "0.0.0.0" { return .everywhere }
+        if text == "0.0.0.0" { return .allIPv4 }
         if let address = IPv4Address(text) {
             return IPv4Subnet(containing: address, prefixLength: 32).map { .subnet($0) }
         }
-        if let subnet = IPv4Subnet(text) { return subnet.prefixLength == 0 ? .everywhere : .subnet(subnet) }
+        if let subnet = IPv4Subnet(text) { return .subnet(subnet) }
         let isName =
             text.utf8.count <= maximumInterfaceLength && text.contains { $0.isLetter }
             && Name.isWord(text, marks: "-_.@")
@@ -156,9 +159,13 @@ extension PublishedPort: CustomStringConvertible {
     /// The port in app file syntax, without the mode, such as `127.0.0.1:5432:5432`.
     public var description: String {
         let last = UInt16(clamping: Int(containerPort) + ports.count - 1)
-        let suffix = transport == .tcp ? "" : "/\(transport.rawValue)"
         return place.prefix + Self.text(ports) + ":" + Self.text(containerPort...last) + suffix
     }
+
+    /// The port as a client sees it, such as `8080` or `53/udp`.
+    package var nodePorts: String { Self.text(ports) + suffix }
+
+    private var suffix: String { transport == .tcp ? "" : "/\(transport.rawValue)" }
 
     private static func text(_ range: ClosedRange<UInt16>) -> String {
         range.count == 1 ? "\(range.lowerBound)" : "\(range.lowerBound)-\(range.upperBound)"
@@ -169,7 +176,7 @@ extension PublishedPort.Place {
     fileprivate var prefix: String {
         switch self {
         case .everywhere: ""
-        case .subnet(let subnet) where subnet.prefixLength == 32: "\(subnet.network):"
+        case .subnet(let subnet) where subnet.prefixLength == 32 || self == .allIPv4: "\(subnet.network):"
         case .subnet(let subnet): "\(subnet):"
         case .interface(let name): "\(name):"
         }

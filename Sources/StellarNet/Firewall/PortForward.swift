@@ -41,7 +41,7 @@ package struct PortForward: Sendable, Hashable {
 
     private var place: String {
         switch port.place {
-        case .everywhere: ""
+        case .everywhere, .allIPv4: ""
         case .subnet(let subnet): "-d \(subnet) "
         case .interface(let name): "-i \(name) "
         }

@@ -23,7 +23,7 @@ struct DeployOutcomeTests {
                         image: \(image)
                         command: sh -c 'echo \(service) > /tmp/index.html; \(prefix) httpd -f -h /tmp; exit 1'
                         stop_grace_period: 1ms
-                        ports: ["8080:80"]
+                        ports: [{published: 8080, target: 80, mode: ingress}]
                         x-ports: ["\(host):80/http"]
                         x-stellar: {placement_preference: {node_ids: [\(first.name)]}}
                     """

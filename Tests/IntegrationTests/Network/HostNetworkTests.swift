@@ -142,7 +142,7 @@ struct HostNetworkTests {
                 "both": #", "replicas": 2"#,
                 "crash": pinned + #"[{"service": "db", "protocol": "tcp", "port": 80}]"#,
                 "web": pinned + #"[{"service": "web", "protocol": "http", "host": "web.test", "port": 80}]"#
-                    + #", "ports": ["8080:80"]"#,
+                    + #", "ports": [{"port": "8080:80", "mode": "mesh"}]"#,
             ]
             for (name, more) in apps.sorted(by: { $0.key < $1.key }) {
                 let app = shellApp(name, image, "exec /webapp serve 80", #", "lost_after": "0s""# + more)

@@ -55,7 +55,7 @@ struct IPv6Tests {
                 return "\(near.stateDirectory)/ns/\(app).main.0/net"
             }
             let mesh = #"{"port": "8080:80", "mode": "mesh"}, {"port": "8080:80/udp", "mode": "mesh"}"#
-            let web = try await deploy("web", #""ports": [\#(mesh), "127.0.0.1:8081:81"]"#)
+            let web = try await deploy("web", #""ports": [\#(mesh), "127.0.0.1:8081:81", "0.0.0.0:8082:81"]"#)
             // This host gets IPv6 while a container is already running.
             try await add("2001:db8::1", to: near)
             _ = try await near.inside("ip", "-6", "route", "add", "default", "via", "2001:db8::2")
@@ -84,6 +84,9 @@ struct IPv6Tests {
                 }
             }
             #expect(try await !calls("2001:db8::1", 8081, from: farHost))
+            let overIPv4 = try await far.inside("curl", "-sSm", "5", "\(near.address):8082")
+            #expect(overIPv4.status == 0, "\(overIPv4)")
+            try await expectEqual(calls("2001:db8::1", 8082, from: farHost), false)
 
             let webAddress = "fd73:9c4e:51a7::\(try await near.address(of: "web.main.0"))"
             let denied = [

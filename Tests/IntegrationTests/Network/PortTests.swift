@@ -111,7 +111,7 @@ struct PortTests {
         }
     }
 
-    @Test func portConflictsAreRejectedWithOwner() async throws {
+    @Test func portsOpenAndConflictWhereTheirServicesMayRun() async throws {
         try await StellarCluster.with(2, containerd: .shared) { cluster in
             let image = try await cluster.push("busybox", .busybox())
             let (first, second) = (cluster.nodes[0], cluster.nodes[1])
@@ -121,7 +121,11 @@ struct PortTests {
                 log: "\(second.directory)/httpd.log"
             )
             defer { server.kill() }
-            try await cluster.form()
+            second.flags = ["--public-addr", second.address, "--peer", first.address]
+            for node in [first, second] { try await node.start() }
+            try await cluster.seeEachOther()
+            try await cluster.settle()
+            try await cluster.haveRoutes()
             func refusal(_ name: String, _ port: String) async throws -> String {
                 let file = try first.file("\(name).json", Self.app(name, image, port))
                 let refused = try await first.run("apps", "create", "-f", file)
@@ -136,7 +140,38 @@ struct PortTests {
             let app = try await refusal("a", #""81:80""#)
             #expect(app.contains("b.page"), "\(app)")
             try await expectEqual(first.sctl("apps", "list").contains("a "), false)
+            try await checkScope(home: first, server: second, image: image)
         }
+    }
+
+    /// - Parameter server: A public node, on which a process has port 8080 and an app has port 81.
+    private func checkScope(home: StellarCluster.Node, server: StellarCluster.Node, image: String) async throws {
+        try await eventually("the server is known to be public") { try await home.sctl("ports").contains(server.name) }
+        try await home.sctl("node", "label", home.name, "site=home")
+        func file(_ ports: String) throws -> String {
+            let rule = #""placement_preference": {"labels": {"site": "home"}}"#
+            return try home.file("lan.json", Self.app("lan", image, ports).replacing(#""node": """#, with: rule))
+        }
+        let ports = #""8080:80", "82:80", {"port": "83:80", "mode": "mesh"}"#
+        let plan = try await home.sctl("deploy", "--dry-run", "-f", file(ports))
+        let created = try await home.run("apps", "create", "-f", file(ports))
+        #expect(created.status == 0, "\(created)")
+        for text in [plan, created.errors] {
+            #expect(text.contains("Port 83 of lan.page becomes public on \(server.name)."), "\(text)")
+            #expect(!text.contains("Port 82"), "\(text)")
+        }
+        try await server.reads("\(home.address):82", "lan.page.0")
+        try await home.reads("\(server.address):83", "lan.page.0")
+        try await expectNil(home.read("\(server.address):82"))
+        let token = try await home.run("cluster", "token", "create").errors
+        #expect(token.contains("Port 83 of lan.page") && !token.contains("Port 82"), "\(token)")
+
+        let added = try await home.run("node", "label", server.name, "site=home").errors
+        #expect(added.contains("Port 82 of lan.page becomes public on \(server.name)."), "\(added)")
+        try await home.reads("\(server.address):82", "lan.page.0")
+        let removed = try await home.run("node", "label", server.name, "site-").errors
+        #expect(removed.contains("Port 82 of lan.page closes on \(server.name)"), "\(removed)")
+        try await eventually("the port closes") { try await home.read("\(server.address):82") == nil }
     }
 
     /// Connection tracking would otherwise keep a continuously sending client on the old container.

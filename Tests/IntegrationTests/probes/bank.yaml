@@ -13,7 +13,7 @@ services:
     networks: [default, edge]
   site:
     <<: *server
-    ports: ["6381:6379"]
+    ports: [{published: 6381, target: 6379, mode: ingress}]
     x-stellar: {placement_preference: {node_ids: ["${NODE}"]}, update: {min_healthy_time: 0s}}
 networks:
   edge: {name: edge}

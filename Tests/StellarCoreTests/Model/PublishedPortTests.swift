@@ -9,7 +9,7 @@ import Testing
         ("53:53/UDP", PublishedPort(53...53, to: 53, transport: .udp)),
         ("9000-9010:9000-9010", PublishedPort(9000...9010, to: 9000)),
         ("8000-8001:80-81", PublishedPort(8000...8001, to: 80)),
-        ("0.0.0.0:80:80", PublishedPort(80...80, to: 80)),
+        ("0.0.0.0:80:80", PublishedPort(80...80, to: 80, on: .allIPv4)),
         ("eth1:80:8080/tcp", PublishedPort(80...80, to: 8080, on: .interface("eth1"))),
     ])
     func parsesPortMappings(_ text: String, _ port: PublishedPort) throws {

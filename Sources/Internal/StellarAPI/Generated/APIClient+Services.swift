@@ -671,7 +671,7 @@ extension APIClient {
         }
 
         /// Lists the published ports.
-        public func ports(_ request: NetworkPortsRequest = .init()) async throws -> NetworkPortsResponse {
+        public func ports(_ request: NetworkPortsRequest) async throws -> NetworkPortsResponse {
             try await client.call(StellarMethods.Network.ports, request)
         }
     }

@@ -833,6 +833,29 @@ public nonisolated struct ApplicationPlanResponse: Sendable {
   /// Whether the app's definition, images and placement would stay as they are.
   public var unchanged: Bool = false
 
+  /// The ports and host names that would become public on a node.
+  public var publicPorts: [ApplicationPortChange] = []
+
+  /// The published ports that some nodes would no longer open.
+  public var closedPorts: [ApplicationPortChange] = []
+
+  public var unknownFields = SwiftProtobuf.UnknownStorage()
+
+  public init() {}
+}
+
+/// A change in where clients can reach a service.
+public nonisolated struct ApplicationPortChange: Sendable {
+  // SwiftProtobuf.Message conformance is added in an extension below. See the
+  // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
+  // methods supported on all messages.
+
+  /// app.service
+  public var name: String = String()
+
+  /// A sentence that names the port and the nodes.
+  public var message: String = String()
+
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
   public init() {}
@@ -2134,7 +2157,7 @@ nonisolated extension ApplicationPlanStep: SwiftProtobuf.Message, SwiftProtobuf.
 
 nonisolated extension ApplicationPlanResponse: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".PlanResponse"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}steps\0\u{1}changes\0\u{1}downtime\0\u{1}warnings\0\u{3}new_privileges\0\u{1}unchanged\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}steps\0\u{1}changes\0\u{1}downtime\0\u{1}warnings\0\u{3}new_privileges\0\u{1}unchanged\0\u{4}\u{4}public_ports\0\u{3}closed_ports\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -2148,6 +2171,8 @@ nonisolated extension ApplicationPlanResponse: SwiftProtobuf.Message, SwiftProto
       case 4: try { try decoder.decodeRepeatedStringField(value: &self.warnings) }()
       case 5: try { try decoder.decodeRepeatedStringField(value: &self.newPrivileges) }()
       case 6: try { try decoder.decodeSingularBoolField(value: &self.unchanged) }()
+      case 10: try { try decoder.decodeRepeatedMessageField(value: &self.publicPorts) }()
+      case 11: try { try decoder.decodeRepeatedMessageField(value: &self.closedPorts) }()
       default: break
       }
     }
@@ -2172,6 +2197,12 @@ nonisolated extension ApplicationPlanResponse: SwiftProtobuf.Message, SwiftProto
     if self.unchanged != false {
       try visitor.visitSingularBoolField(value: self.unchanged, fieldNumber: 6)
     }
+    if !self.publicPorts.isEmpty {
+      try visitor.visitRepeatedMessageField(value: self.publicPorts, fieldNumber: 10)
+    }
+    if !self.closedPorts.isEmpty {
+      try visitor.visitRepeatedMessageField(value: self.closedPorts, fieldNumber: 11)
+    }
     try unknownFields.traverse(visitor: &visitor)
   }
 
@@ -2182,6 +2213,43 @@ nonisolated extension ApplicationPlanResponse: SwiftProtobuf.Message, SwiftProto
     if lhs.warnings != rhs.warnings {return false}
     if lhs.newPrivileges != rhs.newPrivileges {return false}
     if lhs.unchanged != rhs.unchanged {return false}
+    if lhs.publicPorts != rhs.publicPorts {return false}
+    if lhs.closedPorts != rhs.closedPorts {return false}
+    if lhs.unknownFields != rhs.unknownFields {return false}
+    return true
+  }
+}
+
+nonisolated extension ApplicationPortChange: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
+  public static let protoMessageName: String = _protobuf_package + ".PortChange"
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0\u{1}message\0")
+
+  public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
+    while let fieldNumber = try decoder.nextFieldNumber() {
+      // The use of inline closures is to circumvent an issue where the compiler
+      // allocates stack space for every case branch when no optimizations are
+      // enabled. https://github.com/apple/swift-protobuf/issues/1034
+      switch fieldNumber {
+      case 1: try { try decoder.decodeSingularStringField(value: &self.name) }()
+      case 2: try { try decoder.decodeSingularStringField(value: &self.message) }()
+      default: break
+      }
+    }
+  }
+
+  public func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
+    if !self.name.isEmpty {
+      try visitor.visitSingularStringField(value: self.name, fieldNumber: 1)
+    }
+    if !self.message.isEmpty {
+      try visitor.visitSingularStringField(value: self.message, fieldNumber: 2)
+    }
+    try unknownFields.traverse(visitor: &visitor)
+  }
+
+  public static func ==(lhs: ApplicationPortChange, rhs: ApplicationPortChange) -> Bool {
+    if lhs.name != rhs.name {return false}
+    if lhs.message != rhs.message {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }

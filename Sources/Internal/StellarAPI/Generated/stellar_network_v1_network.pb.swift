@@ -319,6 +319,49 @@ public nonisolated struct NetworkPortsRequest: Sendable {
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
+  /// If set, the response also says what this change would do to the ports. Nothing is changed.
+  public var change: NetworkNodeChange {
+    get {_change ?? NetworkNodeChange()}
+    set {_change = newValue}
+  }
+  /// Returns true if `change` has been explicitly set.
+  public var hasChange: Bool {self._change != nil}
+  /// Clears the value of `change`. Subsequent reads from it will return its default value.
+  public mutating func clearChange() {self._change = nil}
+
+  public var unknownFields = SwiftProtobuf.UnknownStorage()
+
+  public init() {}
+
+  fileprivate var _change: NetworkNodeChange? = nil
+}
+
+/// A node that joins, or that gets other labels or a public address.
+public nonisolated struct NetworkNodeChange: Sendable {
+  // SwiftProtobuf.Message conformance is added in an extension below. See the
+  // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
+  // methods supported on all messages.
+
+  public var node: String = String()
+
+  /// Compares with the cluster without this node, which may have joined already.
+  public var isNew: Bool = false
+
+  /// Assumes that the node has a public address.
+  public var isPublic: Bool = false
+
+  /// For a node that has not joined yet: the nodes on its private network.
+  public var neighbors: [String] = []
+
+  /// For a node that has not joined yet: whether the cluster switches to WireGuard for it.
+  public var needsTunnel: Bool = false
+
+  /// The labels to set.
+  public var labels: Dictionary<String,String> = [:]
+
+  /// The labels to remove.
+  public var removedKeys: [String] = []
+
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
   public init() {}
@@ -330,6 +373,35 @@ public nonisolated struct NetworkPortsResponse: Sendable {
   // methods supported on all messages.
 
   public var ports: [NetworkServicePort] = []
+
+  /// Unset if the request has no change, or if the called node runs version 0.4.0.
+  public var preview: NetworkPortPreview {
+    get {_preview ?? NetworkPortPreview()}
+    set {_preview = newValue}
+  }
+  /// Returns true if `preview` has been explicitly set.
+  public var hasPreview: Bool {self._preview != nil}
+  /// Clears the value of `preview`. Subsequent reads from it will return its default value.
+  public mutating func clearPreview() {self._preview = nil}
+
+  public var unknownFields = SwiftProtobuf.UnknownStorage()
+
+  public init() {}
+
+  fileprivate var _preview: NetworkPortPreview? = nil
+}
+
+/// The effects of a NodeChange.
+public nonisolated struct NetworkPortPreview: Sendable {
+  // SwiftProtobuf.Message conformance is added in an extension below. See the
+  // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
+  // methods supported on all messages.
+
+  /// A sentence for each port or host name that becomes public, and for each port that closes.
+  public var messages: [String] = []
+
+  /// The services, as `app.service`, with a port that becomes public for the first time without the mode `mesh`.
+  public var exposedServices: [String] = []
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
@@ -348,10 +420,10 @@ public nonisolated struct NetworkServicePort: Sendable {
   /// The service that publishes the port, as `app.service`.
   public var service: String = String()
 
-  /// `mesh` if every node opens the port, or `host` if only the nodes that run a replica do.
+  /// `mesh` if the nodes forward to all replicas, or `host` if each forwards to its own.
   public var mode: String = String()
 
-  /// In host mode, the nodes that publish the port, sorted by name. Empty in mesh mode.
+  /// The nodes that open the port, sorted by name. In mesh mode, it is empty unless `is_limited` is set.
   public var nodes: [String] = []
 
   /// The number of the service's replicas that get traffic, on all nodes.
@@ -359,6 +431,12 @@ public nonisolated struct NetworkServicePort: Sendable {
 
   /// Why the called node failed to publish the port; empty if there is no problem.
   public var problem: String = String()
+
+  /// Whether some nodes do not open the port.
+  public var isLimited: Bool = false
+
+  /// The nodes that open the port on a public address, sorted by name.
+  public var publicNodes: [String] = []
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
@@ -1120,18 +1198,93 @@ nonisolated extension NetworkRoutesResponse: SwiftProtobuf.Message, SwiftProtobu
 
 nonisolated extension NetworkPortsRequest: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".PortsRequest"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap()
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}change\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
-    // Load everything into unknown fields
-    while try decoder.nextFieldNumber() != nil {}
+    while let fieldNumber = try decoder.nextFieldNumber() {
+      // The use of inline closures is to circumvent an issue where the compiler
+      // allocates stack space for every case branch when no optimizations are
+      // enabled. https://github.com/apple/swift-protobuf/issues/1034
+      switch fieldNumber {
+      case 1: try { try decoder.decodeSingularMessageField(value: &self._change) }()
+      default: break
+      }
+    }
   }
 
   public func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
+    // The use of inline closures is to circumvent an issue where the compiler
+    // allocates stack space for every if/case branch local when no optimizations
+    // are enabled. https://github.com/apple/swift-protobuf/issues/1034 and
+    // https://github.com/apple/swift-protobuf/issues/1182
+    try { if let v = self._change {
+      try visitor.visitSingularMessageField(value: v, fieldNumber: 1)
+    } }()
     try unknownFields.traverse(visitor: &visitor)
   }
 
   public static func ==(lhs: NetworkPortsRequest, rhs: NetworkPortsRequest) -> Bool {
+    if lhs._change != rhs._change {return false}
+    if lhs.unknownFields != rhs.unknownFields {return false}
+    return true
+  }
+}
+
+nonisolated extension NetworkNodeChange: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
+  public static let protoMessageName: String = _protobuf_package + ".NodeChange"
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}node\0\u{3}is_new\0\u{3}is_public\0\u{1}neighbors\0\u{3}needs_tunnel\0\u{1}labels\0\u{3}removed_keys\0")
+
+  public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
+    while let fieldNumber = try decoder.nextFieldNumber() {
+      // The use of inline closures is to circumvent an issue where the compiler
+      // allocates stack space for every case branch when no optimizations are
+      // enabled. https://github.com/apple/swift-protobuf/issues/1034
+      switch fieldNumber {
+      case 1: try { try decoder.decodeSingularStringField(value: &self.node) }()
+      case 2: try { try decoder.decodeSingularBoolField(value: &self.isNew) }()
+      case 3: try { try decoder.decodeSingularBoolField(value: &self.isPublic) }()
+      case 4: try { try decoder.decodeRepeatedStringField(value: &self.neighbors) }()
+      case 5: try { try decoder.decodeSingularBoolField(value: &self.needsTunnel) }()
+      case 6: try { try decoder.decodeMapField(fieldType: SwiftProtobuf._ProtobufMap<SwiftProtobuf.ProtobufString,SwiftProtobuf.ProtobufString>.self, value: &self.labels) }()
+      case 7: try { try decoder.decodeRepeatedStringField(value: &self.removedKeys) }()
+      default: break
+      }
+    }
+  }
+
+  public func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
+    if !self.node.isEmpty {
+      try visitor.visitSingularStringField(value: self.node, fieldNumber: 1)
+    }
+    if self.isNew != false {
+      try visitor.visitSingularBoolField(value: self.isNew, fieldNumber: 2)
+    }
+    if self.isPublic != false {
+      try visitor.visitSingularBoolField(value: self.isPublic, fieldNumber: 3)
+    }
+    if !self.neighbors.isEmpty {
+      try visitor.visitRepeatedStringField(value: self.neighbors, fieldNumber: 4)
+    }
+    if self.needsTunnel != false {
+      try visitor.visitSingularBoolField(value: self.needsTunnel, fieldNumber: 5)
+    }
+    if !self.labels.isEmpty {
+      try visitor.visitMapField(fieldType: SwiftProtobuf._ProtobufMap<SwiftProtobuf.ProtobufString,SwiftProtobuf.ProtobufString>.self, value: self.labels, fieldNumber: 6)
+    }
+    if !self.removedKeys.isEmpty {
+      try visitor.visitRepeatedStringField(value: self.removedKeys, fieldNumber: 7)
+    }
+    try unknownFields.traverse(visitor: &visitor)
+  }
+
+  public static func ==(lhs: NetworkNodeChange, rhs: NetworkNodeChange) -> Bool {
+    if lhs.node != rhs.node {return false}
+    if lhs.isNew != rhs.isNew {return false}
+    if lhs.isPublic != rhs.isPublic {return false}
+    if lhs.neighbors != rhs.neighbors {return false}
+    if lhs.needsTunnel != rhs.needsTunnel {return false}
+    if lhs.labels != rhs.labels {return false}
+    if lhs.removedKeys != rhs.removedKeys {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }
@@ -1139,7 +1292,7 @@ nonisolated extension NetworkPortsRequest: SwiftProtobuf.Message, SwiftProtobuf.
 
 nonisolated extension NetworkPortsResponse: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".PortsResponse"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}ports\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}ports\0\u{1}preview\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -1148,20 +1301,64 @@ nonisolated extension NetworkPortsResponse: SwiftProtobuf.Message, SwiftProtobuf
       // enabled. https://github.com/apple/swift-protobuf/issues/1034
       switch fieldNumber {
       case 1: try { try decoder.decodeRepeatedMessageField(value: &self.ports) }()
+      case 2: try { try decoder.decodeSingularMessageField(value: &self._preview) }()
       default: break
       }
     }
   }
 
   public func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
+    // The use of inline closures is to circumvent an issue where the compiler
+    // allocates stack space for every if/case branch local when no optimizations
+    // are enabled. https://github.com/apple/swift-protobuf/issues/1034 and
+    // https://github.com/apple/swift-protobuf/issues/1182
     if !self.ports.isEmpty {
       try visitor.visitRepeatedMessageField(value: self.ports, fieldNumber: 1)
     }
+    try { if let v = self._preview {
+      try visitor.visitSingularMessageField(value: v, fieldNumber: 2)
+    } }()
     try unknownFields.traverse(visitor: &visitor)
   }
 
   public static func ==(lhs: NetworkPortsResponse, rhs: NetworkPortsResponse) -> Bool {
     if lhs.ports != rhs.ports {return false}
+    if lhs._preview != rhs._preview {return false}
+    if lhs.unknownFields != rhs.unknownFields {return false}
+    return true
+  }
+}
+
+nonisolated extension NetworkPortPreview: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
+  public static let protoMessageName: String = _protobuf_package + ".PortPreview"
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}messages\0\u{3}exposed_services\0")
+
+  public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
+    while let fieldNumber = try decoder.nextFieldNumber() {
+      // The use of inline closures is to circumvent an issue where the compiler
+      // allocates stack space for every case branch when no optimizations are
+      // enabled. https://github.com/apple/swift-protobuf/issues/1034
+      switch fieldNumber {
+      case 1: try { try decoder.decodeRepeatedStringField(value: &self.messages) }()
+      case 2: try { try decoder.decodeRepeatedStringField(value: &self.exposedServices) }()
+      default: break
+      }
+    }
+  }
+
+  public func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
+    if !self.messages.isEmpty {
+      try visitor.visitRepeatedStringField(value: self.messages, fieldNumber: 1)
+    }
+    if !self.exposedServices.isEmpty {
+      try visitor.visitRepeatedStringField(value: self.exposedServices, fieldNumber: 2)
+    }
+    try unknownFields.traverse(visitor: &visitor)
+  }
+
+  public static func ==(lhs: NetworkPortPreview, rhs: NetworkPortPreview) -> Bool {
+    if lhs.messages != rhs.messages {return false}
+    if lhs.exposedServices != rhs.exposedServices {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }
@@ -1169,7 +1366,7 @@ nonisolated extension NetworkPortsResponse: SwiftProtobuf.Message, SwiftProtobuf
 
 nonisolated extension NetworkServicePort: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".ServicePort"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}port\0\u{1}service\0\u{1}mode\0\u{1}nodes\0\u{1}replicas\0\u{1}problem\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}port\0\u{1}service\0\u{1}mode\0\u{1}nodes\0\u{1}replicas\0\u{1}problem\0\u{3}is_limited\0\u{3}public_nodes\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -1183,6 +1380,8 @@ nonisolated extension NetworkServicePort: SwiftProtobuf.Message, SwiftProtobuf._
       case 4: try { try decoder.decodeRepeatedStringField(value: &self.nodes) }()
       case 5: try { try decoder.decodeSingularUInt32Field(value: &self.replicas) }()
       case 6: try { try decoder.decodeSingularStringField(value: &self.problem) }()
+      case 7: try { try decoder.decodeSingularBoolField(value: &self.isLimited) }()
+      case 8: try { try decoder.decodeRepeatedStringField(value: &self.publicNodes) }()
       default: break
       }
     }
@@ -1207,6 +1406,12 @@ nonisolated extension NetworkServicePort: SwiftProtobuf.Message, SwiftProtobuf._
     if !self.problem.isEmpty {
       try visitor.visitSingularStringField(value: self.problem, fieldNumber: 6)
     }
+    if self.isLimited != false {
+      try visitor.visitSingularBoolField(value: self.isLimited, fieldNumber: 7)
+    }
+    if !self.publicNodes.isEmpty {
+      try visitor.visitRepeatedStringField(value: self.publicNodes, fieldNumber: 8)
+    }
     try unknownFields.traverse(visitor: &visitor)
   }
 
@@ -1217,6 +1422,8 @@ nonisolated extension NetworkServicePort: SwiftProtobuf.Message, SwiftProtobuf._
     if lhs.nodes != rhs.nodes {return false}
     if lhs.replicas != rhs.replicas {return false}
     if lhs.problem != rhs.problem {return false}
+    if lhs.isLimited != rhs.isLimited {return false}
+    if lhs.publicNodes != rhs.publicNodes {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }

@@ -30,7 +30,7 @@ extension NetworkServicePort: JSONMessage {
     package var members: KeyValuePairs<String, any JSONValue> {
         [
             "port": port, "service": service, "mode": mode, "nodes": nodes,
-            "replicas": replicas, "problem": problem,
+            "replicas": replicas, "problem": problem, "is_limited": isLimited, "public_nodes": publicNodes,
         ]
     }
 }

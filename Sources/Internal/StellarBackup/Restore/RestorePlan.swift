@@ -252,6 +252,7 @@ struct RestorePlan: Sendable {
             images: revision.images
         )
         desired.isRestricted = old.isRestricted
+        desired.scopesPorts = current == nil ? true : current?.scopesPorts
         desired.imageVolumes = old.imageVolumes
         desired.imagePlatforms = old.imagePlatforms
         desired.stopped = old.stopped

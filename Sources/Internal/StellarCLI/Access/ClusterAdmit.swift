@@ -22,7 +22,10 @@ struct ClusterAdmit: Verb {
     @Argument(help: "The code from the new node's daemon log.") var code: String?
 
     func run() async throws {
-        if let name, let code { return try await admit(name, code: code) }
+        if let name, let code {
+            try await notePorts(ofJoining: name)
+            return try await admit(name, code: code)
+        }
         let waiting = try await withClient { try await $0.access.status() }.waiting.filter {
             name == nil || name == $0.name
         }
@@ -32,6 +35,7 @@ struct ClusterAdmit: Verb {
         var isAnyAdmitted = false
         for host in waiting {
             console.note("\(host.name) at \(host.address) wants to join, with the code \(host.code).".singleLine)
+            try await notePorts(ofJoining: host.name)
             guard console.confirm("Admit it only if its log shows the same code. Admit?") else { continue }
             try await admit(host.name, code: host.code)
             isAnyAdmitted = true

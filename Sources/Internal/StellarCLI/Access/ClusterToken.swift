@@ -58,6 +58,7 @@ struct ClusterTokenCreate: Verb {
         let login = role.map { role in
             AccessGrantRequest.with { ($0.name, $0.role, $0.apps) = (name ?? "", role.rawValue, apps) }
         }
+        if login == nil { try await notePorts(ofJoining: "the new node") }
         let response = try await withClient {
             try await $0.access.createToken(lifetime: lifetime, uses: uses, login: login)
         }

@@ -97,7 +97,7 @@ extension DeployResult {
 
 /// Formats the output of `--dry-run`.
 enum PlanTable {
-    /// The changed fields, the steps, and the downtime if the command affects running replicas.
+    /// The changed fields, the steps, the ports, and the downtime if the command affects running replicas.
     static func text(_ plan: DeployPlan) -> String {
         var changes = ""
         for (index, change) in plan.changes.enumerated() {
@@ -117,7 +117,10 @@ enum PlanTable {
         {
             downtime = "No downtime: every running service keeps at least one replica.\n"
         }
-        return [changes, text(plan.steps), downtime].filter { !$0.isEmpty }.joined(separator: "\n")
+        let ports = plan.risks.filter { [.publicPort, .closedPort].contains($0.kind) }.map {
+            $0.message.singleLine + "\n"
+        }
+        return [changes, text(plan.steps), ports.joined(), downtime].filter { !$0.isEmpty }.joined(separator: "\n")
     }
 
     static func text(_ steps: [DeployPlan.Step]) -> String {

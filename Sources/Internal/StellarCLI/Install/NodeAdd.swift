@@ -13,6 +13,9 @@ struct NodeAdd: Verb {
             server then needs no inbound ports, but must reach one node on 9000/tcp and 51820/udp. If no public \
             node is up, the nodes must reach the server on these ports instead.
 
+            The command lists each port that becomes public on the server. It asks first if a port has been private \
+            so far, unless its file asks for every node.
+
             It is safe to run this command again. If the server is already in the cluster, it saves the SSH address. \
             If the server has lost contact with a WireGuard cluster, it also gives it a current peer.
 
@@ -23,11 +26,13 @@ struct NodeAdd: Verb {
     )
 
     @OptionGroup var options: InstallOptions
+    @Flag(name: .shortAndLong, help: "Do not ask before a private port becomes public on the server.") var yes = false
     @OptionGroup(title: "Global options") var globals: GlobalOptions
 
     func run() async throws {
         var enrollment = try await Enrollment(self, context: try globals.managedContext())
         try await enrollment.run()
+        try await enrollment.listRemainingPorts()
         // Connecting tells the cluster the new SSH address.
         try? await withClient { _ in }
         let installer = enrollment.installer
@@ -55,6 +60,8 @@ private struct Enrollment {
     private(set) var installer: NodeInstaller
     private(set) var overlay: String
     private(set) var isReconnected = false
+    /// The messages about ports that the user has seen.
+    private var listedPorts: Set<String> = []
 
     /// Connects to the new server, and checks it.
     init(_ command: NodeAdd, context: SavedContext) async throws {
@@ -113,6 +120,7 @@ private struct Enrollment {
         if installer.isNew {
             entry = try configureNewNode()
             peer = entry?.name
+            try await confirmPorts(joiningThrough: entry)
             if overlay == "wireguard" { try await hosts.switchToWireGuard() }
             installer.configuration["JoinToken"] = try await command.withClient(context.endpoint()) {
                 try await $0.access.createToken(lifetime: .seconds(3600), uses: 1, login: nil).text
@@ -121,6 +129,7 @@ private struct Enrollment {
             installer.configuration.stopUsingForward()
             installer.setAddress(nil)
             try installer.findPublicAddress()
+            try await confirmPorts(joiningThrough: nil)
         }
         installer.noteAddresses()
         if let entry, entry.isHidden { try await introduceOverSSH(to: entry) }
@@ -133,6 +142,47 @@ private struct Enrollment {
             if try await !comesUp(within: .seconds(10)) { try await reconnect() }
         }
         if let peer { try await connectContainers(to: peer) }
+    }
+
+    // MARK: Ports that become public
+
+    /// Lists the ports that the server is expected to make public, and asks if one of them has been private so far.
+    private mutating func confirmPorts(joiningThrough peer: Peer?) async throws {
+        guard !installer.publicAddresses.isEmpty else { return }
+        var change = NetworkNodeChange()
+        change.isPublic = true
+        change.needsTunnel = overlay == "wireguard"
+        if let peer, !peer.isHidden, installer.facts.network.privateAddress(inSubnetOf: [peer.address]) != nil {
+            change.neighbors = [peer.name]
+        }
+        let exposed = try await listPorts(after: change).exposedServices.joined(separator: ", ")
+        guard !exposed.isEmpty, !command.yes else { return }
+        let problem = "\(installer.name) would make private ports of \(exposed) public".singleLine
+        if console.isInteractive, console.confirm("\(problem). Continue?") { return }
+        throw Failure(
+            "\(problem); the cluster was not changed",
+            status: .conflict,
+            notes: [
+                "To keep them private, name their nodes with x-machines, and deploy them again.",
+                "To make them public, add --yes.",
+            ]
+        )
+    }
+
+    /// Lists the ports that could not be predicted, now that the cluster knows the node's addresses, labels and group.
+    mutating func listRemainingPorts() async throws {
+        if installer.isNew { _ = try await listPorts(after: NetworkNodeChange()) }
+    }
+
+    private mutating func listPorts(after change: NetworkNodeChange) async throws -> NetworkPortPreview {
+        var change = change
+        change.node = installer.name
+        change.isNew = installer.isNew
+        let preview = try await command.withClient(context.endpoint()) { [change] in
+            try await $0.previewPorts(after: change)
+        }
+        for message in preview.messages where listedPorts.insert(message).inserted { console.note(message.singleLine) }
+        return preview
     }
 
     // MARK: Finding a way into the cluster

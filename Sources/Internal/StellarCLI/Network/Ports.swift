@@ -9,7 +9,8 @@ struct Ports: Verb {
         usage: "sctl [global options] ports",
         discussion: """
             In host mode, a port is open on each node that runs a replica, and forwards to that node's replicas. In \
-            mesh mode, it is open on all nodes and forwards to all replicas.
+            mesh mode, it is open on the nodes where the service may run, or on all nodes if the file asks for that, \
+            and forwards to all replicas. PUBLIC lists the nodes that open the port on a public address.
             """
     )
 
@@ -24,10 +25,12 @@ struct Ports: Verb {
     }
 
     static func table(_ ports: [NetworkServicePort]) -> String {
-        var table = Table("PORT", "SERVICE", "MODE", "NODES", "REPLICAS")
+        var table = Table("PORT", "SERVICE", "MODE", "NODES", "REPLICAS", "PUBLIC")
         for port in ports {
-            let nodes = port.mode == PublishedPort.Mode.mesh.rawValue ? "all" : port.nodes.joined(separator: ", ")
-            table.add(port.port, port.service, port.mode, nodes.isEmpty ? "none" : nodes, "\(port.replicas)")
+            let isEverywhere = port.mode == PublishedPort.Mode.mesh.rawValue && !port.isLimited
+            let exposed = port.publicNodes.joined(separator: ", ")
+            let nodes = isEverywhere ? "all" : port.nodes.joined(separator: ", ")
+            table.add(port.port, port.service, port.mode, nodes.isEmpty ? "none" : nodes, "\(port.replicas)", exposed)
         }
         return table.text
     }

@@ -11,7 +11,7 @@ struct NodeLabel: Verb {
         discussion: """
             Placement rules select nodes by their labels. A change needs no restart, works while the node is down, \
             and overrides the node's configuration. Global services follow it automatically. Other replicas stay \
-            on their nodes until the next deploy.
+            on their nodes until the next deploy. The command lists the ports that become public or close.
 
             EXAMPLES:
               sctl node label node-2 site=berlin disk=ssd
@@ -46,7 +46,17 @@ struct NodeLabel: Verb {
     func run() async throws {
         let request = try makeRequest()
         guard changes.isEmpty else {
-            try await withClient { try await $0.cluster.label(request) }
+            let change = NetworkNodeChange.with {
+                $0.node = request.node
+                $0.labels = request.labels
+                $0.removedKeys = request.removedKeys
+            }
+            let preview = try await withClient { client in
+                let preview = try await client.previewPorts(after: change)
+                try await client.cluster.label(request)
+                return preview
+            }
+            for message in preview.messages { console.note(message.singleLine) }
             return report(request.node, "labeled")
         }
         let nodes: [ClusterNode] = try await withClient { try await $0.cluster.nodes() }

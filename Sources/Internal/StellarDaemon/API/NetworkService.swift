@@ -12,7 +12,7 @@ import SwiftProtobuf
 struct NetworkService: Sendable {
     var addresses: IPAllocator
     var network: NodeNetwork
-    var ports: NodePorts
+    var traffic: NodeTraffic
 
     var service: RPCService {
         RPCService(
@@ -115,14 +115,19 @@ struct NetworkService: Sendable {
     }
 
     private var portMethod: RPCMethodHandler {
-        .unary(StellarMethods.Network.ports) { (_: NetworkPortsRequest, _) in
-            let taken = await ports.taken
+        .unary(StellarMethods.Network.ports) { (request: NetworkPortsRequest, _) in
+            let taken = await traffic.ports.taken
+            let nodes = traffic.cache.store.portNodes(await traffic.nodes())
             var response = NetworkPortsResponse()
-            response.ports = await ports.all().map { entry, replicas in
+            if request.hasChange { response.preview = try request.change.preview(among: nodes, cache: traffic.cache) }
+            response.ports = await traffic.ports.all(on: nodes).map { entry, replicas in
                 .with { message in
                     (message.port, message.service) = (entry.port.description, entry.service)
                     message.mode = entry.mode.rawValue
-                    message.nodes = entry.mode == .host ? entry.nodes.sorted() : []
+                    let open = nodes.filter { entry.isOpen(on: $0.id) }
+                    message.isLimited = open.count < nodes.count
+                    message.nodes = entry.mode == .host || message.isLimited ? entry.nodes.sorted() : []
+                    message.publicNodes = open.filter { $0.exposes(entry.port.place) }.map(\.id).sorted()
                     message.replicas = UInt32(clamping: replicas)
                     message.problem = taken[entry.port] ?? ""
                 }

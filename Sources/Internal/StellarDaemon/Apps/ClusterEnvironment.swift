@@ -73,10 +73,10 @@ struct ClusterEnvironment: OrchestratorEnvironment {
         return results.reduce(into: [:]) { $0[$1.node.id] = $1.value }
     }
 
-    func firstConflict(with ports: [PublishedPort], on names: Set<String>?) async -> PortConflict? {
+    func firstConflict(with ports: [PublishedPort], on names: Set<String>) async -> PortConflict? {
         var cluster = cluster
         cluster.limit = Self.portCheckTimeout
-        let nodes = await cluster.nodes().filter { names?.contains($0.id) ?? true }
+        let nodes = await cluster.nodes().filter { names.contains($0.id) }
         let request = PeerNodeTakenPortsRequest.with { $0.ports = ports.map(\.description) }
         let results = await cluster.everywhere(nodes) {
             request.response(holder: portHolder).taken

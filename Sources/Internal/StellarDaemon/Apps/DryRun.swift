@@ -27,12 +27,15 @@ extension Orchestrator {
         }
         response.warnings = preview.warnings
         response.changes = preview.changes
+        response.publicPorts = preview.ports.opened.map { ApplicationPortChange($0) }
+        response.closedPorts = preview.ports.closed.map { ApplicationPortChange($0) }
         if let before = preview.before, let after = preview.after {
             response.newPrivileges = after.app.newPrivileges(since: before.app) {
                 Requester.current.policy.privileges(of: $0)
             }
             response.unchanged =
                 before.rollout == nil && before.pinned == after.pinned && before.assignment == after.assignment
+                && preview.ports.closed.isEmpty
         }
         response.downtime = preview.downtime.sorted { $0.key < $1.key }.map { service, reason in
             .with { downtime in
@@ -130,6 +133,14 @@ extension ApplicationFieldChange {
         field = change.field
         oldValue = change.old ?? ""
         newValue = change.new ?? ""
+    }
+}
+
+extension ApplicationPortChange {
+    fileprivate init(_ change: PortChange) {
+        self.init()
+        name = change.service
+        message = change.message
     }
 }
 

@@ -66,7 +66,7 @@ extension DaemonParts {
                 publicAddress: context.configuration.publicAddress,
                 retirement: backups?.retirement
             ).service,
-            NetworkService(addresses: disk.addresses, network: network.nodeNetwork, ports: traffic.ports).service,
+            NetworkService(addresses: disk.addresses, network: network.nodeNetwork, traffic: traffic).service,
             NameserverService(
                 directory: disk.directory,
                 nameserver: network.nameserver,

@@ -108,7 +108,7 @@ struct DaemonParts: Sendable {
         _ cache: LiveAppCache
     ) -> NodePorts {
         let ports = NodePorts(
-            node: context.node.id,
+            node: context.node,
             cache: cache,
             directory: disk.directory,
             publish: { try await network.network.publish($0) },

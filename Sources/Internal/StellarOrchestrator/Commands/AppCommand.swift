@@ -213,6 +213,7 @@ package indirect enum AppCommand: Sendable, Hashable, Codable {
         default: try next?.checkReservations(since: current, inputs.placement)
         }
         next?.addImageVolumes(inputs.placement.imageVolumes)
+        next?.scopesPorts = isDeploy || current == nil ? true : current?.scopesPorts
         next?.startSchedules(after: current, now: inputs.now)
         let isNewVersion =
             isDeployOrUpdate && current?.deployBackup != nil && next?.revisionHash != current?.revisionHash

@@ -149,8 +149,7 @@ struct CommandChecks {
         }
     }
 
-    /// Throws if another app already uses one of the app's host names or ports, or if a node or the proxy would reject its
-    /// settings.
+    /// Throws if another app already uses one of the app's host names, or if a node or the proxy would reject its settings.
     func checkConflicts(of app: App) async throws {
         let members = await context.members()
         if let objection = FeatureLevel.objection(to: app, among: members) {

@@ -11,6 +11,8 @@ package struct CommandPreview: Sendable {
     package private(set) var runs: [String: [Int]] = [:]
     /// The services that would have no running replica for a time, each with the reason.
     package private(set) var downtime: [String: String] = [:]
+    /// The ports that would become public, and those that some nodes would no longer forward.
+    package internal(set) var ports: (opened: [PortChange], closed: [PortChange]) = ([], [])
     package var warnings: [String] = []
     /// Why the deploy backs up the app first; nil if it does not.
     package internal(set) var backupReason: String?

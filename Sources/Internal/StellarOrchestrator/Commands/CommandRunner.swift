@@ -90,7 +90,8 @@ package struct CommandRunner: Sendable {
                         switch command {
                         case .delete where isCancelled && cache.apps[command.app] == nil: return (nil, nil)
                         case .delete: return (try await delete(command, progress), nil)
-                        case .rollout: return (try await commitWithoutScheduling(command).records.version.command, nil)
+                        case .rollout:
+                            return (try await commitWithoutScheduling(command, progress).records.version.command, nil)
                         default: return try await execute(record, progress)
                         }
                     }
@@ -140,7 +141,9 @@ package struct CommandRunner: Sendable {
         )
         let next = try command.apply(to: current, with: inputs)
         if let next { try checks.checkVolumes(of: next, replacing: current, allowsEmpty: allowsEmptyVolumes) }
-        if let next, !isBeforeImport { try await context.scheduler.checkPorts(of: next, since: current) }
+        if let next {
+            try await context.scheduler.checkPorts(of: next, since: current, ignoresProcesses: isBeforeImport)
+        }
         var preview = try CommandPreview(
             from: current,
             running: next.flatMap { running(current, before: $0, command) } ?? current,
@@ -148,6 +151,7 @@ package struct CommandRunner: Sendable {
             isDeploy: command.spec(given: current) != nil,
             placement: inputs.placement
         )
+        preview.ports = await context.portChanges(from: current, to: next)
         preview.warnings = await ImageUpdateCheck(context: context).warnings(
             about: command,
             pulls: pulls,
@@ -338,7 +342,7 @@ package struct CommandRunner: Sendable {
         let (command, name) = (record.command, record.command.app)
         if case .restore = command {
             // A restore has placed its replicas, and must be able to end even if an image cannot be pulled.
-            let (previous, desired, records) = try await commitWithoutScheduling(command)
+            let (previous, desired, records) = try await commitWithoutScheduling(command, progress)
             guard let desired else { throw AppError.notFound(name) }
             return (previous, desired, records)
         }
@@ -413,6 +417,7 @@ package struct CommandRunner: Sendable {
         let name = command.app
         let spec = command.spec(given: previous)
         var downtime: [String: String]?
+        var finalState: DesiredApp?
         let scheduled = try await context.scheduler.schedule(name, from: previous, to: spec, progress) {
             placement in
             let now = context.clock.unixSeconds
@@ -426,6 +431,7 @@ package struct CommandRunner: Sendable {
                 throw AppError.notFound(name)
             }
             try checks.checkVolumes(of: target, replacing: previous, allowsEmpty: record.allowsEmptyVolumes)
+            finalState = target
             guard spec != nil else { return target }
             let running = running(previous, before: target, command)
             let first = try target.firstBatch(from: running, placement, runsSteps: !command.isRollback)
@@ -441,6 +447,7 @@ package struct CommandRunner: Sendable {
         where spec?.service(named: service) != nil {
             progress(SlotProgress(.note("Downtime for \(name).\(service): \(reason)."), app: name))
         }
+        await context.announcePorts(from: previous, to: finalState, progress)
         return scheduled
     }
 
@@ -472,7 +479,8 @@ package struct CommandRunner: Sendable {
     // MARK: Commands that need no new images
 
     private func commitWithoutScheduling(
-        _ command: AppCommand
+        _ command: AppCommand,
+        _ progress: ProgressHandler
     ) async throws -> (previous: DesiredApp?, desired: DesiredApp?, records: AppRecords) {
         let name = command.app
         for _ in 0..<AppWriter.maximumAttempts {
@@ -493,6 +501,7 @@ package struct CommandRunner: Sendable {
             // be removed.
             let basis = try desired == nil ? cache.versions[name] : cache.basis(name).version
             if let records = try await context.writer.write(desired, for: command, after: basis) {
+                await context.announcePorts(from: cache.apps[name], to: desired, progress)
                 return (cache.apps[name], desired, records)
             }
         }
@@ -511,7 +520,7 @@ package struct CommandRunner: Sendable {
         {
             return tombstone.version.command
         }
-        let (previous, desired, records) = try await commitWithoutScheduling(command)
+        let (previous, desired, records) = try await commitWithoutScheduling(command, progress)
         let plan = AppPlan(from: previous, to: desired)
         let nodes = plan.steps.filter { $0.action == .remove }.map(\.node) + (previous?.moves.values.map(\.from) ?? [])
         let outcome = await context.dispatcher.apply(records, plan, on: Set(nodes), .noticed, progress)

@@ -132,7 +132,7 @@ struct Scheduler {
         var uses = hostPathUses()
         input.hostPaths.own = uses.removeValue(forKey: app) ?? []
         input.hostPaths.others = uses.values.flatMap(\.self)
-        input.takenPorts = PortTable.taken(by: apps.values, without: app)
+        input.takenPorts = PortTable.taken(by: apps.values, without: app, nodes: store.portNodes(nodes))
         return input
     }
 
@@ -225,18 +225,19 @@ struct Scheduler {
         return others.isEmpty || remaining?.contains(platform) == false ? nil : others
     }
 
-    /// Checks the newly published ports for conflicts with other processes on the target nodes.
-    func checkPorts(of desired: DesiredApp, since previous: DesiredApp?) async throws {
-        let before = previous.map { PortTable([$0]).entries } ?? []
-        // Group the new ports by the set of nodes to check. Mesh-mode ports are open on every node, and use the key nil.
-        var portsByNodes: [Set<String>?: [PublishedPort]] = [:]
-        for entry in PortTable([desired]).entries {
-            let existing = before.filter { $0.port == entry.port }
-            guard !existing.contains(where: { $0.mode == .mesh }) else { continue }
-            let nodes = entry.mode == .host ? existing.reduce(entry.nodes) { $0.subtracting($1.nodes) } : nil
-            if nodes?.isEmpty != true { portsByNodes[nodes, default: []].append(entry.port) }
+    /// Checks the newly published ports for conflicts with other apps and processes, on the nodes that would open them.
+    ///
+    /// - Parameter ignoresProcesses: true while Docker still runs the app, and so has its ports.
+    func checkPorts(of desired: DesiredApp, since previous: DesiredApp?, ignoresProcesses: Bool = false) async throws {
+        guard desired.publishesPorts else { return }
+        let all = context.store.portNodes(await context.nodes())
+        let added = PortTable([desired], nodes: all).added(since: PortTable(previous.map { [$0] } ?? [], nodes: all))
+        if let conflict = PortTable(context.cache.current.apps.values, nodes: all).conflict(with: added) {
+            throw AppError(.alreadyExists, conflict)
         }
-        for (nodes, ports) in portsByNodes {
+        guard !ignoresProcesses else { return }
+        for (nodes, entries) in Dictionary(grouping: added, by: \.nodes) {
+            let ports = entries.map(\.port)
             guard let conflict = await context.environment.firstConflict(with: ports, on: nodes) else { continue }
             // The conflict checks have ruled out other apps' endpoints, so a running proxy serves this app.
             let isOwnProxy =

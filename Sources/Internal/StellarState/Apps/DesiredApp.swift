@@ -65,6 +65,9 @@ package struct DesiredApp: StoredValue {
     package var restore: RestoreHold?
     /// The id of the backup that was made before the last deploy; nil if none was.
     package var deployBackup: String?
+    /// Whether published ports open only where their services may run. nil if version 0.4.0 made the last deploy: the
+    /// ports then stay open on every node until the next one.
+    package var scopesPorts: Bool?
 
     package init(app: App, assignment: Assignment, createdAt: Int64, images: [String: String] = [:]) {
         self.app = app

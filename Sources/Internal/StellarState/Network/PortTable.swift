@@ -9,7 +9,7 @@ package struct PortTable: Sendable {
         package var service: String
         package var port: PublishedPort
         package var mode: PublishedPort.Mode
-        /// The nodes that run a replica of the service.
+        /// The nodes on which the port is open.
         package var nodes: Set<String>
         /// The container ports of replicas still on an older revision, by replica number.
         var formerPorts: [Int: UInt16] = [:]
@@ -18,10 +18,11 @@ package struct PortTable: Sendable {
         /// traffic.
         var isReserved: Bool { port.ports.overlaps(PortTable.reserved) }
 
-        /// Whether both entries need the same port on the same node.
-        func collides(with other: Entry) -> Bool {
-            port.mayOverlap(other.port)
-                && (mode == .mesh || other.mode == .mesh || !nodes.isDisjoint(with: other.nodes))
+        package func isOpen(on node: String) -> Bool { nodes.contains(node) }
+
+        /// Whether the entries belong to different apps, and need the same port on the same node.
+        package func collides(with other: Entry) -> Bool {
+            app != other.app && port.mayOverlap(other.port) && !nodes.isDisjoint(with: other.nodes)
         }
     }
 
@@ -30,36 +31,44 @@ package struct PortTable: Sendable {
 
     /// The accepted ports, oldest app first.
     package private(set) var entries: [Entry] = []
-    /// Published ports that were rejected because the proxy or an older app (`holder`) has them. Two apps can end up with
-    /// the same port if they are deployed during a network partition.
+    /// Published ports, with the nodes on which the proxy or an older app (`holder`) has them. Two apps can end up with the
+    /// same port if they are deployed during a network partition, or if a node later suits both.
     package private(set) var refused: [(entry: Entry, holder: String)] = []
 
-    package init(_ apps: some Collection<DesiredApp>) {
-        let publishing = apps.filter { $0.specs.contains { $0.services.contains { !$0.ports.isEmpty } } }
-        for desired in publishing.sorted(by: DesiredApp.isOlder) {
+    /// - Parameter nodes: The nodes of interest. The table may be incomplete for others.
+    package init(_ apps: some Collection<DesiredApp>, nodes: [PortNode]) {
+        for desired in apps.filter(\.publishesPorts).sorted(by: DesiredApp.isOlder) {
             // The first entry of a port that has replicas gets its connections.
-            for entry in Self.entries(desired.removedServices + desired.services, of: desired) {
-                if entry.isReserved {
-                    refused.append((entry, "the proxy"))
-                } else if let holder = entries.first(where: { $0.app != entry.app && $0.collides(with: entry) }) {
-                    refused.append((entry, holder.service))
-                } else {
-                    entries.append(entry)
-                }
+            for entry in Self.entries(desired.removedServices + desired.services, of: desired, nodes: nodes) {
+                add(entry)
             }
         }
     }
 
-    private static func entries(_ services: [Service], of desired: DesiredApp) -> [Entry] {
+    /// Adds a port on those of its nodes where it is free.
+    private mutating func add(_ entry: Entry) {
+        guard !entry.isReserved else { return refused.append((entry, "the proxy")) }
+        var remaining = entry
+        for holder in entries where holder.collides(with: remaining) {
+            var lost = remaining
+            lost.nodes.formIntersection(holder.nodes)
+            refused.append((lost, holder.service))
+            remaining.nodes.subtract(holder.nodes)
+            if remaining.nodes.isEmpty { return }
+        }
+        entries.append(remaining)
+    }
+
+    private static func entries(_ services: [Service], of desired: DesiredApp, nodes: [PortNode]) -> [Entry] {
         services.filter { !$0.ports.isEmpty }.flatMap { service in
-            let (nodes, former) = (desired.nodes(of: service.name), desired.oldSpecs(of: service.name))
+            let former = desired.oldSpecs(of: service.name)
             return service.ports.map { port in
                 Entry(
                     app: desired.app.name,
                     service: "\(desired.app.name).\(service.name)",
                     port: port,
                     mode: service.mode(of: port),
-                    nodes: nodes,
+                    nodes: desired.nodes(opening: port, of: service, among: nodes),
                     formerPorts: former.compactMapValues {
                         $0.ports.first { $0.ports == port.ports && $0.overlaps(port) }?.containerPort
                     }
@@ -75,7 +84,7 @@ package struct PortTable: Sendable {
     ///   - own: The serving replicas on `node`.
     package func forwards(on node: String, all: [String: [Replica]], own: [String: [Replica]]) -> [(Entry, PortForward)]
     {
-        entries.filter { $0.mode == .mesh || $0.nodes.contains(node) }.map { entry in
+        entries.filter { $0.isOpen(on: node) }.map { entry in
             let replicas = (entry.mode == .mesh ? all : own)[entry.service]?.nearest ?? []
             var forward = PortForward(entry.port, to: replicas.map(\.address).sorted())
             for replica in replicas where entry.formerPorts[replica.number] != entry.port.containerPort {
@@ -89,15 +98,20 @@ package struct PortTable: Sendable {
 // MARK: Port conflict checks
 
 extension PortTable {
-    /// The host-mode ports in use on each node, so that placement can avoid conflicts.
+    /// The ports in use on each node, so that placement can avoid conflicts. It cannot avoid a port that all nodes forward.
     ///
     /// - Parameter app: The app being placed, whose own ports are left out.
     package static func taken(
         by apps: some Collection<DesiredApp>,
-        without app: String?
+        without app: String?,
+        nodes: @autoclosure () -> [PortNode]
     ) -> [String: [PlacementInput.TakenPort]] {
         var taken: [String: [PlacementInput.TakenPort]] = [:]
-        for entry in PortTable(apps.filter { $0.app.name != app }).entries where entry.mode == .host {
+        let others = apps.filter { $0.app.name != app && $0.publishesPorts }
+        guard !others.isEmpty else { return [:] }
+        let all = nodes()
+        let table = PortTable(others, nodes: all)
+        for entry in table.entries where entry.mode == .host || !all.allSatisfy({ entry.isOpen(on: $0.id) }) {
             for node in entry.nodes {
                 taken[node, default: []].append(.init(port: entry.port, service: entry.service))
             }
@@ -105,24 +119,35 @@ extension PortTable {
         return taken
     }
 
-    /// An error message if the app's ports would conflict on any node; otherwise nil.
+    /// The entries, each with only the nodes on which its port is not open in `before`.
+    package func added(since before: PortTable) -> [Entry] {
+        entries.compactMap { entry in
+            var entry = entry
+            for old in before.entries where old.port == entry.port { entry.nodes.subtract(old.nodes) }
+            return entry.nodes.isEmpty ? nil : entry
+        }
+    }
+
+    /// An error message if another app in this table has one of the `added` ports on the same node; otherwise nil.
+    package func conflict(with added: [Entry]) -> String? {
+        for entry in added {
+            guard let other = entries.first(where: entry.collides) else { continue }
+            return "port \(entry.port) of \(entry.service) is published by \(other.service); use another port"
+        }
+        return nil
+    }
+
+    /// An error message if the app would cause a conflict with the proxy's ports; otherwise nil.
     ///
     /// - Parameters:
     ///   - apps: All apps in the cluster.
     ///   - front: The proxy's ports, which every node uses as soon as any app has an HTTP endpoint.
     package static func objection(to app: App, among apps: some Collection<DesiredApp>, front: [UInt16]) -> String? {
-        let others = PortTable(apps.filter { $0.app.name != app.name }).entries
-        let own = entries(app.services, of: DesiredApp(app: app, assignment: Assignment(), createdAt: 0))
-        for entry in own {
-            guard !entry.isReserved else {
-                return "port \(entry.port) of \(entry.service): ports \(reserved.lowerBound) to "
-                    + "\(reserved.upperBound) are reserved for the proxy; use another port"
-            }
-            // The app's replicas have no nodes yet, so this finds only conflicts that involve a mesh-mode port, which is
-            // open on every node.
-            for other in others where entry.collides(with: other) {
-                return "port \(entry.port) of \(entry.service) is published by \(other.service); use another port"
-            }
+        let others = PortTable(apps.filter { $0.app.name != app.name }, nodes: []).entries
+        let own = entries(app.services, of: DesiredApp(app: app, assignment: Assignment(), createdAt: 0), nodes: [])
+        if let entry = own.first(where: \.isReserved) {
+            return "port \(entry.port) of \(entry.service): ports \(reserved.lowerBound) to "
+                + "\(reserved.upperBound) are reserved for the proxy; use another port"
         }
         let all = [app] + apps.map(\.app).filter { $0.name != app.name }.sorted { $0.name < $1.name }
         guard let served = all.first(where: \.hasHost), let host = served.firstHost else { return nil }
@@ -167,6 +192,8 @@ extension App {
 }
 
 extension DesiredApp {
+    package var publishesPorts: Bool { specs.contains { $0.services.contains { !$0.ports.isEmpty } } }
+
     /// Orders apps by age, identically on all nodes. If two apps want the same port or host name, the older one gets
     /// it.
     package static func isOlder(_ one: DesiredApp, _ other: DesiredApp) -> Bool {

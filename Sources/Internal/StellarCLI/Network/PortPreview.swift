@@ -1,0 +1,31 @@
+import StellarAPI
+import StellarCore
+import SwiftProtobuf
+
+extension APIClient {
+    /// Asks the cluster which ports a change of a node would make public or close.
+    func previewPorts(after change: NetworkNodeChange) async throws -> NetworkPortPreview {
+        let response: NetworkPortsResponse = try await network.ports(.with { $0.change = change })
+        guard !response.hasPreview, change.isPublic else { return response.preview }
+        // Version 0.4.0 has no preview, and opens its ports on every node.
+        return .with { preview in
+            preview.messages = response.ports.filter { !$0.port.hasPrefix("127.") }.map {
+                "Port \($0.port) of \($0.service) may become public on \(change.node)."
+            }
+        }
+    }
+}
+
+extension Verb {
+    /// Lists the ports that a node would make public, before its addresses and labels are known.
+    func notePorts(ofJoining name: String) async throws {
+        var change = NetworkNodeChange()
+        change.node = name
+        change.isNew = true
+        change.isPublic = true
+        let messages = try await withClient { [change] in try await $0.previewPorts(after: change) }.messages
+        guard !messages.isEmpty else { return }
+        console.note("If \(name) has a public address:".singleLine)
+        for message in messages { console.note("  " + message.singleLine) }
+    }
+}

@@ -1,0 +1,44 @@
+import StellarAPI
+import StellarCore
+import StellarState
+
+extension NetworkNodeChange {
+    /// The longest node name. Each message of the response repeats the name.
+    private static let maximumNameBytes = 255
+
+    /// Describes the ports that this change would make public or close.
+    func preview(among nodes: [PortNode], cache: LiveAppCache) throws -> NetworkPortPreview {
+        guard node.utf8.count <= Self.maximumNameBytes else {
+            throw StellarError(.invalidArgument, "a node's name can have at most \(Self.maximumNameBytes) bytes")
+        }
+        let others = nodes.filter { $0.id != node }
+        var changed = nodes.first { $0.id == node } ?? newNode(joining: others, store: cache.store)
+        if isPublic { changed.isPublic = true }
+        var overrides = LabelOverrides()
+        try overrides.update(setting: labels, removing: removedKeys)
+        changed.node.labels = overrides.applied(to: changed.node.labels)
+        if changed.node.labels[NodeGroups.label] == nil {
+            changed.node.labels[NodeGroups.label] = cache.store.get(node, from: Tables.nodeGroups)?.name
+        }
+
+        let apps = cache.current.apps.values
+        let before = PortExposure(apps, nodes: isNew ? others : nodes)
+        let after = PortExposure(apps, nodes: others + [changed])
+        let changes = after.opened(since: before) + after.closed(since: before)
+        var preview = NetworkPortPreview()
+        preview.messages = changes.map(\.message)
+        preview.exposedServices = Set(changes.filter(\.wasPrivate).map(\.service)).sorted()
+        return preview
+    }
+
+    /// The node, in the group that it is expected to choose.
+    private func newNode(joining others: [PortNode], store: any StoreBackend) -> PortNode {
+        let hasTunnels = needsTunnel || !store.keys(in: Tables.nodeTunnels).isEmpty
+        let near = Set(neighbors)
+        let peers = others.map {
+            NodeGroups.Peer(id: $0.id, group: $0.node.group, isPublic: $0.isPublic, isNeighbor: near.contains($0.id))
+        }
+        let group = hasTunnels ? NodeGroups.choose(for: node, isPublic: isPublic, among: peers) : NodeGroups.main
+        return PortNode(Node(id: node, address: "", labels: [NodeGroups.label: group]), isPublic: isPublic)
+    }
+}

@@ -1,0 +1,26 @@
+import StellarCore
+package import StellarState
+
+extension OrchestratorContext {
+    /// The ports that become public if an app changes in this way.
+    package func portsOpened(from old: DesiredApp?, to new: DesiredApp?) async -> [PortChange] {
+        await portChanges(from: old, to: new).opened
+    }
+
+    func portChanges(from old: DesiredApp?, to new: DesiredApp?) async -> (opened: [PortChange], closed: [PortChange]) {
+        guard let new else { return ([], []) }
+        let nodes = store.portNodes(await self.nodes())
+        let before = PortExposure(old.map { [$0] } ?? [], nodes: nodes)
+        let after = PortExposure([new], nodes: nodes)
+        return (after.opened(since: before), after.closed(since: before))
+    }
+
+    /// Tells the user which ports a command makes public or closes.
+    func announcePorts(from old: DesiredApp?, to new: DesiredApp?, _ progress: ProgressHandler) async {
+        guard let new else { return }
+        let changes = await portChanges(from: old, to: new)
+        for change in changes.opened + changes.closed {
+            progress(SlotProgress(.note(change.message), app: new.app.name))
+        }
+    }
+}

@@ -1,0 +1,125 @@
+import StellarAPI
+package import StellarCore
+
+/// A way into a service that becomes public, or that closes, on some nodes.
+package struct PortChange: Sendable, Hashable {
+    package enum Subject: Sendable, Hashable {
+        /// A published port. Only its numbers on the node and its transport are set.
+        case port(PublishedPort)
+        /// A host name that the proxy serves.
+        case host(String)
+        /// A host name for which the proxy listens, but refuses clients with public addresses.
+        case privateHost(String)
+        /// Whichever ports the service opens in the host's network.
+        case hostNetwork
+    }
+
+    /// The service, as `app.service`.
+    package var service: String
+    package var subject: Subject
+    /// The names of the nodes, sorted.
+    package var nodes: [String]
+    /// The change, as a sentence for the user.
+    package var message: String
+    /// Whether the port was public on no node, and its file does not ask for every node.
+    package var wasPrivate = false
+}
+
+/// Where the internet can reach apps. Every command that can make a port public compares two of these.
+///
+/// A port that follows its replicas counts on every node that could get one. An automatic move therefore never makes a
+/// port public that the user was not told about.
+package struct PortExposure: Sendable {
+    private struct Key: Hashable {
+        var service: String
+        var subject: PortChange.Subject
+    }
+
+    private struct Reach {
+        var publicNodes: Set<String> = []
+        var openNodes: Set<String> = []
+        var followsReplicas = false
+        var asksForEveryNode = false
+    }
+
+    private var reaches: [Key: Reach] = [:]
+
+    package init(_ apps: some Collection<DesiredApp>, nodes: [PortNode]) {
+        for desired in apps {
+            for service in desired.removedServices + desired.services { add(service, of: desired, nodes: nodes) }
+        }
+    }
+
+    private mutating func add(_ service: Service, of desired: DesiredApp, nodes: [PortNode]) {
+        let name = "\(desired.app.name).\(service.name)"
+        let publicNodes = Set(nodes.filter(\.isPublic).map(\.id))
+        for port in service.ports {
+            let numbers = PublishedPort(port.ports, to: port.ports.lowerBound, transport: port.transport)
+            let key = Key(service: name, subject: .port(numbers))
+            let open = desired.nodes(opening: port, of: service, among: nodes)
+            let possible = open.union(desired.possibleNodes(of: service, among: nodes))
+            var reach = reaches[key] ?? Reach()
+            reach.openNodes.formUnion(open)
+            reach.publicNodes.formUnion(possible.intersection(nodes.filter { $0.exposes(port.place) }.map(\.id)))
+            reach.followsReplicas = service.mode(of: port) == .host
+            reach.asksForEveryNode = port.mode == .mesh
+            reaches[key] = reach
+        }
+        if service.networkMode == .host, service.job == nil {
+            reaches[Key(service: name, subject: .hostNetwork)] = Reach(
+                publicNodes: publicNodes.intersection(desired.possibleNodes(of: service, among: nodes)),
+                openNodes: desired.nodes(of: service.name),
+                followsReplicas: true
+            )
+        }
+        for endpoint in service.endpoints where endpoint.protocol == .http {
+            guard let host = endpoint.host?.lowercased() else { continue }
+            let hasPrivateName = IPv4Address(host) == nil ? PrivateDomain.contains(host) : !PublicIP.contains(host)
+            let isPrivate = hasPrivateName && endpoint.http?.allowedNetworks.isEmpty != false
+            reaches[Key(service: name, subject: isPrivate ? .privateHost(host) : .host(host))] = Reach(
+                publicNodes: publicNodes,
+                openNodes: publicNodes,
+                asksForEveryNode: true
+            )
+        }
+    }
+
+    /// The ports and host names that are public on a node on which they were not before.
+    package func opened(since before: PortExposure) -> [PortChange] {
+        reaches.compactMap { key, reach -> PortChange? in
+            let known = before.reaches[key]?.publicNodes ?? []
+            let nodes = reach.publicNodes.subtracting(known).sorted()
+            guard !nodes.isEmpty else { return nil }
+            let place = nodes.joined(separator: ", ")
+            let condition = reach.openNodes.isSuperset(of: nodes) ? "" : ", whenever a replica runs there"
+            let message =
+                switch key.subject {
+                case .port(let port): "Port \(port.nodePorts) of \(key.service) becomes public on \(place)\(condition)."
+                case .host(let host): "Host \(host) of \(key.service) becomes public on \(place), through the proxy."
+                case .privateHost(let host):
+                    "The proxy listens on \(place), but serves \(host) of \(key.service) only to private addresses."
+                case .hostNetwork:
+                    "\(key.service) uses the host's network, so its ports become public on \(place)\(condition)."
+                }
+            return PortChange(
+                service: key.service,
+                subject: key.subject,
+                nodes: nodes,
+                message: message,
+                wasPrivate: known.isEmpty && !reach.asksForEveryNode
+            )
+        }.sorted { ($0.service, $0.message) < ($1.service, $1.message) }
+    }
+
+    /// The ports that are still published, but that some nodes no longer forward. These nodes need not be public.
+    package func closed(since before: PortExposure) -> [PortChange] {
+        reaches.compactMap { key, reach -> PortChange? in
+            let nodes = (before.reaches[key]?.openNodes ?? []).subtracting(reach.openNodes).sorted()
+            guard case .port(let port) = key.subject, !reach.followsReplicas, !nodes.isEmpty else { return nil }
+            let message =
+                "Port \(port.nodePorts) of \(key.service) closes on \(nodes.joined(separator: ", ")), where the service "
+                + "cannot run. To open it on every node, set its mode to ingress (mesh in an app file)."
+            return PortChange(service: key.service, subject: key.subject, nodes: nodes, message: message)
+        }.sorted { ($0.service, $0.message) < ($1.service, $1.message) }
+    }
+}

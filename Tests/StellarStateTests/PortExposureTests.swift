@@ -1,0 +1,100 @@
+import StellarCore
+import StellarTestKit
+import Testing
+
+@testable import StellarState
+
+/// Two nodes at home, and a public one in another group.
+struct PortExposureTests {
+    private let home = ["home-1", "home-2"].map { PortNode(Node(id: $0, address: ""), isPublic: false) }
+    private let server = PortNode(Node(id: "vps", address: "", labels: [NodeGroups.label: "public"]), isPublic: true)
+    private var all: [PortNode] { home + [server] }
+
+    private func app(
+        _ port: String = "8123:80",
+        mode: PublishedPort.Mode? = nil,
+        isAtHome: Bool = true
+    ) throws -> DesiredApp {
+        var service = Service(name: "web", image: "a", replicas: 1)
+        service.ports = [try PublishedPort.parse(port)]
+        service.ports[0].mode = mode
+        let name = isAtHome ? "home" : "shop"
+        var assignment = Assignment()
+        assignment[ContainerID(app: name, service: "web", replica: 0)] = isAtHome ? "home-1" : "vps"
+        var desired = DesiredApp(app: App(name: name, services: [service]), assignment: assignment, createdAt: 0)
+        desired.group = isAtHome ? NodeGroups.main : "public"
+        desired.scopesPorts = true
+        return desired
+    }
+
+    private func opened(_ app: DesiredApp, byAdding node: PortNode) -> [PortChange] {
+        PortExposure([app], nodes: home + [node]).opened(since: PortExposure([app], nodes: home))
+    }
+
+    @Test func portOpensOnlyWhereItsServiceMayRun() throws {
+        let (plain, mesh) = try (app(), app(mode: .mesh))
+        #expect(PortTable([plain], nodes: all).entries.map(\.nodes) == [["home-1", "home-2"]])
+        #expect(opened(plain, byAdding: server).isEmpty)
+        #expect(PortTable([mesh], nodes: all).entries[0].isOpen(on: "vps"))
+        #expect(opened(mesh, byAdding: server).map(\.message) == ["Port 8123 of home.web becomes public on vps."])
+        #expect(opened(mesh, byAdding: server).map(\.wasPrivate) == [false])
+    }
+
+    @Test func olderAppKeepsItsPortsUntilADeployListsTheChange() throws {
+        let new = try app()
+        var old = new
+        old.scopesPorts = nil
+        #expect(opened(old, byAdding: server).map(\.wasPrivate) == [true])
+        let closed = PortExposure([new], nodes: all).closed(since: PortExposure([old], nodes: all))
+        #expect(closed.map(\.nodes) == [["vps"]])
+    }
+
+    @Test func olderNodeOpensEveryPort() throws {
+        var view = NodeView.unknown("vps")
+        view.labels = server.node.labels
+        view.featureLevel = 0
+        let old = PortNode(view, addresses: NodeAddresses(public: ["203.0.113.1"], apiPort: 9000))
+        try expectEqual(opened(app(), byAdding: old).map(\.nodes), [["vps"]])
+        try expectEqual(opened(app(mode: .host), byAdding: old), [])
+    }
+
+    @Test func portsThatFollowReplicasAreListedBeforeAMove() throws {
+        let neighbor = PortNode(Node(id: "vps", address: ""), isPublic: true)
+        var desired = try app("53:53/udp", mode: .host)
+        let expected = "Port 53/udp of home.web becomes public on vps, whenever a replica runs there."
+        #expect(opened(desired, byAdding: neighbor).map(\.message) == [expected])
+        desired.app.services[0].ports = []
+        desired.app.services[0].networkMode = .host
+        #expect(opened(desired, byAdding: neighbor).map(\.subject) == [.hostNetwork])
+    }
+
+    @Test(arguments: [
+        ("0.0.0.0", false, true), ("127.0.0.1", true, false), ("203.0.113.1", false, true),
+        ("10.0.0.2", false, false), ("10.0.0.2", true, true),
+    ])
+    func addressDecidesWhetherAPortIsPublic(address: String, isTranslated: Bool, isPublic: Bool) throws {
+        let local = ["10.0.0.2"] + (isTranslated ? [] : ["203.0.113.1"])
+        let node = PortNode(
+            .unknown("vps"),
+            addresses: NodeAddresses(local: local, public: ["203.0.113.1"], apiPort: 9000)
+        )
+        try expectEqual(opened(app("\(address):81:80"), byAdding: node).count, isPublic ? 1 : 0)
+    }
+
+    @Test func proxyServesHostsThroughEveryPublicNode() throws {
+        var desired = try app()
+        desired.app.services[0].endpoints = ["a.example.org", "nas.lan"].map {
+            Endpoint(service: "web", protocol: .http, host: $0, port: 80)
+        }
+        #expect(opened(desired, byAdding: server).map(\.subject) == [.host("a.example.org"), .privateHost("nas.lan")])
+    }
+
+    @Test func appsConflictOnlyOnTheNodesThatTheyShare() throws {
+        let (first, second) = try (app(), app(isAtHome: false))
+        #expect(PortTable([first], nodes: all).conflict(with: PortTable([second], nodes: all).entries) == nil)
+        #expect(PortTable.taken(by: [first], without: nil, nodes: all).keys.sorted() == ["home-1", "home-2"])
+        let table = PortTable([first, try app(mode: .mesh, isAtHome: false)], nodes: all)
+        #expect(table.entries.map(\.nodes) == [["home-1", "home-2"], ["vps"]])
+        #expect(table.refused.map(\.entry.nodes) == [["home-1", "home-2"]])
+    }
+}
