@@ -20,7 +20,7 @@ struct ProjectMountTests {
                 services:
                   web:
                     image: \(image)
-                    ports: ["8080:80"]
+                    ports: [{published: 8080, target: 80, mode: ingress}]
                     x-machines: [node-1]
                     volumes: ["${PWD}/site.conf:/etc/nginx/conf.d/default.conf"\(volumes)]
                 """
