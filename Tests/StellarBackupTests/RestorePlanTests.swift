@@ -63,6 +63,16 @@ import Testing
         return plan
     }
 
+    @Test func leavesTheGroupOnlyIfNoneOfItsNodesResponds() throws {
+        var desired = try shop(#""replicas": 1"#, #""volumes": ["data:/data"]"#)
+        desired.group = NodeGroups.main
+        let door = Node(id: "door", labels: [NodeGroups.label: "public"])
+        let inside = try restore(desired, on: [door, Node(id: "x"), Node(id: "y")]).definition
+        #expect(inside?.assignment.slots(on: "x").count == 2)
+        let outside = try restore(desired, on: [door]).definition
+        #expect(outside?.group == "public" && outside?.assignment.slots(on: "door").count == 2)
+    }
+
     @Test func restoresOnANodeThatCanRunTheImage() throws {
         var desired = try shop(#""volumes": ["data:/data"]"#)
         let nodes = [("a", "linux/arm64"), ("b", "linux/amd64")].map {

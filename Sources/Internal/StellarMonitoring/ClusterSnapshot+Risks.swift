@@ -22,7 +22,7 @@ extension ClusterSnapshot {
     private func risk(_ service: ServiceState) -> MonitorRisk? {
         let homes = Set(service.replicas.filter { [.ready, .crashing].contains($0.condition) }.map(\.node))
         guard homes.count == 1, let home = homes.first else { return nil }
-        let obstacle = obstacleToMoving(service.spec, from: home)
+        let obstacle = obstacleToMoving(service.spec, in: service.group, from: home)
         return .with {
             $0.node = home
             $0.subject = service.name
@@ -33,11 +33,14 @@ extension ClusterSnapshot {
         }
     }
 
-    private func obstacleToMoving(_ service: Service, from home: String) -> String? {
+    private func obstacleToMoving(_ service: Service, in group: String?, from home: String) -> String? {
         let others = nodes.filter { $0.isUp && $0.name != home }
         if let reason = service.reasonToStay { return reason }
         if service.lostAfter == .zero { return "lost_after turns rescheduling off" }
         if others.allSatisfy(\.isDraining) { return "there is no other node" }
+        if let group, others.allSatisfy({ $0.isDraining || $0.group != group }) {
+            return "the group \(group) has no other node"
+        }
         return service.runsOnce && others.count * 2 <= nodes.count ? "it needs a majority of the nodes" : nil
     }
 

@@ -15,6 +15,7 @@ package struct ClusterSnapshot: Sendable {
         var isDraining = false
         /// Set only while the node is running out of disk space.
         var freeDiskPercent: Int?
+        var group = NodeGroups.main
     }
 
     package struct ReplicaState: Sendable {
@@ -37,6 +38,8 @@ package struct ClusterSnapshot: Sendable {
         package var app: String
         package var spec: Service
         package var replicas: [ReplicaState]
+        /// The group of nodes that the service stays in, if any.
+        var group: String?
 
         package var name: String { "\(app).\(spec.name)" }
 
@@ -106,7 +109,8 @@ extension ClusterSnapshot {
                 status: $0.status,
                 isUp: up.contains($0.id),
                 isDraining: store.schedule(of: $0.id) == .draining,
-                freeDiskPercent: $0.isUnfit ? 0 : store.get($0.id, from: Tables.lowDiskSpace)
+                freeDiskPercent: $0.isUnfit ? 0 : store.get($0.id, from: Tables.lowDiskSpace),
+                group: store.group(of: $0.id)
             )
         }
         let apps = cache.current.apps
@@ -143,7 +147,9 @@ extension ClusterSnapshot {
                 }
                 return ReplicaState(node: node, condition: isCrashing ? .crashing : .init(status))
             }
-            services.append(ServiceState(app: app, spec: spec, replicas: replicas))
+            services.append(
+                ServiceState(app: app, spec: spec, replicas: replicas, group: spec.staysInGroup ? desired.group : nil)
+            )
         }
         imageUpdates += store.imageUpdates(of: desired).map { service, digest in
             Alert(

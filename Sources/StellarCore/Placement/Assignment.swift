@@ -28,6 +28,11 @@ public struct Assignment: Sendable, Hashable {
         }
     }
 
+    /// The nodes of each service, by service name.
+    package var nodesByService: [String: Set<String>] {
+        nodes.reduce(into: [:]) { $0[$1.key.service, default: []].insert($1.value) }
+    }
+
     /// The number of assigned replicas.
     public var count: Int { nodes.count }
     /// Whether no replica is assigned.

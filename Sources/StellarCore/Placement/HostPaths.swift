@@ -66,9 +66,25 @@ struct HostPathLimit: Hashable {
     var nodes: Set<String>
     /// The service that mounts the path.
     var service: String
+    var isDevice = false
+}
+
+extension Service {
+    /// The devices that decide where the service runs.
+    package var devicePaths: [String] { isGlobal ? [] : devices.map(\.source) }
 }
 
 extension PlacementInput {
+    /// Rules out the nodes that are known to lack one of a service's devices. If all do, the replica reports that when it starts.
+    func deviceLimits(of service: Service) -> [HostPathLimit] {
+        service.devicePaths.compactMap { path in
+            let allowed = Placement.candidates(for: service, among: nodes + unavailable).map(\.id)
+            let possible = allowed.filter { node in hostPaths.contents[node].map { $0[path] != nil } ?? true }
+            guard !possible.isEmpty, possible != allowed else { return nil }
+            return HostPathLimit(path: path, nodes: Set(possible), service: service.name, isDevice: true)
+        }
+    }
+
     /// The limits that a service's host paths impose. If the app file allows none of a path's nodes, the app file wins.
     func hostPathLimits(of service: Service, isOnOneNode: Bool) -> [HostPathLimit] {
         service.dataMounts.flatMap { mount -> [HostPathLimit] in

@@ -38,4 +38,57 @@ extension Placement {
         guard let group, service.staysInGroup else { return candidates(for: service, among: nodes) }
         return nodes.filter { $0.group == group }
     }
+
+    /// Chooses the group of an app that an operator deploys or restores.
+    ///
+    /// That is its current group, or else the main one, unless its replicas, data, devices and constraints all lead to another.
+    ///
+    /// - Returns: nil for an app that has no group yet, and cannot get one without moving replicas.
+    package static func group(of app: App, _ input: PlacementInput, keeping previous: Assignment) -> String? {
+        guard input.supportsGroups else { return input.group }
+        let input = input.including(previous)
+        var groups = NodeGroups.ranked((input.nodes + input.unavailable).map(\.group))
+        if let current = input.group {
+            if groups.contains(current) { groups.insert(current, at: 0) }
+        } else {
+            let nodes = app.services.filter(\.staysInGroup).flatMap { input.occupied[$0.name] ?? [] }
+            let used = input.groups(of: Set(nodes))
+            groups.removeAll { !used.isSubset(of: [$0]) }
+        }
+        guard groups.count > 1 else { return groups.first }
+        let options = app.services.filter { !$0.isGlobal }.compactMap { service in
+            let placing = ServicePlacement(service, of: app, input: input, load: [:])
+            return input.groups(of: placing.currentNodes).nonEmpty ?? Set(placing.permittedNodes.map(\.group)).nonEmpty
+        }
+        return groups.first { group in options.allSatisfy { $0.contains(group) } } ?? groups.first
+    }
+}
+
+extension PlacementInput {
+    fileprivate func groups(of ids: Set<String>) -> Set<String> {
+        Set((nodes + unavailable).filter { ids.contains($0.id) }.map(\.group))
+    }
+
+    /// Adds the app's replicas to ``occupied``.
+    func including(_ assignment: Assignment) -> PlacementInput {
+        var input = self
+        input.occupied.merge(assignment.nodesByService) { $0.union($1) }
+        input.usedGroups = group.map { [$0] } ?? groups(of: Set(input.occupied.values.joined()))
+        return input
+    }
+
+    /// The IDs of the nodes that the app's group leaves to services that share a node.
+    ///
+    /// - Parameter hasLimits: Whether host paths or devices have narrowed `permitted`.
+    func nodesInGroup(for services: [Service], among permitted: [Node], hasLimits: Bool) -> Set<String> {
+        guard let group, services.allSatisfy(\.staysInGroup) else { return Set(permitted.map(\.id)) }
+        var allowed: Set = [group]
+        if !permitted.contains(where: { $0.group == group }) {
+            // A new service goes to its host paths and devices. A running one never changes groups by itself.
+            let current = Set(services.flatMap { occupied[$0.name] ?? [] })
+            allowed = current.isEmpty && hasLimits ? Set(permitted.map(\.group)) : groups(of: current)
+        }
+        allowed.remove(NodeGroups.pending)
+        return Set(permitted.filter { allowed.contains($0.group) }.map(\.id))
+    }
 }

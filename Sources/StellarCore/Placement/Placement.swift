@@ -68,9 +68,10 @@ public enum Placement {
     /// ``PlacementPreference/maxReplicasPerNode``. These nodes are ranked by the following criteria, in order:
     ///
     /// 1. Has enough unreserved CPUs.
-    /// 2. Has the fewest replicas of the service, for each label in ``PlacementPreference/spread`` and then per node.
-    /// 3. Has the fewest replicas of all apps.
-    /// 4. Comes first in ``PlacementInput/nodes``.
+    /// 2. For a service with one replica, or a job: has the most such services of the app, and then has room for the most.
+    /// 3. Has the fewest replicas of the service, for each label in ``PlacementPreference/spread`` and then per node.
+    /// 4. Has the fewest replicas of all apps.
+    /// 5. Comes first in ``PlacementInput/nodes``.
     ///
     /// A global service (``Service/isGlobal``) gets one replica on each eligible node.
     ///
@@ -98,14 +99,27 @@ public enum Placement {
         replicas: [String: [Int]],
         partOf whole: App? = nil
     ) throws(PlacementErrors) -> Assignment {
+        let input = input.including(previous)
+        var affinity: AppAffinity?
         var assignment = Assignment()
         var load = input.load ?? [:]
         let present = previous.numbers(in: app.name)
         var errors: [PlacementError] = []
         for service in app.services {
             var placing = ServicePlacement(service, of: whole ?? app, input: input, load: load)
-            placing.joinGroup(placed: assignment, previous: previous)
-            let known = present[service.name] ?? []
+            placing.joinTiedServices(placed: assignment, previous: previous)
+            var known = present[service.name] ?? []
+            if placing.isOnOneNode {
+                let current = affinity ?? AppAffinity(of: input.wholeApp ?? app, input: input)
+                affinity = current
+                placing.affinity = current
+                func companions(_ number: Int) -> Int {
+                    let node = previous[ContainerID(app: app.name, service: service.name, replica: number)]
+                    return current.companions(of: service.name, on: node ?? "")
+                }
+                // Scaling down to one replica keeps the one beside the rest of the app.
+                if !service.hasDataOnNodes { known.sort { (companions($1), $0) < (companions($0), $1) } }
+            }
             let returning = placing.replicasWithVolumes.filter { !known.contains($0) }
             let numbers = replicas[service.name] ?? numbers(service.replicas, keeping: known + returning)
             let slots = (service.isGlobal ? known : numbers).map {
@@ -116,9 +130,10 @@ public enum Placement {
             {
             case .success(let chosen):
                 for (slot, node) in chosen { assignment[slot] = node }
+                if placing.isOnOneNode { affinity?.settle(service.name, on: chosen.map { $0.1 }) }
                 load = placing.load
             case .failure(let error):
-                let partners = placing.group.map(\.name)
+                let partners = placing.tied.map(\.name)
                 let isReported = errors.contains { $0.reason == .hostPathsElsewhere && partners.contains($0.service) }
                 if !isReported { errors.append(error) }
             }
@@ -172,6 +187,16 @@ public struct PlacementInput: Sendable, Hashable {
     /// The names of the app's volumes that hold only the files of their ``Volume/source``, and therefore no data.
     package var unchangedVolumes: Set<String> = []
     package var hostPaths = HostPaths()
+    /// The app's group of nodes; nil if it may use every node.
+    package var group: String?
+    /// False while a node is too old to know about groups.
+    package var supportsGroups = true
+    /// The complete app, if only some of its services are being placed.
+    package var wholeApp: App?
+    /// The current nodes of each of the app's services.
+    package var occupied: [String: Set<String>] = [:]
+    /// The groups that new replicas prefer: ``group``, or else those of the ``occupied`` nodes.
+    var usedGroups: Set<String> = []
     /// The paths that each image declares as volumes, for the images that have been pulled.
     package var imageVolumes: [String: [String]] = [:]
     /// The IDs of the ``unavailable`` nodes that an operator has cordoned. Their replicas keep running.

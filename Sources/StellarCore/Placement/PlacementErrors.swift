@@ -6,7 +6,7 @@ public struct PlacementError: Error, Sendable, Hashable, CustomStringConvertible
         case noNodes
         /// The node in ``Service/node`` is unknown or unavailable.
         case pinnedNodeMissing
-        /// No available node matches ``Service/placementPreference``.
+        /// No available node matches ``Service/placementPreference``, or is in the app's group of nodes.
         case preferenceUnmet
         /// The image does not support the platform of any eligible node.
         case platformMismatch
@@ -88,12 +88,30 @@ public struct PlacementError: Error, Sendable, Hashable, CustomStringConvertible
         let locations = Dictionary(grouping: limits, by: \.path).map { path, limits in
             let users = Set(limits.map(\.service)).sorted()
             let mounted = users == [service.name] ? "" : " (mounted by \(users.joined(separator: " and ")))"
-            return "\(path) is on \(Set(limits.flatMap(\.nodes)).sorted().joined(separator: " and "))\(mounted)"
+            let nodes = Set(limits.flatMap(\.nodes)).sorted().joined(separator: " and ")
+            return limits[0].isDevice
+                ? "device \(path) is missing on all nodes but \(nodes)" : "\(path) is on \(nodes)\(mounted)"
         }
+        let advice =
+            limits.allSatisfy(\.isDevice)
+            ? "connect the device there"
+            : "copy the data there and set \"node\" (x-stellar.node in a Compose file) on each service that mounts it"
         description =
             "cannot place service \(app).\(service.name): " + (locations.sorted() + causes).joined(separator: "; ")
-            + ". To use another node, copy the data there and set \"node\" (x-stellar.node in a Compose file) on each "
-            + "service that mounts it"
+            + ". To use another node, \(advice)"
+    }
+
+    /// Creates an error for a service that could run only outside its app's group.
+    init(app: String, service: Service, group: String, limits: [HostPathLimit], reasons: [String]) {
+        self.app = app
+        self.service = service.name
+        reason = .preferenceUnmet
+        let paths = limits.isEmpty ? "" : " with " + Set(limits.map(\.path)).sorted().joined(separator: " and ")
+        let problem = "the app runs in the group \(group), which has no available node\(paths)"
+        description =
+            "cannot place service \(app).\(service.name): " + ([problem] + reasons).joined(separator: "; ")
+            + ". To use another node, set \"node\" (x-stellar.node in a Compose file), or add the node to the group: "
+            + "sctl node label NODE \(NodeGroups.label)=\(group)"
     }
 
     /// Creates an error for the first replica that does not fit on any node.

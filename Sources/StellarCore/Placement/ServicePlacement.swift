@@ -1,18 +1,23 @@
 /// Places the replicas of one service one after the other.
 struct ServicePlacement {
-    private let service: Service
+    let service: Service
     private let spec: App
     private var app: String { spec.name }
     /// The services that must share a node with this one; see ``App/servicesSharingNode(with:)``.
-    let group: [Service]
-    /// The node of all replicas of ``group``, once it is known.
-    private var groupNode: String?
+    let tied: [Service]
+    /// The node of all replicas of ``tied``, once it is known.
+    private var tiedNode: String?
     private let input: PlacementInput
     private let limits: [HostPathLimit]
-    /// The nodes that satisfy the service's `node`, its placement preference and ``limits``.
+    /// The nodes that satisfy the service's `node`, its placement preference, ``limits`` and the app's group.
     private let allowed: [Node]
     /// The allowed nodes whose platform the image supports.
-    private let candidates: [Node]
+    let candidates: [Node]
+    /// The nodes, available or not, that would be allowed if the app had no group.
+    let permittedNodes: [Node]
+    /// Whether all replicas run on one node, which should be the node of the app's other such services.
+    let isOnOneNode: Bool
+    var affinity: AppAffinity?
     /// The IDs of the nodes that may keep their existing replicas.
     private let keeping: Set<String>
     /// The number of this service's replicas on each node.
@@ -27,32 +32,42 @@ struct ServicePlacement {
         spec = app
         // A rollout may have narrowed the placement preference of `service`.
         let declared = app.service(named: service.name) ?? service
-        let group = app.servicesSharingNode(with: declared)
-        let limits = (group.isEmpty ? [declared] : group).flatMap {
-            input.hostPathLimits(of: $0, isOnOneNode: !group.isEmpty)
+        let tied = app.servicesSharingNode(with: declared)
+        let limits = (tied.isEmpty ? [declared] : tied).flatMap {
+            input.hostPathLimits(of: $0, isOnOneNode: !tied.isEmpty) + input.deviceLimits(of: $0)
         }
-        self.group = group
+        self.tied = tied
         self.limits = limits
-        let services = [service] + group
+        let services = [service] + tied
         func permitted(_ nodes: [Node]) -> [Node] {
             services.reduce(nodes) { Placement.candidates(for: $1, among: $0) }
                 .filter { node in limits.allSatisfy { $0.nodes.contains(node.id) } }
         }
         self.input = input
         self.load = load
-        allowed = permitted(input.nodes)
+        let isOnOneNode = !service.isGlobal && (service.replicas == 1 || !tied.isEmpty)
+        self.isOnOneNode = isOnOneNode
+        let (available, unavailable) = (permitted(input.nodes), permitted(input.unavailable))
+        permittedNodes = available + unavailable
+        var inGroup = input.nodesInGroup(for: services, among: available + unavailable, hasLimits: !limits.isEmpty)
+        // The group limits only new replicas, unless the service is global or has just lost its own constraints.
+        let wasConstrained = input.before?.service(named: service.name)?.staysInGroup == false
+        let mayStayOutside = !service.isGlobal && (!wasConstrained || services.contains(where: \.hasDataOnNodes))
+        if isOnOneNode, mayStayOutside { inGroup.formUnion(input.occupied[service.name] ?? []) }
+        allowed = available.filter { inGroup.contains($0.id) }
         candidates = allowed.filter { input.canRun(imagesOf: services, on: $0) }
-        keeping = Set((candidates + permitted(input.unavailable)).map(\.id))
+        let usable = available.filter { input.canRun(imagesOf: services, on: $0) } + unavailable
+        keeping = Set(usable.map(\.id).filter { mayStayOutside || inGroup.contains($0) })
         domains = (service.placementPreference?.spread ?? []).map { _ in [:] }
     }
 
-    /// Chooses the node for a service in a ``group``: the node of the group's volumes, or else that of its replicas.
-    mutating func joinGroup(placed: Assignment, previous: Assignment) {
-        guard !group.isEmpty else { return }
-        let names = group.map(\.name)
+    /// Chooses the node for a service with ``tied`` services: the node of their volumes, or else that of their replicas.
+    mutating func joinTiedServices(placed: Assignment, previous: Assignment) {
+        guard !tied.isEmpty else { return }
+        let names = tied.map(\.name)
         let replica = ContainerID(app: app, service: service.name, replica: 0)
         let volume = input.homes.keys.filter { spec.isVolume($0, tiedTo: replica) }.min()
-        groupNode =
+        tiedNode =
             volume.flatMap { input.homes[$0] }
             ?? (placed.entries + previous.entries).first {
                 names.contains($0.slot.service) && keeping.contains($0.node)
@@ -65,7 +80,7 @@ struct ServicePlacement {
     ) -> Result<[(ContainerID, String)], PlacementError> {
         var chosen: [ContainerID: String] = [:]
         for slot in slots {
-            let home = groupNode ?? service.volumeIDs(of: slot).lazy.compactMap { [input] in input.homes[$0] }.first
+            let home = tiedNode ?? service.volumeIDs(of: slot).lazy.compactMap { [input] in input.homes[$0] }.first
             if let home, limits.contains(where: { !$0.nodes.contains(home) }) {
                 let volumes = input.homes.filter { $0.value == home && spec.isVolume($0.key, tiedTo: slot) }.keys
                 let causes = ties + volumes.sorted().map { "volume \($0) is on \(home) (see: sctl volumes move)" }
@@ -89,16 +104,32 @@ struct ServicePlacement {
             take(node)
         }
         guard !candidates.isEmpty || chosen.count == slots.count else { return .failure(error(nil)) }
-        if chosen.isEmpty, input.load == nil, isPlain, group.isEmpty {
+        if chosen.isEmpty, input.load == nil, isPlain, !isOnOneNode {
             for (slot, node) in zip(slots, Placement.schedule(service, on: candidates)) { chosen[slot] = node.id }
         }
         for slot in slots where chosen[slot] == nil {
             guard let node = best() else { return .failure(error(slot)) }
             chosen[slot] = node.id
-            if !group.isEmpty { groupNode = node.id }
+            if !tied.isEmpty { tiedNode = node.id }
             take(node.id)
         }
         return .success(slots.compactMap { slot in chosen[slot].map { (slot, $0) } })
+    }
+
+    /// The nodes that have the service's volumes, or else those that keep its current replicas.
+    var currentNodes: Set<String> {
+        let homes = input.homes.filter { volume, _ in
+            let replica = ContainerID(app: app, service: service.name, replica: volume.replica?.replica ?? 0)
+            return service.volumeIDs(of: replica).contains(volume)
+        }
+        let occupied = keeping.intersection(input.occupied[service.name] ?? [])
+        return occupied.intersection(homes.values).nonEmpty ?? Set(homes.values).nonEmpty ?? occupied
+    }
+
+    /// Whether a replica fits on a node that has the given load.
+    func fits(on node: Node, with load: NodeLoad) -> Bool {
+        takenPort(on: node.id) == nil && load.hasMemory(for: service, on: node.capacity)
+            && !load.lacksCPU(for: service, on: node.capacity)
     }
 
     /// The numbers of the replicas that have volumes of their own, in order. A stopped service gets these replicas back.
@@ -122,7 +153,7 @@ struct ServicePlacement {
         guard !keeping.contains(home), (input.nodes + input.unavailable).contains(where: { $0.id == home }) else {
             return false
         }
-        return ([service] + group).contains { service in
+        return ([service] + tied).contains { service in
             let before = input.before?.service(named: service.name)
             return service.node != before?.node || service.placementPreference != before?.placementPreference
         }
@@ -191,7 +222,7 @@ struct ServicePlacement {
     }
 
     private func best() -> Node? {
-        candidates.enumerated().filter { hasRoom($0.element) && groupNode ?? $0.element.id == $0.element.id }.min {
+        candidates.enumerated().filter { hasRoom($0.element) && tiedNode ?? $0.element.id == $0.element.id }.min {
             left,
             right in
             rank(left.element, left.offset).lexicographicallyPrecedes(rank(right.element, right.offset))
@@ -211,22 +242,35 @@ struct ServicePlacement {
             && load[node.id, default: NodeLoad()].hasMemory(for: service, on: node.capacity)
     }
 
+    /// The number of host paths that a node would have to create. An empty directory may be a disk that was prepared for it.
+    func missingPaths(on node: Node) -> Int {
+        let paths = input.hostPaths.contents[node.id]
+        return ([service] + tied).flatMap(\.dataMounts).count { paths?[$0.normalSource] == nil }
+    }
+
     /// The rank of a node; lower is better.
     private func rank(_ node: Node, _ place: Int) -> [Int] {
         let assigned = load[node.id, default: NodeLoad()]
-        var rank = [assigned.lacksCPU(for: service, on: node.capacity) ? 1 : 0]
+        // The extra replica of an update starts beside the one that it replaces.
+        var rank = [isOnOneNode && replicas[node.id] != nil ? 0 : 1]
+        rank.append(service.staysInGroup && !input.usedGroups.contains(node.group) ? 1 : 0)
+        rank.append(assigned.lacksCPU(for: service, on: node.capacity) ? 1 : 0)
+        if let affinity {
+            rank.append(missingPaths(on: node))
+            rank += affinity.rank(of: node.id, for: service.name)
+            rank.append(node.group == input.group ? 0 : 1)
+        }
         for (index, value) in values(of: node.id).enumerated() { rank.append(domains[index][value, default: 0]) }
         rank.append(replicas[node.id, default: 0])
-        let paths = input.hostPaths.contents[node.id]
-        rank.append(([service] + group).flatMap(\.dataMounts).count { paths?[$0.normalSource] == nil })
+        rank.append(missingPaths(on: node))
         rank.append(input.load == nil ? 0 : assigned.slots)
         rank.append(place)
         return rank
     }
 
-    /// Names the rest of the ``group``, for an error message.
+    /// Names the other ``tied`` services, for an error message.
     private var ties: [String] {
-        let partners = group.map(\.name).filter { $0 != service.name }.joined(separator: ", ")
+        let partners = tied.map(\.name).filter { $0 != service.name }.joined(separator: ", ")
         return partners.isEmpty ? [] : ["it must share a node with \(partners)"]
     }
 
@@ -234,11 +278,15 @@ struct ServicePlacement {
     private func error(_ slot: ContainerID?) -> PlacementError {
         guard let slot else {
             var remaining = allowed
-            for member in [service] + group where !remaining.isEmpty {
+            for member in [service] + tied where !remaining.isEmpty {
                 let eligible = remaining
                 remaining.removeAll { !input.canRun(imagesOf: [member], on: $0) }
                 guard remaining.isEmpty, let platforms = input.platforms[member.image] else { continue }
                 return PlacementError(app: app, service: member, platforms: platforms, nodes: eligible)
+            }
+            if let group = input.group, allowed.isEmpty, input.nodes.contains(where: permittedNodes.contains) {
+                let reasons = input.unavailable.filter { $0.group == group }.compactMap { input.reasons[$0.id] }
+                return PlacementError(app: app, service: service, group: group, limits: limits, reasons: reasons)
             }
             let reasonsOfPaths = keeping.sorted().compactMap { input.reasons[$0] }
             if !limits.isEmpty, service.node == nil || keeping.isEmpty {

@@ -97,12 +97,12 @@ struct VotingAppTests {
         {
             "name": "voting",
             "services": [
-                {"name": "vote", "image": "\(programs)", "network": true},
-                {"name": "result", "image": "\(programs)", "network": true},
+                {"name": "vote", "node": "node-0", "image": "\(programs)", "network": true},
+                {"name": "result", "node": "node-1", "image": "\(programs)", "network": true},
                 {"name": "worker", "image": "\(programs)", "network": true, "init": true, "process": {"entrypoint": ["worker"]}},
-                {"name": "queue", "image": "\(redis)", "network": true},
+                {"name": "queue", "node": "node-1", "image": "\(redis)", "network": true},
                 {
-                    "name": "db",
+                    "name": "db", "node": "node-0",
                     "image": "\(redis)",
                     "network": true,
                     "process": {

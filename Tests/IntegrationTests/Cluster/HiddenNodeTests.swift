@@ -24,6 +24,14 @@ struct HiddenNodeTests {
                 try await shop.connection(to: neighbour) == "direct"
             }
 
+            try await eventually("the servers are one group, and each site is another") {
+                let listed = try await servers[0].listed()
+                let groups = cluster.nodes.map { node in
+                    listed.first { $0.node.id == node.name }?.node.labels?["stellar.group"] ?? "main"
+                }
+                return groups == ["main", "main", "site-\(shop.name)", "site-\(shop.name)", "site-\(remote.name)"]
+            }
+
             let relay = try await eventually("a public node is the relay") { () -> StellarCluster.Node? in
                 let connection = try await shop.connection(to: remote)
                 return servers.first { connection == "via \($0.name)" }

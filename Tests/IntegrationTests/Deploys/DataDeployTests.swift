@@ -37,6 +37,7 @@ struct DataDeployTests {
                     image: \(postgres)
                     environment: {POSTGRES_PASSWORD: secret}
                     healthcheck: {test: pg_isready -h 127.0.0.1}
+                    x-machines: [node-0]
                   web:
                     image: \(python)
                     command: /usr/bin/gunicorn --preload --chdir /src -b 0.0.0.0:80 orders:app

@@ -13,6 +13,7 @@ struct ListedNode: Decodable, Equatable {
         var reason: String?
         var gossip_address: String?
         var connection: String?
+        var labels: [String: String]?
     }
 
     struct Health: Decodable, Equatable {
@@ -100,6 +101,7 @@ extension StellarCluster {
                 let listed = try await node.listed()
                 return listed.count == nodes.count
                     && listed.allSatisfy { $0.node.status == "alive" && $0.health?.cpus != nil }
+                    && !listed.contains { $0.node.labels?["stellar.group"] == "pending" }
             }
         }
     }

@@ -20,8 +20,11 @@ import Testing
         return service
     }
 
-    private func nodes(_ services: Service...) throws -> [String] {
-        try Placement.assign(App(name: "app", services: services), to: input).entries.map(\.node)
+    private func nodes(_ services: Service..., from nodeOfFirst: String? = nil) throws -> [String] {
+        let app = App(name: "app", services: services)
+        var previous = Assignment()
+        previous[app.slots[0]] = nodeOfFirst
+        return try Placement.assign(app, to: input, keeping: previous).entries.map(\.node)
     }
 
     private func failure(_ services: Service...) -> String {
@@ -33,15 +36,15 @@ import Testing
 
     @Test func overlappingPathsWithAWriterShareANode() throws {
         for path in ["/srv/a/", "/srv/a:ro", "/srv:ro", "/srv/a/b"] {
-            try expectEqual(nodes(service("a", path), service("b", "/srv/a", node: "n2")), ["n2", "n2"])
+            try expectEqual(nodes(service("a", path), service("b", "/srv/a", node: "n2"), from: "n1"), ["n2", "n2"])
         }
         try expectEqual(nodes(service("a", "/a"), service("b", "/b"), service("c", "/a", "/b")), ["n1", "n1", "n1"])
         try expectEqual(nodes(service("a", "/a", replicas: 2)), ["n1", "n1"])
     }
 
-    @Test func otherServicesSpread() throws {
+    @Test func otherServicesMayRunApart() throws {
         for (first, second) in [("/a", "/ab"), ("/a:ro", "/a:ro"), ("/a", "/:ro"), ("/dev/dri", "/dev/dri")] {
-            try expectEqual(nodes(service("a", first), service("b", second)), ["n1", "n2"])
+            try expectEqual(nodes(service("a", first), service("b", second, node: "n2"), from: "n1"), ["n1", "n2"])
         }
         try expectEqual(nodes(service("a", "/a", node: "n3"), service("b", "/a", node: "n2")), ["n3", "n2"])
     }

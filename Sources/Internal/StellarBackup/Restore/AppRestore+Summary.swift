@@ -16,7 +16,7 @@ extension AppRestore {
         let running = Set(current?.placed.assignment.entries.map(\.slot.service) ?? [])
         summary.stopping = (plan.definition == nil ? running.intersection(affectedServices) : running).sorted()
             .map { "\(plan.name).\($0)" }
-        summary.changes = serviceChanges + secretChanges
+        summary.changes = await serviceChanges + secretChanges + placementChanges()
         summary.warnings = plan.warnings + dataWarnings
         let replaced = undone?.volumes.map(\.id) ?? plan.volumes
         summary.discardsWrites =
@@ -63,6 +63,14 @@ extension AppRestore {
         row.size = volume.saved?.size ?? dump?.size ?? 0
         row.source = volume.saved != nil ? "files" : dump != nil ? "dump" : volume.original != nil ? "trash" : "empty"
         return row
+    }
+
+    /// The app's new group, and the ports that become public.
+    private func placementChanges() async -> [String] {
+        guard !removesApp, var after = plan.definition ?? current else { return [] }
+        for (node, part) in plan.parts { after = after.moving(part.volumes.map(\.id), to: node) }
+        let groups = after.groupChanges(since: current, among: await apps.context.nodes()).map { "\($0)." }
+        return await groups + apps.context.portsOpened(from: current, to: after).map(\.message)
     }
 
     private var serviceChanges: [String] {

@@ -56,11 +56,17 @@ struct RestorePlan: Sendable {
         let home = input.homes[id] ?? input.homes.filter { app.isVolume($0.key, tiedTo: replica) }.values.min()
         let compatible = input.nodes.filter { desired?.canRun(servicesUsing: [id], on: $0) ?? true }
         let nodes = compatible.isEmpty ? input.nodes : compatible
-        let allowed = (users + users.flatMap(app.servicesSharingNode)).reduce(nodes) {
+        let permitted = (users + users.flatMap(app.servicesSharingNode)).reduce(nodes) {
             Placement.candidates(for: $1, among: $0)
-        }.map(\.id)
+        }
+        let allowed = permitted.map(\.id)
+        func rank(_ node: Node) -> (Int, Int, String) {
+            let isInGroup = node.group == desired?.group ?? NodeGroups.main
+            return (isInGroup ? 0 : 1, -(desired?.singleServices(on: node.id).count ?? 0), node.id)
+        }
+        let best = (permitted.nonEmpty ?? input.nodes).min { rank($0) < rank($1) }?.id
         let former = allowed.first { $0 == saved.status.claim.node }
-        guard let node = assigned ?? home ?? former ?? allowed.min() ?? input.nodes.map(\.id).min() else {
+        guard let node = assigned ?? home ?? former ?? best else {
             throw StellarError(.unavailable, "no node can take volume \(id) (see: sctl cluster health)")
         }
         self[node].volumes.append(.init(id: id, saved: saved))
@@ -160,6 +166,11 @@ struct RestorePlan: Sendable {
         loading dumped: [String]
     ) throws {
         var desired = copy(of: old, replacing: current)
+        // Undoing a restore that left the group brings the whole app back.
+        if let group = old.group, group != desired.group {
+            desired.group = group
+            desired.assignment = old.assignment
+        }
         desired.keepReplicaCounts(of: current, loading: dumped)
         reruns = old.servicesAwaitingFirstSteps
         for service in finished.sorted() { skipFinished(service, in: &desired) }
@@ -254,6 +265,7 @@ struct RestorePlan: Sendable {
         desired.isRestricted = old.isRestricted
         desired.scopesPorts = current == nil ? true : current?.scopesPorts
         desired.imageVolumes = old.imageVolumes
+        desired.group = current == nil ? old.group ?? (input.supportsGroups ? NodeGroups.main : nil) : current?.group
         desired.imagePlatforms = old.imagePlatforms
         desired.stopped = old.stopped
         desired.scaled = old.scaled
@@ -314,6 +326,8 @@ struct RestorePlan: Sendable {
             replaceMissingHostPaths(of: &desired.app.services[index])
         }
         desired.addImageVolumes([:])
+        if desired.group != nil { desired.chooseGroup(input, keeping: desired.assignment, mayLeave: true) }
+        input.group = desired.group
         for index in desired.app.services.indices {
             drop(
                 obstacles(toServiceAt: index, of: desired),

@@ -5,11 +5,13 @@ import StellarClient
 struct ApplicationsRebalance: AppVerb {
     static let configuration = CommandConfiguration.verb(
         commandName: "rebalance",
-        abstract: "Spread replicas evenly across the nodes.",
+        abstract: "Balance apps and replicas across the nodes.",
         usage: "sctl [global options] applications rebalance [<name>] [--dry-run]",
         discussion: """
             Replicas do not move automatically when a node joins or is uncordoned. This command starts the moves and \
             returns without waiting for them. Use 'sctl why' to follow their progress.
+
+            An app's single-replica services move together, or join those that cannot move. No app leaves its group of nodes.
 
             EXAMPLES:
               sctl apps rebalance --dry-run  # Show which replicas would move

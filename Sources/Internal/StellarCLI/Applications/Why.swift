@@ -22,7 +22,7 @@ struct Why: AppVerb {
 
     @OptionGroup(title: "Global options") var globals: GlobalOptions
 
-    @Flag(help: "Also show healthy replicas, the latest command, and which services can connect.")
+    @Flag(help: "Also show healthy replicas, their placement, the latest command, and which services can connect.")
     var verbose = false
 
     @Option(

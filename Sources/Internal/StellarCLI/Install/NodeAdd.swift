@@ -52,6 +52,23 @@ struct NodeAdd: Verb {
     }
 }
 
+extension NodeAdd {
+    /// - Parameter groups: The group of each node.
+    fileprivate static func placementNotes(for node: String, groups: [String: String]) -> [String] {
+        guard let own = groups[node], let first = NodeGroups.ranked(Array(groups.values)).first else { return [] }
+        let members = groups.filter { $0.value == first }.keys.sorted().joined(separator: ", ")
+        let start = "New apps run in the group \(first) (\(members))."
+        let label = "sctl node label \(node) \(NodeGroups.label)"
+        guard own != first else {
+            return ["\(start) Running replicas stay where they are.", "To keep apps off \(node): \(label)=\(node)"]
+        }
+        return [
+            "\(start) \(node) is in the group \(own), so it gets only services that ask for it.",
+            "To run a service there, give it \"x-stellar: {node: \(node)}\". To let all apps use it: \(label)=\(first)",
+        ]
+    }
+}
+
 /// The steps of `node add`.
 private struct Enrollment {
     private let command: NodeAdd
@@ -142,6 +159,19 @@ private struct Enrollment {
             if try await !comesUp(within: .seconds(10)) { try await reconnect() }
         }
         if let peer { try await connectContainers(to: peer) }
+        if installer.isNew { try await explainGroup() }
+    }
+
+    /// Waits until the new node has chosen its group, and says what will run on it.
+    private func explainGroup() async throws {
+        var groups: [String: String] = [:]
+        for _ in 0..<60 {
+            try await hosts.refresh()
+            for node in hosts.nodes { groups[node.id] = Labels(node.labels).group }
+            guard groups[installer.name] == NodeGroups.pending else { break }
+            try await Task.sleep(for: .seconds(1))
+        }
+        for line in NodeAdd.placementNotes(for: installer.name, groups: groups) { console.note(line.singleLine) }
     }
 
     // MARK: Ports that become public

@@ -13,6 +13,8 @@ struct NodeLabel: Verb {
             and overrides the node's configuration. Global services follow it automatically. Other replicas stay \
             on their nodes until the next deploy. The command lists the ports that become public or close.
 
+            The label stellar.group names the node's group. Apps stay in their group, and new ones go to "main".
+
             EXAMPLES:
               sctl node label node-2 site=berlin disk=ssd
               sctl node label node-2 disk-   # Remove a label

@@ -61,10 +61,19 @@ struct VolumesMove: Verb {
     )
     var to: String?
 
+    @Flag(help: "Move even if that makes a port public.")
+    var yes = false
+
     func run() async throws {
         let console = console
         let outcome = try await withClient(limit: nil) { client in
-            try await VolumeTransferPrinter.run(client.volumes.move, name: argument.name, to: to, console: console)
+            try await VolumeTransferPrinter.run(
+                client.volumes.move,
+                name: argument.name,
+                to: to,
+                isConfirmed: yes,
+                console: console
+            )
         }
         report(outcome, action: "moved", text: "moved \(outcome.volumeList) to \(outcome.nodeList)")
     }
@@ -83,10 +92,17 @@ struct VolumeTransferPrinter {
     private init(console: Console) { self.console = console }
 
     /// Runs a copy or move, and waits for it to finish.
-    static func run(_ call: Call, name: String, to node: String?, console: Console) async throws -> VolumeOutcome {
+    static func run(
+        _ call: Call,
+        name: String,
+        to node: String?,
+        isConfirmed: Bool = false,
+        console: Console
+    ) async throws -> VolumeOutcome {
         var request = VolumeCopyRequest()
         request.name = name
         request.node = node ?? ""
+        request.confirmed = isConfirmed
         var printer = Self(console: console)
         defer { printer.eraseCount() }
         var outcome: VolumeOutcome?

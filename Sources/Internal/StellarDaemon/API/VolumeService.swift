@@ -81,7 +81,9 @@ struct VolumeService: Sendable {
                 }
                 return try await commands.copy(request.name, to: request.node, progress)
             },
-            transfer(Methods.move) { try await commands.move($0.name, to: $0.node.nonEmpty, $1) },
+            transfer(Methods.move) {
+                try await commands.move($0.name, to: $0.node.nonEmpty, isConfirmed: $0.confirmed, $1)
+            },
         ]
     }
 

@@ -89,7 +89,7 @@ struct AppExplainer {
             let problems = stopped + refusedHosts() + rollout(desired) + undecodable + outOfMemoryKills(now: now)
             let parts =
                 isVerbose
-                ? [total, problems, record(desired, now), networks(), replicas, going.map(removal)]
+                ? [total, problems, record(desired, now), networks(), placement(desired), replicas, going.map(removal)]
                 : [problems, replicas, going.map(removal), total]
             return parts.flatMap(\.self)
         }
@@ -146,6 +146,21 @@ struct AppExplainer {
         case .known(.stopped): return ["To start it again: sctl restart \(id)"]
         default: return []
         }
+    }
+
+    /// Says why each selected service runs where it does.
+    private func placement(_ desired: DesiredApp) -> [String] {
+        guard selection.replica == nil, picture.nodes.count > 1 else { return [] }
+        let services = desired.app.services.filter { $0.name == selection.service ?? $0.name }
+        let lines = services.compactMap(desired.explainPlacement)
+        let groups = Dictionary(grouping: picture.nodes.values, by: \.labels.group)
+        guard groups.count > 1 else { return lines }
+        guard let group = desired.group else {
+            return ["\(selection.app) may use every node, until a deploy finds all of its replicas in one group."]
+                + lines
+        }
+        let members = groups[group]?.map(\.id).sorted().joined(separator: ", ") ?? "no nodes"
+        return ["\(selection.app) runs in the group \(group) (\(members))."] + lines
     }
 
     /// Says which services can connect to each selected service.
@@ -373,6 +388,12 @@ struct AppExplainer {
         guard let service else { return forget }
         guard service.volumes.isEmpty else {
             return "It is not rescheduled, because it has volumes (see: sctl volumes list)."
+        }
+        if service.reasonToStay == nil, service.staysInGroup, let group = picture.cache.apps[selection.app]?.group,
+            !picture.nodes.values.contains(where: { $0.isAvailable && $0.labels.group == group })
+        {
+            return "It is not rescheduled, because no node of its group is up. To let another node take over: "
+                + "sctl node label NODE \(NodeGroups.label)=\(group)."
         }
         guard !picture.store.isForgotten(node.id) else {
             return service.node == node.id

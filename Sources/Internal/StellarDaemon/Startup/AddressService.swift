@@ -15,10 +15,13 @@ struct AddressService: ServiceLifecycle.Service {
 
     /// Writes the node's first record.
     init(_ context: DaemonContext, cluster: ClusterOperations) async {
+        let mayBeHidden = context.configuration.overlay == .wireguard && context.identity != nil
+        let isFirst = context.configuration.peers.isEmpty && !cluster.store.hasJoined
         let keeper = AddressKeeper(
             policy: context.configuration.addressPolicy(given: AddressDetection.candidates()),
             cluster: cluster,
             path: context.identity == nil ? nil : "\(context.configuration.dataDirectory)/public-address",
+            isInMainGroup: isFirst || !mayBeHidden,
             logger: context.logger("cluster")
         )
         self.context = context

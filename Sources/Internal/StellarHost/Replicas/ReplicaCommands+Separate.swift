@@ -23,7 +23,7 @@ extension ReplicaCommands {
         _ responses: Responses
     ) async throws {
         var start = start
-        let container = start.image.isEmpty ? try container(likeThatOf: &start) : try container(of: start)
+        let container = start.image.isEmpty ? try await container(likeThatOf: &start) : try container(of: start)
         guard container.node == cluster.own.id else {
             start.node = container.node
             return try await cluster.relay(
@@ -126,7 +126,7 @@ extension ReplicaCommands {
     }
 
     /// Returns a temporary container with a service's settings, on the node of one of its replicas.
-    private func container(likeThatOf start: inout ReplicaExecStart) throws -> Separate {
+    private func container(likeThatOf start: inout ReplicaExecStart) async throws -> Separate {
         let selection = try ReplicaSearch.selections([start.name])[0]
         guard let desired = search.cache.current.apps[selection.app] else {
             throw StellarError(.notFound, "application \(selection.app) not found")
@@ -158,7 +158,14 @@ extension ReplicaCommands {
         let home = service.volumeIDs(of: replica).lazy.compactMap { desired.volumes.primary(of: $0)?.node }.first
         var slot = Slot(id: try Self.newID(app: replica.app, service: replica.service), service: service)
         slot.volumeOwner = replica
-        return Separate(slot: slot, node: start.node.isEmpty ? home ?? found?.node ?? cluster.own.id : start.node)
+        if let node = start.node.nonEmpty ?? home ?? found?.node { return Separate(slot: slot, node: node) }
+        let allowed = await cluster.nodes().filter {
+            $0.isAvailable && desired.mayRun(service, on: Node(id: $0.id, labels: $0.labels))
+        }
+        guard let node = allowed.first(where: { !desired.ids(on: $0.id).isEmpty }) ?? allowed.first else {
+            throw StellarError(.unavailable, "no node that may run \(replica) is up; choose another with --node")
+        }
+        return Separate(slot: slot, node: node.id)
     }
 
     /// Returns the spec that a replica currently runs. During a rollout, this may be the previous spec.

@@ -231,7 +231,9 @@ package indirect enum AppCommand: Sendable, Hashable, Codable {
             return current
         }
         func deploy(images: [String: String]) throws -> DesiredApp? {
-            try spec(given: current).map { try DesiredApp(deploying: $0, images: images, over: current, with: inputs) }
+            try spec(given: current).map {
+                try DesiredApp(deploying: $0, images: images, over: current, with: inputs, choosesGroup: isDeploy)
+            }
         }
         try checkAllowed(during: current?.restore)
         switch self {

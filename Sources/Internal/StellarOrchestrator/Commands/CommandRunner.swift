@@ -159,6 +159,7 @@ package struct CommandRunner: Sendable {
         )
         if let next, command.isDeployOrUpdate {
             preview.warnings += command.notes(given: current) + command.warnings(given: next)
+            preview.warnings += next.groupChanges(since: current, among: await context.nodes())
             preview.backupReason = try context.reasonToBackUp(current, before: next, choice: backsUp)
         }
         return preview
@@ -302,7 +303,9 @@ package struct CommandRunner: Sendable {
             let overcommit = desired.rolledOut.overcommitWarnings(since: previous, among: Array(cache.apps.values)) {
                 context.store.capacity(of: $0)
             }
-            for warning in record.command.warnings(given: desired) + overcommit {
+            let groups =
+                record.command.isDeploy ? desired.groupChanges(since: previous, among: await context.nodes()) : []
+            for warning in record.command.warnings(given: desired) + overcommit + groups {
                 progress(SlotProgress(.warning(warning), app: records.app))
             }
             // Send the new revision to the nodes, unless the command started or changed a rollout. In that case the rollout

@@ -9,13 +9,18 @@ extension DesiredApp {
         deploying app: App,
         images: [String: String],
         over previous: DesiredApp?,
-        with inputs: AppCommand.Inputs
+        with inputs: AppCommand.Inputs,
+        choosesGroup: Bool = false
     ) throws {
         self.init(app: app, assignment: Assignment(), createdAt: previous?.createdAt ?? inputs.now, images: images)
         isRestricted = inputs.isRestricted
         imageVolumes = previous?.imageVolumes ?? [:]
         addImageVolumes(inputs.placement.imageVolumes, previous: previous?.app)
         imagePlatforms = previous?.platformsInUse
+        group = previous?.group
+        if choosesGroup {
+            chooseGroup(inputs.placement, keeping: previous?.assignment ?? Assignment(), mayLeave: false)
+        }
         assignment = try place(self.app, inputs.placement, keeping: previous?.assignment ?? Assignment())
         if let previous {
             moves = previous.moves.filter { id, _ in assignment[id] != nil && assignment[id] == previous.assignment[id]

@@ -55,7 +55,7 @@ package struct NodeMaintenance: Sendable {
             let leaving = desired.moves.filter { $0.value.from == node && $0.value.reason == .drained }.keys
             let ids = Set(desired.ids(on: node) + desired.assignment.slots(on: node)).union(leaving).sorted()
             guard !ids.isEmpty else { continue }
-            let (placed, input) = (desired.placed, context.scheduler.input(for: app, nodes: nodes))
+            let (placed, input) = (desired.placed, await context.scheduler.input(moving: app, nodes: nodes))
             let leaders = desired.networkLeaders
             for id in ids {
                 guard let service = placed.service(of: id) else { continue }
@@ -66,7 +66,7 @@ package struct NodeMaintenance: Sendable {
                     replica.target = target
                     replica.status = context.store.status(of: id, on: target)?.summary ?? "waiting"
                 } else if replica.reasonToStay == nil, desired.nodes(for: [id], of: service, input).isEmpty {
-                    replica.status = "no other node has room for it"
+                    replica.status = desired.obstacle(toMoving: service, input)
                 } else if desired.rollout?.state == .running {
                     replica.status = "waiting for the rollout of \(app)"
                 }
@@ -92,7 +92,7 @@ package struct NodeMaintenance: Sendable {
             guard desired.rollout == nil, desired.movesUnderWay.isEmpty, let version = cache.versions[app] else {
                 continue
             }
-            var input = context.scheduler.input(for: app, nodes: nodes)
+            var input = await context.scheduler.input(moving: app, nodes: nodes)
             input.load = apps.values.load(without: app)
             let next = desired.rebalanced(input, now: context.clock.unixSeconds)
             guard next != desired else { continue }
@@ -117,12 +117,24 @@ package struct NodeMaintenance: Sendable {
 }
 
 extension DesiredApp {
-    /// Starts moves to less loaded nodes until no move improves the balance.
+    /// Explains why no node can take a replica of a service.
+    fileprivate func obstacle(toMoving service: Service, _ input: PlacementInput) -> String {
+        let need = service.devicePaths.isEmpty ? "room for it" : "its devices and room for it"
+        guard let group, service.staysInGroup, input.nodes.contains(where: { $0.group != group }) else {
+            return "no other node has \(need)"
+        }
+        return
+            "no other node in the group \(group) has \(need); to add one: sctl node label NODE \(NodeGroups.label)=\(group)"
+    }
+
+    /// Starts the moves that bring the app together and improve the balance.
     func rebalanced(_ input: PlacementInput, now: Int64) -> DesiredApp {
         var next = self
         // The balance is computed for single replicas, so those that move together stay.
         let grouped = Set(networkLeaders.flatMap { [$0.key.service, $0.value.service] })
-        for service in app.services where service.reasonToStay == nil && !grouped.contains(service.name) {
+        let movable = app.services.filter { $0.reasonToStay == nil && !grouped.contains($0.name) }
+        next.moveTogether(movable.filter { $0.replicas == 1 }, input, now: now)
+        for service in movable where service.replicas > 1 {
             // If the service must stop a replica before starting its replacement, move at most `max_parallel` replicas, so
             // that the other replicas keep serving.
             var budget = service.startsFirst ? Int.max : service.update.maxParallel
@@ -132,6 +144,39 @@ extension DesiredApp {
             }
         }
         return next
+    }
+
+    /// Places services with one replica afresh, and moves them if the app then needs fewer nodes, or less loaded ones.
+    private mutating func moveTogether(_ services: [Service], _ input: PlacementInput, now: Int64) {
+        let slots = assignment.entries.compactMap { id, _ in
+            services.first { $0.name == id.service }.map { Slot(id: id, service: $0) }
+        }
+        var trial = self
+        // An older app without a group gathers in one that it uses, beside the services that cannot move.
+        let used = (input.nodes + input.unavailable).filter { !assignment.slots(on: $0.id).isEmpty }
+        let fixed = used.filter { !Set(singleServices(on: $0.id)).isSubset(of: services.map(\.name)) }
+        trial.group = group ?? NodeGroups.ranked((fixed.nonEmpty ?? used).map(\.group)).first
+        for slot in slots { trial.assignment[slot.id] = nil }
+        for slot in slots {
+            // Without room in the group, or without its device there, the app stays as it is.
+            guard let node = trial.nodes(for: [slot.id], of: slot.service, input)[slot.id],
+                node == assignment[slot.id]
+                    || input.nodes.contains(where: { $0.id == node && mayRun(slot.service, on: $0) })
+            else { return }
+            trial.assignment[slot.id] = node
+        }
+        let outside = Set(input.nodes.filter { $0.group != trial.group }.map(\.id))
+        func cost(_ state: DesiredApp) -> (Int, Int, Int) {
+            let nodes = slots.compactMap { state.assignment[$0.id] }
+            let needed = Set(state.singleServices.flatMap { state.nodes(of: $0.name) })
+            let loads = nodes.map { state.assignment.slots(on: $0).count + (input.load?[$0]?.slots ?? 0) }
+            return (nodes.count(where: outside.contains), needed.count, loads.reduce(0, +))
+        }
+        guard cost(trial) < cost(self) else { return }
+        for slot in slots {
+            guard let node = trial.assignment[slot.id] else { continue }
+            startMove(of: slot.id, to: node, .rebalanced, now: now, stopsFirst: !slot.service.startsFirst)
+        }
     }
 
     /// Picks a replica of `service` to move from a busy node, and a less loaded node with room for it. Returns nil if no

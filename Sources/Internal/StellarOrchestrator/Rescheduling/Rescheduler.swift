@@ -54,7 +54,7 @@ actor Rescheduler {
         let feeds: [any AsyncSequence & Sendable] = [
             context.environment.nodeChanges(), context.cache.changes(), store.changes(in: Tables.nodeInfo),
             store.changes(in: Tables.nodeSchedule), store.changes(in: Tables.nodeTrouble),
-            store.changes(in: Tables.nodeLabels),
+            store.changes(in: Tables.nodeLabels), store.changes(in: Tables.nodeGroups),
         ]
         await controller.run(on: feeds) { await self.reconcile() }
     }
@@ -97,7 +97,7 @@ actor Rescheduler {
             $0.assignment.entries.map(\.node) + $0.moves.values.map(\.from)
         }
         let others = Set(context.store.machines + assigned).subtracting(members.map(\.id))
-        return members + others.sorted().map(NodeView.unknown)
+        return members + context.store.labeled(others.sorted().map(NodeView.unknown))
     }
 
     private func observe(_ nodes: [NodeView]) -> [String: ReschedulePlanner.NodeCondition] {
@@ -152,7 +152,7 @@ actor Rescheduler {
         _ conditions: [String: ReschedulePlanner.NodeCondition],
         budget: inout Int
     ) async {
-        let input = context.scheduler.input(for: name, nodes: nodes)
+        let input = await context.scheduler.input(moving: name, nodes: nodes)
         guard case (let desired?, let version?)? = try? context.cache.current.basis(name) else { return }
         let now = context.clock.now
         let replicas = observeMovingReplicas(of: desired, now: now)

@@ -4,7 +4,7 @@ package import StellarState
 // In a cluster with several CPU architectures, a replica must never be placed on a node that cannot run its image. A deploy finds
 // that out by pulling. Later batches, rescheduling and rebalancing do not pull first, so the app remembers the result.
 extension DesiredApp {
-    /// Places some or all of the app's services on nodes that can run their images. See `Placement.assign`.
+    /// Places some or all of the app's services on nodes of its group that can run their images. See `Placement.assign`.
     func place(
         _ part: App,
         _ input: PlacementInput,
@@ -12,7 +12,11 @@ extension DesiredApp {
         replicas: [String: [Int]] = [:],
         partOf whole: App? = nil
     ) throws(PlacementErrors) -> Assignment {
-        try Placement.assign(part, to: withPlatforms(input), keeping: previous, replicas: replicas, partOf: whole)
+        var input = withPlatforms(input)
+        input.group = group
+        input.wholeApp = app
+        input.occupied = assignment.nodesByService
+        return try Placement.assign(part, to: input, keeping: previous, replicas: replicas, partOf: whole)
     }
 
     /// Whether a node's CPU can run every service that mounts one of the volumes, including stopped services.

@@ -3,11 +3,21 @@ import StellarState
 import StellarStore
 
 extension Scheduler {
-    /// Asks the nodes which of an app's host paths they have. An app without host paths causes no requests.
+    /// Asks the nodes which of an app's host paths and devices they have. An app without any causes no requests.
     func findHostPaths(of app: App?) async -> [String: HostPathContents] {
-        let paths = Set((app?.services ?? []).flatMap(\.dataMounts).map(\.normalSource))
+        let paths = Set((app?.services ?? []).flatMap { $0.dataMounts.map(\.normalSource) + $0.devicePaths })
         guard !paths.isEmpty else { return [:] }
         return await context.environment.findHostPaths(Array(paths.sorted().prefix(HostPaths.maximumCount)))
+    }
+
+    /// The input for moving replicas. Those with host paths stay, so only an app with devices causes requests.
+    func input(moving app: String, nodes: [NodeView]) async -> PlacementInput {
+        let spec = context.cache.current.apps[app]?.app
+        let hasDevices = spec?.services.contains { !$0.devicePaths.isEmpty } == true
+        let contents = await findHostPaths(of: hasDevices ? spec : nil)
+        var input = input(for: app, nodes: nodes)
+        input.hostPaths.contents = contents
+        return input
     }
 
     /// The host paths that each app mounts or has mounted, by app.

@@ -112,7 +112,7 @@ struct Scheduler {
         // after startup.
         let unavailable =
             nodes.filter { !eligibleIDs.contains($0.id) }
-            + store.machines.filter { !allIDs.contains($0) }.map(NodeView.unknown)
+            + store.labeled(store.machines.filter { !allIDs.contains($0) }.map(NodeView.unknown))
         var input = PlacementInput(
             nodes: eligible.map(node),
             unavailable: unavailable.map(node),
@@ -123,6 +123,13 @@ struct Scheduler {
         input.cordoned = Set(
             nodes.filter { $0.isAvailable && excluded[$0.id] == nil && store.schedule(of: $0.id) != nil }.map(\.id)
         )
+        input.supportsGroups = FeatureLevel.supportsGroups(
+            nodes.filter { !$0.address.isEmpty && !store.isForgotten($0.id) }
+        )
+        // A removed node can linger in gossip, but must not keep its group alive.
+        for (index, node) in input.unavailable.enumerated() where store.isForgotten(node.id) {
+            input.unavailable[index].labels[NodeGroups.label] = NodeGroups.pending
+        }
         input.responding = unavailable.availableIDs
         input.before = apps[app]?.app
         input.homes = context.cache.volumeCatalog(of: app).homes

@@ -92,8 +92,24 @@ actor StandbyController {
             $0 != context.node.id && !blocked.contains($0) && context.store.reasonAgainst($0) == nil
         }
         let holders = group[0].copies.map(\.node).filter(candidates.contains)
-        let ranked = holders + candidates.filter { !holders.contains($0) }
+        let ranked =
+            holders
+            + preferringOwnGroup(
+                candidates.filter { !holders.contains($0) },
+                copies: desired.standby(of: group[0].volume)?.copies ?? 0
+            )
         return ranked.filter { !lastResort.contains($0) } + ranked.filter(lastResort.contains)
+    }
+
+    /// Leaves out the nodes of other groups, unless this node's group is too small for the copies even with all nodes up.
+    private func preferringOwnGroup(_ nodes: [String], copies: Int) -> [String] {
+        let store = context.store
+        let own = store.group(of: context.node.id)
+        var groups = [own]
+        if store.machines.count(where: { store.group(of: $0) == own }) <= copies {
+            groups += (NodeGroups.ranked(nodes.map(store.group)) + [NodeGroups.pending]).filter { $0 != own }
+        }
+        return groups.flatMap { group in nodes.filter { store.group(of: $0) == group } }
     }
 
     private func update(_ copy: Copy, of volumes: [VolumeID], every interval: Duration) async {

@@ -58,9 +58,11 @@ package struct VolumeCommands: Sendable {
     /// Moves a group of volumes to another node, together with the replicas that use them.
     ///
     /// - Parameter requested: nil lets the scheduler choose. A node that the user names overrides the app file's constraints.
+    /// - Parameter isConfirmed: whether the move may make ports public.
     package func move(
         _ name: String,
         to requested: String?,
+        isConfirmed: Bool = false,
         _ progress: @escaping VolumeProgressHandler
     ) async throws -> Outcome {
         let group = try await group(named: name)
@@ -96,11 +98,24 @@ package struct VolumeCommands: Sendable {
         if group.allSatisfy({ $0.primary?.node == target.id }) {
             throw AppError(.alreadyExists, "volume \(volumes[0]) is already on \(target.id)")
         }
+        let ports = await portsOpened(moving: volumes, to: target.id)
+        guard isConfirmed || ports.isEmpty else {
+            throw AppError(
+                .failedPrecondition,
+                "nothing was moved. \(ports.joined(separator: " ")) To continue: sctl volumes move \(volumes[0]) --to \(target.id) --yes"
+            )
+        }
         progress(VolumeProgress(.pulling))
         let pulled = try await context.agent(of: target).prepare(slots.flatMap(\.imagePulls)) { _ in }
         if let error = SlotFailure.error(pulled.failures, withLog: false) { throw AppError(of: error) }
         try await send(.move(to: target.id), group, to: target.id, progress)
-        return try await start(Outcome(volumes: volumes, node: target.id), leaving: group)
+        return try await start(Outcome(volumes: volumes, node: target.id, notes: ports), leaving: group)
+    }
+
+    /// A sentence for each port that becomes public when replicas follow their volumes to a node.
+    private func portsOpened(moving volumes: [VolumeID], to node: String) async -> [String] {
+        let desired = volumes.first.flatMap { context.cache.current.apps[$0.app] }
+        return await context.portsOpened(from: desired, to: desired?.moving(volumes, to: node)).map(\.message)
     }
 
     private func send(
@@ -132,7 +147,7 @@ package struct VolumeCommands: Sendable {
     ) async throws -> NodeView {
         if let requested { _ = try await availableNode(requested) }
         let nodes = await context.nodes()
-        var input = context.scheduler.input(for: desired?.app.name ?? "", nodes: nodes)
+        var input = await context.scheduler.input(moving: desired?.app.name ?? "", nodes: nodes)
         for node in input.nodes where desired?.canRun(servicesUsing: volumes, on: node) == false {
             input.reasons[node.id] =
                 "the services that use volume \(volumes[0]) have no image for the CPU of \(node.id)"
@@ -142,17 +157,29 @@ package struct VolumeCommands: Sendable {
         input.markUnavailable { node in requested.map { $0 != node.id } ?? leaving.contains(node.id) }
         // A stopped service has no slots, but must be able to start on the new node.
         let services = requested == nil ? volumes.flatMap { desired?.app.services(using: $0) ?? [] } : []
-        let fits = services.reduce(input.nodes) { Placement.candidates(for: $1, among: $0) }.filter {
+        let fits = services.reduce(input.nodes) { Placement.candidates(for: $1, among: $0, in: desired?.group) }.filter
+        {
             desired?.fit(slots, on: $0, input, ignoringConstraints: requested != nil) ?? true
         }
-        let best = fits.min { (input.load?[$0.id]?.slots ?? 0, $0.id) < (input.load?[$1.id]?.slots ?? 0, $1.id) }
+        let groups = Set(nodes.filter { leaving.contains($0.id) }.map(\.labels.group))
+        let isSingle = services.allSatisfy { $0.replicas <= 1 }
+        func rank(_ node: Node) -> (Int, Int, Int, String) {
+            let companions = isSingle ? desired?.singleServices(on: node.id).count ?? 0 : 0
+            return (groups.contains(node.group) ? 0 : 1, -companions, input.load?[node.id]?.slots ?? 0, node.id)
+        }
+        // A volume that no service uses stays in its group too.
+        let best = fits.filter { requested != nil || !services.isEmpty || groups.contains($0.group) }.min {
+            rank($0) < rank($1)
+        }
         if let view = nodes.first(where: { $0.id == best?.id }) { return view }
         let replicas = slots.map(\.id.description).joined(separator: ", ")
         guard let requested else {
+            let problem = replicas.isEmpty ? "is available for volume \(volumes[0])" : "can run \(replicas)"
             throw AppError(
                 .failedPrecondition,
-                replicas.isEmpty
-                    ? "no other node is available for volume \(volumes[0])" : "no other node can run \(replicas)"
+                input.nodes.allSatisfy { groups.contains($0.group) }
+                    ? "no other node \(problem)"
+                    : "no other node of the same group \(problem); to leave the group: sctl volumes move \(volumes[0]) --to NODE"
             )
         }
         throw AppError(.failedPrecondition, reason ?? "\(requested) has no room for \(replicas)")
@@ -307,21 +334,24 @@ package struct VolumeCommands: Sendable {
             )
         }
         _ = try await availableNode(node)
-        guard isConfirmed || losses.isEmpty else {
+        let ports = await portsOpened(moving: reports.map(\.volume), to: node)
+        guard isConfirmed || losses.isEmpty && ports.isEmpty else {
+            let risk = losses.isEmpty ? "" : ", because this can lose data: \(losses.joined(separator: "; "))"
             let diverged = reports.first { $0.others.contains { $0.status.role == .diverged } }
             let hint = diverged.map { ". \($0.sizeHint)" } ?? ""
             let silent = reports.first { $0.condition == .unreachable }?.primary?.node
             let check = silent.map { "make sure that \($0) is really off, and " } ?? ""
             throw AppError(
                 .failedPrecondition,
-                "nothing was changed, because this can lose data: \(losses.joined(separator: "; "))\(hint). "
-                    + "To continue, \(check)add --yes"
+                (["nothing was changed\(risk)\(hint)."] + ports + ["To continue, \(check)add --yes"]).joined(
+                    separator: " "
+                )
             )
         }
         let volumes = reports.map(\.volume)
         try await perform(action, volumes, on: node) { _ in }
         for loss in losses { context.events.add(.volumeReplaced, of: volumes[0].app, loss) }
-        return try await start(Outcome(volumes: volumes, node: node, notes: losses), leaving: reports)
+        return try await start(Outcome(volumes: volumes, node: node, notes: losses + ports), leaving: reports)
     }
 
     // MARK: Create, rename, delete
@@ -529,6 +559,7 @@ extension DesiredApp {
         input.markUnavailable { $0.id != node.id }
         input.homes = [:]
         var trial = self
+        if ignoringConstraints { trial.group = nil }
         for slot in slots { trial.assignment[slot.id] = nil }
         return slots.allSatisfy { slot in
             var service = slot.service

@@ -6,7 +6,7 @@ import StellarStore
 import StellarSystem
 import SwiftProtobuf
 
-/// Keeps this node's ``NodeAddresses`` in the store up to date.
+/// Keeps this node's ``NodeAddresses`` in the store up to date, and records its group once they are known.
 package actor AddressKeeper {
     /// How often to read the interfaces, in case a notification was lost.
     package static let pollInterval = Duration.seconds(30)
@@ -14,12 +14,15 @@ package actor AddressKeeper {
     private static let discoveryInterval = Duration.seconds(60)
     /// A node that accepts no connections rarely starts to, and its traffic may be metered.
     private static let hiddenInterval = Duration.seconds(1800)
+    /// How often a new node checks whether its store has synced. It gets no apps until then.
+    private static let syncInterval = Duration.milliseconds(200)
     /// Leaves the other node time to call back.
     private static let callLimit = Duration.seconds(15)
 
     private let policy: AddressPolicy
     private let cluster: ClusterOperations
     private let path: String?
+    private let groups: GroupChooser
     private let logger: Logger
     private let publishing: Controller
     private let discovery: Controller
@@ -30,7 +33,10 @@ package actor AddressKeeper {
 
     /// - Parameter path: The file that keeps a learned address across restarts. nil turns learning off, for a cluster whose
     ///   nodes have no certificates to verify.
-    package init(policy: AddressPolicy, cluster: ClusterOperations, path: String?, logger: Logger) {
+    /// - Parameter isInMainGroup: Whether the node starts a cluster, or is in one that cannot have hidden nodes.
+    package init(policy: AddressPolicy, cluster: ClusterOperations, path: String?, isInMainGroup: Bool, logger: Logger)
+    {
+        groups = GroupChooser(cluster: cluster, isMain: isInMainGroup)
         self.policy = policy
         self.cluster = cluster
         self.path = path
@@ -83,11 +89,29 @@ package actor AddressKeeper {
         let feeds: [any AsyncSequence & Sendable] = [
             changes, cluster.store.changes(in: Tables.nodeAddresses), cluster.store.changes(in: Tables.nodeInfo),
         ]
+        async let _ = wakeAfterFirstSync()
         async let _ = publishing.run(on: feeds) { try await self.publish() }
-        await discovery.run(on: [cluster.store.changes(in: Tables.nodeAddresses)]) { try await self.discover() }
+        await discovery.run(on: [cluster.store.changes(in: Tables.nodeAddresses)]) {
+            try await self.discoverAndChooseGroup()
+        }
+    }
+
+    /// Waits for the other nodes' records and for this node's public address, because the choice is final.
+    private func discoverAndChooseGroup() async throws {
+        let hasRecords = cluster.store.hasExchanged
+        try await discover()
+        if hasRecords, groups.isPending { try await groups.choose(given: current) }
+    }
+
+    private func wakeAfterFirstSync() async {
+        while groups.isPending, !cluster.store.hasExchanged {
+            guard (try? await cluster.clock.sleep(for: Self.syncInterval)) != nil else { return }
+        }
+        if groups.isPending { discovery.wake() }
     }
 
     private func publish() async throws {
+        try await groups.recordIfKnown()
         let addresses = current
         let node = cluster.own.id
         guard cluster.store.addresses(of: node) != addresses, !cluster.store.isForgotten(node) else { return }

@@ -24,6 +24,9 @@ package enum FeatureLevel {
         return nil
     }
 
+    /// Whether all nodes choose a group, and keep apps in theirs.
+    package static func supportsGroups(_ nodes: [NodeView]) -> Bool { nodes.allSatisfy { $0.featureLevel != 0 } }
+
     private static func settings(of service: Service) -> [(name: String, level: UInt32, isUsed: Bool)] {
         let hasVolume = service.volumes.contains { !$0.isOfImage }
         return [

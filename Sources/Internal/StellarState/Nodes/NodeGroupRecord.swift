@@ -26,7 +26,8 @@ extension NodeGroups {
 
     /// Chooses the group of a node that joins `peers`. Nodes that start a group at the same time choose the same name.
     package static func choose(for node: String, isPublic: Bool, among peers: [Peer]) -> String {
-        let neighbors = peers.filter(\.isNeighbor)
+        // A private link, such as the owner's VPN, must not put a public node into a home network's group.
+        let neighbors = isPublic ? [] : peers.filter(\.isNeighbor)
         if let group = ranked(neighbors.map(\.group)).first { return group }
         let isReachable = isPublic || neighbors.contains(where: \.isPublic)
         if isReachable, let group = ranked(peers.filter(\.isPublic).map(\.group)).first { return group }

@@ -9,6 +9,7 @@ package struct RemovalCheck: Sendable {
         var addresses: [String] = []
         var isUp = true
         var isSchedulable = true
+        var group = NodeGroups.main
     }
 
     struct CopiedVolume: Sendable {
@@ -73,7 +74,10 @@ package struct RemovalCheck: Sendable {
         guard let primary = volume.primary else {
             return "\(problem), whose primary is not usable; see: sctl volumes list"
         }
-        let free = remaining.filter { $0.isSchedulable && $0.name != primary }
+        // As long as the primary's group has another node, its standby copies do not leave that group.
+        let group = members.first { $0.name == primary }?.group
+        let mayLeave = !volume.hasPolicy || members.count { $0.group == group } < 2
+        let free = remaining.filter { $0.isSchedulable && $0.name != primary && (mayLeave || $0.group == group) }
         guard let spare = free.dropFirst(primary == node ? 1 : 0).first else {
             return
                 "without \(node), no node can keep a standby copy of volume \(volume.name); add or uncordon one first"
@@ -90,7 +94,8 @@ extension RemovalCheck {
                 name: view.id,
                 addresses: cache.store.addresses(of: view.id).map { $0.public + $0.local } ?? [],
                 isUp: view.isAvailable,
-                isSchedulable: cache.store.reasonAgainst(view.id) == nil
+                isSchedulable: cache.store.reasonAgainst(view.id) == nil,
+                group: view.labels.group
             )
         }
         volumes = cache.volumeReports(nodes: nodes).filter { $0.condition != .deleted }.map { report in

@@ -1,0 +1,60 @@
+package import StellarCore
+package import StellarState
+
+extension DesiredApp {
+    /// Sets the app's group. Only a deploy or a restore may do that.
+    ///
+    /// - Parameter mayLeave: whether the app may change to a group in which it has no replica. The user must confirm that.
+    package mutating func chooseGroup(_ input: PlacementInput, keeping previous: Assignment, mayLeave: Bool) {
+        var input = input
+        input.group = group
+        let chosen = Placement.group(of: app, input, keeping: previous)
+        let isThere = input.nodes.contains { $0.group == chosen && !previous.slots(on: $0.id).isEmpty }
+        if group == nil || mayLeave || isThere { group = chosen ?? group }
+    }
+
+    /// Tells the user that a command changes the app's group, if the cluster has several.
+    package func groupChanges(since previous: DesiredApp?, among nodes: [NodeView]) -> [String] {
+        guard let group, group != previous?.group else { return [] }
+        let members = nodes.filter { $0.labels.group == group }.map(\.id).sorted()
+        let place = "the group \(group) (\(members.joined(separator: ", ")))"
+        if let former = previous?.group { return ["\(app.name) leaves the group \(former) for \(place)"] }
+        guard members.count < nodes.count, previous != nil || group != NodeGroups.main else { return [] }
+        return ["\(app.name) stays in \(place) from now on, except for services that choose their nodes"]
+    }
+
+    /// The services that have one replica, including jobs.
+    var singleServices: [Service] { app.services.filter { $0.replicas == 1 && !$0.isGlobal } }
+
+    /// The names of the services that have their only replica on a node.
+    package func singleServices(on node: String) -> [String] {
+        let nodes = assignment.nodesByService
+        return singleServices.map(\.name).filter { nodes[$0]?.contains(node) == true }
+    }
+
+    /// The state in which the replicas that are tied to these volumes have followed them to a node.
+    package func moving(_ volumes: [VolumeID], to node: String) -> DesiredApp {
+        var next = self
+        for (id, _) in assignment.entries where volumes.contains(where: { app.isVolume($0, tiedTo: id) }) {
+            next.assignment[id] = node
+        }
+        return next
+    }
+
+    /// Says why a service runs where it does, for `sctl why`; nil if it has no replicas.
+    package func explainPlacement(of service: Service) -> String? {
+        let nodes = nodes(of: service.name).sorted()
+        guard let first = nodes.first else { return nil }
+        let start = "\(app.name).\(service.name) is placed on \(nodes.joined(separator: ", "))"
+        if let reason = service.reasonToStay { return "\(start), because \(reason)." }
+        if let owner = service.networkOwner { return "\(start), because it shares the network of \(owner)." }
+        if let device = service.devicePaths.first { return "\(start), and needs a node that has \(device)." }
+        guard service.staysInGroup else { return "\(start), following the placement rules in its app file." }
+        guard service.replicas == 1 else { return "\(start). New replicas go to the nodes with the fewest." }
+        let others = singleServices(on: first).filter { $0 != service.name }
+        if !others.isEmpty { return "\(start), together with \(others.joined(separator: ", "))." }
+        guard singleServices.count > 1 else { return "\(start). A new app goes to the node with the fewest replicas." }
+        return
+            "\(start), apart from the rest of the app. To bring them together if they fit: sctl apps rebalance \(app.name)."
+    }
+}
