@@ -104,6 +104,7 @@ sim:
 	@scripts/test/daemon-sim.sh $(SEEDS)
 	@scripts/test/daemon-sim.sh "$(SEEDS)" --volumes
 	@scripts/test/daemon-sim.sh "$(SEEDS)" --backups
+	@scripts/test/daemon-sim.sh "$(SEEDS)" --growth
 
 sim-report:
 	@scripts/test/gossip-sim.sh report Docs/Internals

@@ -16,10 +16,12 @@ struct SimulateCommand: AsyncParsableCommand {
     var volumes = false
     @Flag(help: "Each run is a year of deploys, backups, restores and undos, compared with a model.")
     var backups = false
+    @Flag(help: "Each run adds nodes at several sites, with commands, drains and partitions, compared with a model.")
+    var growth = false
 
     func validate() throws {
-        guard [rollouts, volumes, backups].count(where: { $0 }) <= 1 else {
-            throw ValidationError("use at most one of --rollouts, --volumes and --backups")
+        guard [rollouts, volumes, backups, growth].count(where: { $0 }) <= 1 else {
+            throw ValidationError("use at most one of --rollouts, --volumes, --backups and --growth")
         }
     }
 
@@ -29,7 +31,8 @@ struct SimulateCommand: AsyncParsableCommand {
             setenv("SWIFT_DETERMINISTIC_HASHING", "1", 1)
             execv("/proc/self/exe", CommandLine.unsafeArgv)
         }
-        let focus: DaemonScenario.Focus = backups ? .backups : volumes ? .volumes : rollouts ? .rollouts : .everything
+        let focus: DaemonScenario.Focus =
+            growth ? .growth : backups ? .backups : volumes ? .volumes : rollouts ? .rollouts : .everything
         if try await !Simulator.check(seeds: seeds, focus: focus, report: { print($0) }) {
             throw ExitCode.failure
         }

@@ -72,7 +72,7 @@ test_etcd() {
 # RabbitMQ
 
 # rabbit N PATH OPTION...: calls the management API of member N.
-rabbit() { http -u ada:secret -H content-type:application/json "http://server1:1567$1/api/$2" "${@:3}"; }
+rabbit() { http -u ada:secret -H content-type:application/json "http://server$1:1567$1/api/$2" "${@:3}"; }
 rabbits_are_clustered() { rabbit 1 nodes | jq -e 'map(select(.running)) | length == 3'; }
 rabbit_has_message() {
     eventually has teapot rabbit "$1" queues/%2F/orders/get -d '{"count": 1, "ackmode": "ack_requeue_true", "encoding": "auto"}'

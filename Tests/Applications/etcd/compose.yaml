@@ -12,14 +12,17 @@ x-member: &member
 services:
   etcd1:
     <<: *member
+    x-stellar: {node: server1}
     command: etcd --name etcd1 --initial-advertise-peer-urls http://etcd1:2380 --advertise-client-urls http://etcd1:2379
     volumes: ["data1:/etcd-data"]
   etcd2:
     <<: *member
+    x-stellar: {node: server2}
     command: etcd --name etcd2 --initial-advertise-peer-urls http://etcd2:2380 --advertise-client-urls http://etcd2:2379
     volumes: ["data2:/etcd-data"]
   etcd3:
     <<: *member
+    x-stellar: {node: server3}
     command: etcd --name etcd3 --initial-advertise-peer-urls http://etcd3:2380 --advertise-client-urls http://etcd3:2379
     volumes: ["data3:/etcd-data"]
 volumes:

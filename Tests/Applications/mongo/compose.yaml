@@ -8,12 +8,15 @@ x-member: &member
 services:
   mongo1:
     <<: *member
+    x-stellar: {node: server1}
     volumes: ["data1:/data/db"]
   mongo2:
     <<: *member
+    x-stellar: {node: server2}
     volumes: ["data2:/data/db"]
   mongo3:
     <<: *member
+    x-stellar: {node: server3}
     volumes: ["data3:/data/db"]
   init:
     image: mongo

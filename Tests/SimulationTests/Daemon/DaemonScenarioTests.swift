@@ -14,6 +14,7 @@ import Testing
 struct DaemonSeedTests {
     @Test(arguments: [
         (Soak.either(24, long: 100), [String]()), (4, ["--rollouts"]), (6, ["--volumes"]), (8, ["--backups"]),
+        (Soak.either(6, long: 100), ["--growth"]),
     ])
     func invariantsHold(seeds: Int, focus: [String]) async throws {
         let output = try await ChildProcess.check(

@@ -27,14 +27,14 @@ struct VolumeSchedules {
         if count.isMultiple(of: Self.schedulesPerApp) {
             if count > 0 { cluster.give(.delete, about: app.name, on: anyNode()) }
             app = newApp("app\(count / Self.schedulesPerApp)")
-            if oneIn(4) { injectFault() }
+            if random.oneIn(4) { injectFault() }
             give(.create(app))
-            cluster.run(for: .seconds(pick([1, 5, 5])))
+            cluster.run(for: .seconds(random.pick([1, 5, 5])))
         }
         count += 1
         for _ in 0..<Int.random(in: 4...8, using: &random) {
-            if oneIn(3) { injectFault() } else { give(newCommand()) }
-            cluster.run(for: .milliseconds(Int.random(in: 0...pick([100, 700, 700, 3000]), using: &random)))
+            if random.oneIn(3) { injectFault() } else { give(newCommand()) }
+            cluster.run(for: .milliseconds(Int.random(in: 0...random.pick([100, 700, 700, 3000]), using: &random)))
         }
         for index in 0..<cluster.count {
             cluster.setDiskFull(false, on: index)
@@ -62,21 +62,21 @@ struct VolumeSchedules {
         let others = cluster.hosts.indices.filter { index in
             id.flatMap { cluster.hosts[index].disk.volumes[$0] }?.status.role != .primary
         }
-        let node = cluster.node(others.isEmpty || oneIn(5) ? anyNode() : pick(others)).id
+        let node = cluster.node(others.isEmpty || random.oneIn(5) ? anyNode() : random.pick(others)).id
         switch Int.random(in: 0..<32, using: &random) {
         case 0..<10: return .move(volume, to: node)
         case 10..<14: return .volume(.copy(volume, to: node))
-        case 14..<17: return .volume(.promote(volume, node: pick([node, nil])))
-        case 17: return .volume(.reset(volume, node: pick([node, nil])))
-        case 18: return .volume(.delete(volume, node: pick([node, nil])))
+        case 14..<17: return .volume(.promote(volume, node: random.pick([node, nil])))
+        case 17: return .volume(.reset(volume, node: random.pick([node, nil])))
+        case 18: return .volume(.delete(volume, node: random.pick([node, nil])))
         case 19: return .volume(.undelete(volume))
         case 20, 21: return .stop
         case 22, 23, 24: return .start
         case 25: return .rollback
-        case 26: return oneIn(2) ? .delete : .restart
+        case 26: return random.oneIn(2) ? .delete : .restart
         default:
             app.services[0].process.args = ["\(random.next() % 100)"]
-            app.services[0].node = oneIn(3) ? node : nil
+            app.services[0].node = random.oneIn(3) ? node : nil
             return .create(app)
         }
     }
@@ -89,7 +89,7 @@ struct VolumeSchedules {
         database.update.progressDeadline = .seconds(30)
         database.lostAfter = .seconds(2)
         database.volumes = [Volume(name: "data", destination: "/data")]
-        if oneIn(2) { database.standby = StandbyPolicy(copies: pick([1, 1, 2]), every: .seconds(10)) }
+        if random.oneIn(2) { database.standby = StandbyPolicy(copies: random.pick([1, 1, 2]), every: .seconds(10)) }
         var others: [Service] = []
         switch Int.random(in: 0..<5, using: &random) {
         case 0:
@@ -103,7 +103,7 @@ struct VolumeSchedules {
             others = [worker]
         case 2:
             database.image = SimulatedHost.imageWithVolume + ":latest"
-            if oneIn(2) {
+            if random.oneIn(2) {
                 database.volumes = []
                 database.standby = nil
             }
@@ -135,7 +135,7 @@ struct VolumeSchedules {
             cluster.crashes.append((cluster.scheduler.count + .random(in: 1...600, using: &random), node))
         case 14:
             fault = "is paused"
-            cluster.pause(node, for: .seconds(pick([1, 4])))
+            cluster.pause(node, for: .seconds(random.pick([1, 4])))
         case 15, 16:
             fault = "has host faults"
             host.faults = HostFaults(failure: 0.03, lie: 0.03, slowness: 0.03, slowest: .seconds(2))
@@ -160,12 +160,12 @@ struct VolumeSchedules {
     /// - Returns: a description of the fault.
     private mutating func loseDisk(of node: Int) -> String {
         defer { cluster.restart(node) }
-        if cluster.hosts[node].unmountedDisk == nil, oneIn(3) {
+        if cluster.hosts[node].unmountedDisk == nil, random.oneIn(3) {
             cluster.unmountVolumes(of: node)
             return "boots with its volumes unmounted"
         }
         cluster.loseVolumes(of: node)
-        guard oneIn(2) else { return "loses its volumes" }
+        guard random.oneIn(2) else { return "loses its volumes" }
         // Let the crashed daemon close its database.
         cluster.run(for: .milliseconds(10))
         cluster.replaceDisk(node, withCopy: false)
@@ -174,10 +174,4 @@ struct VolumeSchedules {
     }
 
     private mutating func anyNode() -> Int { .random(in: 0..<cluster.count, using: &random) }
-
-    private mutating func oneIn(_ count: Int) -> Bool { Int.random(in: 0..<count, using: &random) == 0 }
-
-    private mutating func pick<Value>(_ values: [Value]) -> Value {
-        values[.random(in: values.indices, using: &random)]
-    }
 }

@@ -1,0 +1,128 @@
+/// What an operator expects of the apps in a growing cluster. It shares no code with Stellar.
+struct GrowthModel {
+    /// A service in an app file.
+    struct Service: Equatable {
+        enum Kind { case stateless, database, job }
+
+        var kind: Kind
+        var replicas = 1
+        var version = 1
+        var port: Port?
+        /// The node that the file names.
+        var node: Int?
+    }
+
+    struct Port: Equatable {
+        enum Scope: CaseIterable { case standard, loopback, host, everyNode }
+
+        var number: UInt16
+        var scope: Scope
+    }
+
+    /// The services of an app file, by name.
+    typealias File = [String: Service]
+
+    struct App {
+        var file: File
+        /// The file that a rollback returns to.
+        var previous: File?
+        /// The counts that were set with `scale`, by service.
+        var scaled: [String: Int] = [:]
+        var stopped: Set<String> = []
+
+        func replicas(of service: String) -> Int {
+            stopped.contains(service) ? 0 : scaled[service] ?? file[service]?.replicas ?? 0
+        }
+    }
+
+    /// The effect of a command, as its operator understood it.
+    enum Change {
+        /// `resizing` has the services whose `replicas` the operator edited.
+        case deploy(File, resizing: Set<String>)
+        case rollback(to: File)
+        case delete
+        case scale(String, to: Int, starts: Bool)
+        case stop(Set<String>)
+        case start(Set<String>)
+        case restart(String)
+
+        /// If both sides of a partition redefine an app, the higher rank wins, and then the later command. Nil if it merges.
+        fileprivate var rank: Int? {
+            switch self {
+            case .deploy, .delete: 1
+            case .rollback: 0
+            case .scale, .stop, .start, .restart: nil
+            }
+        }
+    }
+
+    /// A command that took effect on one side of a partition.
+    struct Entry {
+        var app: String
+        var change: Change
+        var side: Int
+    }
+
+    private(set) var apps: [String: App] = [:]
+
+    mutating func apply(_ change: Change, to name: String) {
+        if case .deploy(let file, _) = change, apps[name] == nil {
+            apps[name] = App(file: file)
+            return
+        }
+        guard var app = apps.removeValue(forKey: name) else { return }
+        switch change {
+        case .deploy(let file, let resized):
+            app.previous = app.file
+            app.file = file
+            for service in resized { app.scaled[service] = nil }
+        case .rollback(var file):
+            for (name, service) in app.file { file[name]?.replicas = service.replicas }
+            app.previous = app.file
+            app.file = file
+        case .delete: return
+        case .scale(let service, let replicas, let starts):
+            app.scaled[service] = replicas
+            if starts { app.stopped.remove(service) }
+        case .stop(let services): app.stopped.formUnion(services)
+        case .start(let services): app.stopped.subtract(services)
+        case .restart: break
+        }
+        apps[name] = app
+    }
+
+    /// Applies the commands of both sides of a partition in their order, except for those that lose a conflict.
+    ///
+    /// - Returns: the commands that were lost.
+    mutating func merge(_ entries: [Entry]) -> [Entry] {
+        var winners: [String: Entry] = [:]
+        for entry in entries {
+            guard let rank = entry.change.rank, rank >= winners[entry.app]?.change.rank ?? 0 else { continue }
+            winners[entry.app] = entry
+        }
+        func isLost(_ entry: Entry) -> Bool { entry.change.rank != nil && winners[entry.app]?.side != entry.side }
+        for entry in entries where !isLost(entry) { apply(entry.change, to: entry.app) }
+        return entries.filter(isLost)
+    }
+
+    /// The services whose processes a change may start or stop.
+    func services(namedBy change: Change, in app: String) -> Set<String> {
+        let current = apps[app]?.file ?? [:]
+        return switch change {
+        case .deploy(let file, _): Set(file.keys.filter { file[$0] != current[$0] })
+        case .rollback(let file): Set(file.keys.filter { file[$0]?.version != current[$0]?.version })
+        case .delete: Set(current.keys)
+        case .scale(let service, _, _), .restart(let service): [service]
+        case .stop(let services), .start(let services): services
+        }
+    }
+
+    /// One line such as `app1.web v2` for each replica that should run, in order.
+    var replicas: [String] {
+        apps.flatMap { name, app in
+            app.file.filter { $0.value.kind != .job }.flatMap { service, settings in
+                repeatElement("\(name).\(service) v\(settings.version)", count: app.replicas(of: service))
+            }
+        }.sorted()
+    }
+}
