@@ -350,9 +350,6 @@ public nonisolated struct NetworkNodeChange: Sendable {
   /// Assumes that the node has a public address.
   public var isPublic: Bool = false
 
-  /// For a node that has not joined yet: the nodes on its private network.
-  public var neighbors: [String] = []
-
   /// For a node that has not joined yet: whether the cluster switches to WireGuard for it.
   public var needsTunnel: Bool = false
 
@@ -1232,7 +1229,7 @@ nonisolated extension NetworkPortsRequest: SwiftProtobuf.Message, SwiftProtobuf.
 
 nonisolated extension NetworkNodeChange: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".NodeChange"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}node\0\u{3}is_new\0\u{3}is_public\0\u{1}neighbors\0\u{3}needs_tunnel\0\u{1}labels\0\u{3}removed_keys\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}node\0\u{3}is_new\0\u{3}is_public\0\u{3}needs_tunnel\0\u{1}labels\0\u{3}removed_keys\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -1243,10 +1240,9 @@ nonisolated extension NetworkNodeChange: SwiftProtobuf.Message, SwiftProtobuf._M
       case 1: try { try decoder.decodeSingularStringField(value: &self.node) }()
       case 2: try { try decoder.decodeSingularBoolField(value: &self.isNew) }()
       case 3: try { try decoder.decodeSingularBoolField(value: &self.isPublic) }()
-      case 4: try { try decoder.decodeRepeatedStringField(value: &self.neighbors) }()
-      case 5: try { try decoder.decodeSingularBoolField(value: &self.needsTunnel) }()
-      case 6: try { try decoder.decodeMapField(fieldType: SwiftProtobuf._ProtobufMap<SwiftProtobuf.ProtobufString,SwiftProtobuf.ProtobufString>.self, value: &self.labels) }()
-      case 7: try { try decoder.decodeRepeatedStringField(value: &self.removedKeys) }()
+      case 4: try { try decoder.decodeSingularBoolField(value: &self.needsTunnel) }()
+      case 5: try { try decoder.decodeMapField(fieldType: SwiftProtobuf._ProtobufMap<SwiftProtobuf.ProtobufString,SwiftProtobuf.ProtobufString>.self, value: &self.labels) }()
+      case 6: try { try decoder.decodeRepeatedStringField(value: &self.removedKeys) }()
       default: break
       }
     }
@@ -1262,17 +1258,14 @@ nonisolated extension NetworkNodeChange: SwiftProtobuf.Message, SwiftProtobuf._M
     if self.isPublic != false {
       try visitor.visitSingularBoolField(value: self.isPublic, fieldNumber: 3)
     }
-    if !self.neighbors.isEmpty {
-      try visitor.visitRepeatedStringField(value: self.neighbors, fieldNumber: 4)
-    }
     if self.needsTunnel != false {
-      try visitor.visitSingularBoolField(value: self.needsTunnel, fieldNumber: 5)
+      try visitor.visitSingularBoolField(value: self.needsTunnel, fieldNumber: 4)
     }
     if !self.labels.isEmpty {
-      try visitor.visitMapField(fieldType: SwiftProtobuf._ProtobufMap<SwiftProtobuf.ProtobufString,SwiftProtobuf.ProtobufString>.self, value: self.labels, fieldNumber: 6)
+      try visitor.visitMapField(fieldType: SwiftProtobuf._ProtobufMap<SwiftProtobuf.ProtobufString,SwiftProtobuf.ProtobufString>.self, value: self.labels, fieldNumber: 5)
     }
     if !self.removedKeys.isEmpty {
-      try visitor.visitRepeatedStringField(value: self.removedKeys, fieldNumber: 7)
+      try visitor.visitRepeatedStringField(value: self.removedKeys, fieldNumber: 6)
     }
     try unknownFields.traverse(visitor: &visitor)
   }
@@ -1281,7 +1274,6 @@ nonisolated extension NetworkNodeChange: SwiftProtobuf.Message, SwiftProtobuf._M
     if lhs.node != rhs.node {return false}
     if lhs.isNew != rhs.isNew {return false}
     if lhs.isPublic != rhs.isPublic {return false}
-    if lhs.neighbors != rhs.neighbors {return false}
     if lhs.needsTunnel != rhs.needsTunnel {return false}
     if lhs.labels != rhs.labels {return false}
     if lhs.removedKeys != rhs.removedKeys {return false}

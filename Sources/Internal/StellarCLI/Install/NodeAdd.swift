@@ -137,7 +137,7 @@ private struct Enrollment {
         if installer.isNew {
             entry = try configureNewNode()
             peer = entry?.name
-            try await confirmPorts(joiningThrough: entry)
+            try await confirmPorts()
             if overlay == "wireguard" { try await hosts.switchToWireGuard() }
             installer.configuration["JoinToken"] = try await command.withClient(context.endpoint()) {
                 try await $0.access.createToken(lifetime: .seconds(3600), uses: 1, login: nil).text
@@ -146,7 +146,7 @@ private struct Enrollment {
             installer.configuration.stopUsingForward()
             installer.setAddress(nil)
             try installer.findPublicAddress()
-            try await confirmPorts(joiningThrough: nil)
+            try await confirmPorts()
         }
         installer.noteAddresses()
         if let entry, entry.isHidden { try await introduceOverSSH(to: entry) }
@@ -177,14 +177,11 @@ private struct Enrollment {
     // MARK: Ports that become public
 
     /// Lists the ports that the server is expected to make public, and asks if one of them has been private so far.
-    private mutating func confirmPorts(joiningThrough peer: Peer?) async throws {
+    private mutating func confirmPorts() async throws {
         guard !installer.publicAddresses.isEmpty else { return }
         var change = NetworkNodeChange()
         change.isPublic = true
         change.needsTunnel = overlay == "wireguard"
-        if let peer, !peer.isHidden, installer.facts.network.privateAddress(inSubnetOf: [peer.address]) != nil {
-            change.neighbors = [peer.name]
-        }
         let exposed = try await listPorts(after: change).exposedServices.joined(separator: ", ")
         guard !exposed.isEmpty, !command.yes else { return }
         let problem = "\(installer.name) would make private ports of \(exposed) public".singleLine

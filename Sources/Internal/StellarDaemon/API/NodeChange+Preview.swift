@@ -34,9 +34,9 @@ extension NetworkNodeChange {
     /// The node, in the group that it is expected to choose.
     private func newNode(joining others: [PortNode], store: any StoreBackend) -> PortNode {
         let hasTunnels = needsTunnel || !store.keys(in: Tables.nodeTunnels).isEmpty
-        let near = Set(neighbors)
+        // Only a public node makes ports public, and its group does not depend on its neighbors.
         let peers = others.map {
-            NodeGroups.Peer(id: $0.id, group: $0.node.group, isPublic: $0.isPublic, isNeighbor: near.contains($0.id))
+            NodeGroups.Peer(id: $0.id, group: $0.node.group, isPublic: $0.isPublic, isNeighbor: false)
         }
         let group = hasTunnels ? NodeGroups.choose(for: node, isPublic: isPublic, among: peers) : NodeGroups.main
         return PortNode(Node(id: node, address: "", labels: [NodeGroups.label: group]), isPublic: isPublic)
