@@ -127,11 +127,15 @@ mask_caddy() {
     systemctl -q mask caddy 2> /dev/null
 }
 
+# firewall API_PORT WIREGUARD_PORT
 # The rule is added even while ufw is off, so that turning it on does not cut the node off.
 open_firewall() {
     has ufw || return 0
-    [ ! -e $firewall_profile ] || ! ufw show added | grep -q Stellar || return 0
-    ports='80,443,7946,9000/tcp|443,7946,51820/udp'
+    ports="80,443,7946,$1/tcp|443,7946,$2/udp"
+    if [ -e $firewall_profile ] && ufw show added | grep -q Stellar; then
+        ! grep -qxF "ports=$ports" $firewall_profile || return 0
+        ufw delete allow Stellar > /dev/null
+    fi
     echo "Allowing $ports in ufw" >&2
     printf '[Stellar]\ntitle=Stellar\ndescription=Web apps, API, gossip and WireGuard\nports=%s\n' "$ports" > $firewall_profile
     ufw allow Stellar > /dev/null
@@ -186,7 +190,6 @@ install_node() {
     [ $# = 0 ] || verify "$1"
     install_packages
     mask_caddy
-    open_firewall
     [ $# != 0 ] || return 0
     put stellar 755 $binary
     check_that_it_runs $binary
@@ -430,6 +433,7 @@ command=$1
 shift
 case $command in
     install) install_node "$@" ;;
+    firewall) open_firewall "$@" ;;
     listen) listen_ports "$@" ;;
     send) send_to_ports "$@" ;;
     upload) save_upload "$@" ;;

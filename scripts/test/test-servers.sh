@@ -229,9 +229,9 @@ leaves_the_users_caddy_alone() {
 }
 
 names_a_blocked_port() {
-    on 1 'iptables -I INPUT -p udp --dport 51820 -j DROP'
-    refused 'server2 cannot reach server1 (203.0.113.7) on 51820/udp' typing secret node add alice@server2
-    on 1 'iptables -D INPUT -p udp --dport 51820 -j DROP'
+    on 1 'iptables -I INPUT -p udp --dport 7947 -j DROP'
+    refused 'server2 cannot reach server1 (203.0.113.7) on 7947/udp' typing secret node add alice@server2
+    on 1 'iptables -D INPUT -p udp --dport 7947 -j DROP'
 }
 
 adds_a_node_with_sudo() {

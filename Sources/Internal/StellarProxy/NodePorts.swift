@@ -102,7 +102,8 @@ package actor NodePorts {
             let (all, own) = (directory.reachable(services), directory.reachable(services, on: node.id))
             for (_, forward) in table.forwards(on: node.id, all: all, own: own) {
                 if !present.contains(forward.port), let program = holder(forward.port) {
-                    taken[forward.port] = "it is in use by \(program); stop that process, or publish another port"
+                    taken[forward.port] =
+                        "it is in use by \(program); \(ClusterListener.advice(forPortHeldBy: program))"
                 } else {
                     wanted.append(forward)
                 }

@@ -10,12 +10,13 @@ import StellarCore
 ///     -A OUTPUT ! -d 172.16.0.1/32 -m addrtype --dst-type LOCAL -j STELLAR-stellar0-pub
 ///     -A STELLAR-stellar0-pub -p tcp -m tcp --dport 8080 -j DNAT --to-destination 172.16.0.2:80
 ///
-/// Replies must return through this host. A container therefore sees the gateway as the source if it runs on another
-/// node, or if the client is 127.0.0.1 or a container on the same node:
+/// Replies must return through this host. A container therefore sees the gateway as the source if the client is
+/// 127.0.0.1 or a container on this node. ``ClientAddress`` explains the sources for containers on other nodes:
 ///
 ///     -A POSTROUTING -m conntrack --ctstate DNAT -j STELLAR-stellar0-src
 ///     -A STELLAR-stellar0-src -s 127.0.0.0/8 -d 172.16.0.0/22 -j SNAT --to-source 172.16.0.1
-///     -A STELLAR-stellar0-src ! -s 172.16.0.0/22 -d 172.16.4.0/22 -j SNAT --to-source 172.16.0.1
+///     -A STELLAR-stellar0-src -s 10.0.0.0/8 -d 172.16.4.0/22 -j SNAT --to-source 172.16.0.1
+///     -A STELLAR-stellar0-src -d 172.16.4.0/22 -j SNAT --to-source 172.16.0.0
 ///
 /// Connections from 127.0.0.1 need `route_localnet` (ip-sysctl.rst) on the interfaces that lead to containers. That
 /// would expose the host's loopback services to containers and neighbours (CVE-2020-8558), so the `mangle` table drops
@@ -26,7 +27,7 @@ import StellarCore
 extension NodeFirewall {
     private static let loopback = "127.0.0.0/8"
 
-    private var hasPorts: Bool { forwards?.isEmpty == false }
+    var hasPorts: Bool { forwards?.isEmpty == false }
 
     /// The container subnets of other nodes, excluding the targets of user-defined routes.
     var remoteSubnets: [IPv4Subnet] { IPv4Subnet.merged(reachable.filter { network.contains($0) && $0 != subnet }) }
@@ -55,8 +56,15 @@ extension NodeFirewall {
         let local = "! -d \(gateway)/32 -m addrtype --dst-type LOCAL"
         let translated = "-m conntrack --ctstate DNAT"
         var sources = ([subnet] + remoteSubnets).map { "-s \(Self.loopback) -d \($0) -j SNAT --to-source \(gateway)" }
-        sources += remoteSubnets.map { "! -s \(subnet) -d \($0) -j SNAT --to-source \(gateway)" }
+        sources.append("-s \(subnet) -j RETURN")
+        for remote in remoteSubnets {
+            sources += ClientAddress.privateRanges.map { "-s \($0) -d \(remote) -j SNAT --to-source \(gateway)" }
+            sources.append("-d \(remote) -j SNAT --to-source \(ClientAddress.anonymous(from: subnet))")
+        }
+        // The host's own masquerading, such as a VPN's, would give the client the gateway's address.
+        sources.append("-d \(subnet) -j ACCEPT")
         return [
+            relayedClientChain,
             FirewallChain(
                 name: "\(chain)-src",
                 rules: forwards.isEmpty ? [] : sources,

@@ -25,8 +25,8 @@ import StellarCore
 ///     -A STELLAR-stellar0 -s 172.16.0.0/21 -o stellar0 -j ACCEPT
 ///     -A STELLAR-stellar0 -o stellar0 -m conntrack --ctstate RELATED,ESTABLISHED -j ACCEPT
 ///
-/// The other rules are in `NodeFirewall+Ports.swift`, `NodeFirewall+Filter.swift`, `NodeGuards.swift` and
-/// `ServiceForward.swift`.
+/// The other rules are in `NodeFirewall+Ports.swift`, `NodeFirewall+Filter.swift`, `NodeGuards.swift`,
+/// `ClientAddress.swift` and `ServiceForward.swift`.
 ///
 /// ## Design
 /// This type is a pure function from the output of `iptables-save` to the input of `iptables-restore --noflush`, so
@@ -77,7 +77,11 @@ struct NodeFirewall: Sendable, Hashable {
     }
 
     private var segmentSizes: [String] {
-        ["-i", "-o"].map { "\($0) \(bridge) -p tcp -m tcp --tcp-flags SYN,RST SYN -j TCPMSS --clamp-mss-to-pmtu" }
+        // A connection that is forwarded to another node does not cross the bridge.
+        let devices = [bridge] + (guards.isEncrypted ? [Overlay(bridge: bridge).wireguardName] : [])
+        return devices.flatMap { device in
+            ["-i", "-o"].map { "\($0) \(device) -p tcp -m tcp --tcp-flags SYN,RST SYN -j TCPMSS --clamp-mss-to-pmtu" }
+        }
     }
 
     /// Returns the changes that turn the current rules into the desired ones.
@@ -102,6 +106,7 @@ struct NodeFirewall: Sendable, Hashable {
         var sections: [String] = []
         let leaving = FirewallChain.Jump(builtin: "POSTROUTING", condition: "-s \(subnet)", position: 1)
         var nat = FirewallChain(name: chain, rules: masquerade, jumps: [leaving]).steps(from: saved.nat)
+        nat += forwardedClientChain.steps(from: saved.nat)
         nat += forwards.map { portChains($0).flatMap { $0.steps(from: saved.nat) } } ?? []
         nat += services.map { serviceChains($0).flatMap { $0.steps(from: saved.nat) } } ?? []
         if !nat.isEmpty { sections.append(Self.section("nat", nat)) }
@@ -118,7 +123,8 @@ struct NodeFirewall: Sendable, Hashable {
     func removal(from saved: FirewallTables) -> String? {
         let names =
             [""]
-            + ["own", "api", "pub", "src", "lo", "wg", "tun", "dns", "fwd", "out", "svc", "self", "host"].map {
+            + ["own", "api", "pub", "src", "lo", "wg", "tun", "dns", "fwd", "out", "svc", "self", "host", "ext", "six"]
+            .map {
                 "-\($0)"
             }
         let tables = [("nat", saved.nat), ("filter", saved.filter), ("mangle", saved.mangle)]

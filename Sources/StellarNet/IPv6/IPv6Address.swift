@@ -12,6 +12,9 @@ struct IPv6Address: Sendable, Hashable, CustomStringConvertible {
     /// The unique local /96 (RFC 4193) of all containers. Their addresses never leave a node, so clusters can share it.
     static let containers = IPv6Address(rawValue: 0xfd73_9c4e_51a7 << 80)
 
+    /// Whether this is the loopback address, a unique local address (fc00::/7) or a link-local one (fe80::/10).
+    var isPrivate: Bool { self == .loopback || rawValue >> 121 == 0x7e || rawValue >> 118 == 0x3fa }
+
     var octets: [UInt8] { withUnsafeBytes(of: rawValue.bigEndian) { Array($0) } }
 
     /// The canonical form (RFC 5952), which ip6tables-save also prints.

@@ -138,10 +138,23 @@ private final class RelayState {
         for (id, flow) in flows where targets[id.port]?.contains(flow.target) != true { end(id) }
     }
 
+    /// `IP_BIND_ADDRESS_NO_PORT` (ip(7)), which lets connections to different replicas share a source port.
+    private static let bindsWithoutPort = ChannelOptions.Types.SocketOption(
+        level: .ip,
+        name: NIOBSDSocket.Option(rawValue: IP_BIND_ADDRESS_NO_PORT)
+    )
+
+    /// The address to call a replica from. Only a private client gets the default, which is the gateway.
+    private static func source(for client: SocketAddress) -> SocketAddress? {
+        let isPrivate = client.ipAddress.flatMap { IPv6Address($0) }?.isPrivate == true
+        return try? SocketAddress(ipAddress: isPrivate ? "0.0.0.0" : "\(ClientAddress.relaySource)", port: 0)
+    }
+
     /// Connects a TCP client to a replica.
     func relay(_ client: any Channel, port: PortRelay.Port) -> EventLoopFuture<Void> {
         // One host can take only half of the connections that the others leave.
         guard let host = client.remoteAddress?.hostKey, let target = targets[port]?.randomElement(),
+            let source = client.remoteAddress.flatMap(Self.source),
             connections[host, default: 0] < Self.limit - connectionCount || closeIdleClient(for: host)
         else { return client.close() }
         let activity = ActivityRecorder()
@@ -157,6 +170,8 @@ private final class RelayState {
             .channelOption(.autoRead, value: false)
             .channelOption(.allowRemoteHalfClosure, value: true)
             .channelOption(.socketOption(.so_keepalive), value: 1)
+            .channelOption(Self.bindsWithoutPort, value: 1)
+            .bind(to: source)
             .channelInitializer { replica in
                 replica.eventLoop.makeCompletedFuture {
                     try replica.pipeline.syncOperations.addHandler(StreamCopier(to: client))
@@ -196,13 +211,19 @@ private final class RelayState {
     }
 
     private func start(_ id: FlowID, on listener: any Channel) -> Flow? {
-        guard let target = targets[id.port]?.randomElement() else { return nil }
+        guard let target = targets[id.port]?.randomElement(), let source = Self.source(for: id.client) else {
+            return nil
+        }
         // Sources can be forged, so a full table must not keep new clients out.
         if flows.count >= Self.limit, let other = flows.keys.randomElement() { end(other) }
         // The kernel's timeout for a UDP stream (nf_conntrack-sysctl.rst).
         let channel = DatagramReader.bootstrap(on: listener.eventLoop, idleTimeout: .seconds(120)) { _, reply in
             DatagramReader.send(reply.data, to: id.client, on: listener)
-        }.connect(to: target)
+        }.bind(to: source).flatMap { channel in
+            let connected: EventLoopFuture<Void> = channel.connect(to: target)
+            connected.whenFailure { _ in channel.close(promise: nil) }
+            return connected.map { channel }
+        }
         flows[id] = Flow(target: target, channel: channel)
         channel.flatMap { $0.closeFuture }.assumeIsolated().whenComplete { _ in
             if self.flows[id]?.channel === channel { self.flows[id] = nil }

@@ -77,6 +77,24 @@ extension Overlay {
         if !changes.isEmpty { _ = try await run("wg", ["set", wireguardName] + changes) }
     }
 
+    /// Limits the size of packets to the tunnel addresses of these nodes, and lifts all other limits.
+    ///
+    /// - Parameter node: This node.
+    package func setPathMTUs(_ limits: [String: UInt32], from node: String) async throws {
+        try await RouteSession.open { session in
+            let link = try wireGuardDevice(in: &session).index
+            let source = IPv4Address.tunnel(of: node)
+            let wanted = limits.compactMap { peer, mtu in
+                IPv4Subnet(containing: .tunnel(of: peer), prefixLength: 32).map {
+                    Route(destination: $0, link: link, source: source, origin: OverlayState.origin, mtu: mtu)
+                }
+            }
+            let present = try session.routes().filter { $0.origin == OverlayState.origin && $0.source == source }
+            for route in present where !wanted.contains(route) { try session.deleteRoute(route) }
+            for route in wanted where !present.contains(route) { try session.addRoute(route) }
+        }
+    }
+
     func wireGuardDevice(in session: inout RouteSession) throws -> Link {
         guard let device = try device(named: wireguardName, in: &session) else {
             throw StellarError(.internalError, "interface \(wireguardName) was removed; it will be recreated")

@@ -66,7 +66,7 @@ package struct OverlayPlan: Sendable, Hashable {
         package var isOnDevice: Bool
         /// The node that owns the destination, or nil for a user-defined route.
         package var node: String?
-        /// The peer's MTU in bytes, or nil if this host's link is the limit.
+        /// The MTU of the peer or of the path to it in bytes, or nil if this host's link is the limit.
         package var mtu: UInt32?
     }
 
@@ -133,6 +133,13 @@ package struct OverlayPlan: Sendable, Hashable {
         case .wireguard:
             device = .wireguard(carrierMTU: (peers.map(\.mtu) + [mtu]).compactMap(\.self).min())
             closed = claimed.filter { !$0.overlaps(subnet) }.sorted()
+        }
+    }
+
+    /// Lowers the MTUs of the routes to the measured ones, which are keyed by node name.
+    package mutating func limitRoutes(to pathMTUs: [String: UInt32]) {
+        for (index, route) in routes.enumerated() {
+            if let limit = route.node.flatMap({ pathMTUs[$0] }) { routes[index].mtu = min(limit, route.mtu ?? .max) }
         }
     }
 }

@@ -7,6 +7,8 @@ package final class TunnelPinger: Sendable {
     package struct Echo: Sendable, Hashable {
         package var source: IPv4Address
         package var isReply: Bool
+        /// The size of the IP packet.
+        package var bytes: UInt32
 
         /// Returns nil unless the IPv4 packet (RFC 791) is an echo message.
         init?(packet: [UInt8]) {
@@ -15,11 +17,15 @@ package final class TunnelPinger: Sendable {
                 let source = IPv4Address(octets: packet[12..<16])
             else { return nil }
             (self.source, isReply) = (source, packet[headerBytes] == 0)
+            bytes = UInt32(clamping: packet.count)
         }
     }
 
     /// Type 8, code 0, the checksum, and zero for the identifier and sequence number.
     private static let request: [UInt8] = [8, 0, 0xf7, 0xff, 0, 0, 0, 0]
+
+    /// The size of a ping without data: the IP and ICMP headers.
+    package static let emptyBytes: UInt32 = 28
 
     private let socket: Int32
     package let echoes: AsyncStream<Echo>
@@ -32,6 +38,9 @@ package final class TunnelPinger: Sendable {
             defer { close(socket) }
             throw SystemCallError(errno, "open an ICMP socket on \(address)")
         }
+        // Never fragment a request, and ignore the MTU of its route (ip(7)).
+        var discovery = IP_PMTUDISC_PROBE
+        setsockopt(socket, Int32(IPPROTO_IP), IP_MTU_DISCOVER, &discovery, socklen_t(MemoryLayout<Int32>.size))
         self.socket = socket
         let reader = fcntl(socket, F_DUPFD_CLOEXEC, 0)
         echoes = DatagramStream.read([reader], buffering: 2 * IPv4Subnet.maximumNodes) { Echo(packet: $0) }
@@ -40,8 +49,12 @@ package final class TunnelPinger: Sendable {
     deinit { close(socket) }
 
     /// Sends an echo request. An error counts as a lost packet.
-    package func ping(_ address: IPv4Address) {
-        _ = Self.withSocketAddress(address) { sendto(socket, Self.request, Self.request.count, 0, $0, $1) }
+    ///
+    /// - Parameter bytes: The size of the IP packet.
+    package func ping(_ address: IPv4Address, bytes: UInt32 = emptyBytes) {
+        // Zeros do not change the checksum.
+        let request = Self.request + [UInt8](repeating: 0, count: max(Int(bytes) - Int(Self.emptyBytes), 0))
+        _ = Self.withSocketAddress(address) { sendto(socket, request, request.count, 0, $0, $1) }
     }
 
     private static func withSocketAddress<Result>(

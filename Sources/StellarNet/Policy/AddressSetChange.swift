@@ -8,9 +8,10 @@ import StellarCore
 struct AddressSetChange: Sendable, Hashable {
     /// A batch is one datagram, which must fit in the socket's default send buffer of about 200 KB.
     private static let maximumBatch = 500
-    private static let family = "ip "
+    /// `NFPROTO_INET` and `NFPROTO_IPV4` of linux/netfilter.h.
+    private static let families: [Substring: UInt8] = ["inet": 1, "ip": 2]
 
-    /// The name of a table of the `ip` family.
+    var family: UInt8
     var table: String
     var set: String
     var address: IPv4Address
@@ -20,15 +21,22 @@ struct AddressSetChange: Sendable, Hashable {
     static func changes(from old: [NFTable], to new: [NFTable]) -> [AddressSetChange]? {
         var changes: [AddressSetChange] = []
         for (old, new) in zip(old, new) where old != new {
-            guard new.name.hasPrefix(family), old.chains == new.chains, old.sets.keys == new.sets.keys else {
+            let words = new.name.split(separator: " ")
+            guard let family = families[words[0]], old.chains == new.chains, old.sets.keys == new.sets.keys else {
                 return nil
             }
-            let table = String(new.name.dropFirst(family.count))
+            let table = String(words[1])
             for (name, set) in new.sets {
                 for element in set.elements.symmetricDifference(old.sets[name]?.elements ?? []) {
                     guard let address = IPv4Address(element), changes.count < maximumBatch else { return nil }
                     changes.append(
-                        Self(table: table, set: name, address: address, isAdded: set.elements.contains(element))
+                        Self(
+                            family: family,
+                            table: table,
+                            set: name,
+                            address: address,
+                            isAdded: set.elements.contains(element)
+                        )
                     )
                 }
             }
@@ -49,8 +57,8 @@ struct AddressSetChange: Sendable, Hashable {
         // NFT_MSG_NEWSETELEM or NFT_MSG_DELSETELEM.
         let type: Int = isAdded ? 12 : 14
         var request = NetlinkMessageBuilder(type: 10 << 8 | type, flags: isAdded ? NLM_F_CREATE | NLM_F_EXCL : 0)
-        // struct nfgenmsg, with NFPROTO_IPV4.
-        for byte: UInt8 in [2, 0, 0, 0] { request.append(byte) }
+        // struct nfgenmsg.
+        for byte: UInt8 in [family, 0, 0, 0] { request.append(byte) }
         request.attribute(1, string: table)
         request.attribute(2, string: set)
         // NFTA_SET_ELEM_LIST_ELEMENTS, NFTA_LIST_ELEM and NFTA_SET_ELEM_KEY with NLA_F_NESTED, then NFTA_DATA_VALUE.

@@ -1,6 +1,8 @@
 /// The contents of an nftables table, and the nft(8) commands that create or update it.
 struct NFTable: Sendable, Hashable {
     struct Chain: Sendable, Hashable {
+        /// The type of a base chain.
+        var type = "filter"
         /// The hook and priority of a base chain, such as `forward priority 10`. It never changes for a chain.
         var hook: String?
         var rules: [String]
@@ -32,7 +34,7 @@ struct NFTable: Sendable, Hashable {
         var creations: [String] = []
         var updates: [String] = []
         for (id, chain) in chains where chain != old.chains[id] {
-            let hook = chain.hook.map { " { type filter hook \($0); }" } ?? ""
+            let hook = chain.hook.map { " { type \(chain.type) hook \($0); }" } ?? ""
             creations.append(old.chains[id] == nil ? "add chain \(name) \(id)\(hook)" : "flush chain \(name) \(id)")
             updates += chain.rules.map { "add rule \(name) \(id) \($0)" }
         }

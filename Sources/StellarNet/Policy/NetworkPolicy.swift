@@ -23,6 +23,8 @@ struct NetworkPolicy: Sendable, Hashable {
     var containers: [IPv4Address: NetworkAccess]
     /// nil if containers have no IPv6.
     var ipv6Guards: NodeGuards?
+    /// Whether to include the rules of ``ClientAddress``.
+    var carriesClientAddresses = true
 
     /// The chain that all tables have, by which a removal of the rules is noticed.
     static let mainChain = "from-containers"
@@ -31,7 +33,7 @@ struct NetworkPolicy: Sendable, Hashable {
         [
             addingIPv6Bindings(to: bridgeTable(name: "bridge stellar-\(bridge)")),
             ipTable(name: "ip stellar-\(bridge)", tunnel: Overlay(bridge: bridge).wireguardName),
-            addingIPv6Guards(to: portTable(name: "inet stellar-\(bridge)"), bridge: bridge),
+            addingIPv6Guards(to: addingClientAddresses(to: portTable(name: "inet stellar-\(bridge)")), bridge: bridge),
         ]
     }
 
@@ -41,6 +43,14 @@ struct NetworkPolicy: Sendable, Hashable {
 
     var local: [IPv4Address: NetworkAccess] {
         containers.filter { subnet.contains($0.key) && !$0.value.isOnHost }
+    }
+
+    /// The other nodes' subnets in sets, one per prefix length, so that a new node changes no rule and needs no nft process.
+    var subnetSets: [(name: String, mask: IPv4Address, set: NFTable.Collection)] {
+        Set((otherSubnets + [subnet]).map(\.netmask)).sorted().map { mask in
+            let networks = otherSubnets.filter { $0.netmask == mask }.map(\.network.description)
+            return ("subnets-\(mask.rawValue.nonzeroBitCount)", mask, NFTable.Collection(elements: Set(networks)))
+        }
     }
 
     /// The table applies to all bridges of the host. A container's port is recognized by its interface group, which is the
@@ -90,11 +100,9 @@ struct NetworkPolicy: Sendable, Hashable {
         table.sets["nodes"] = set(containers.filter(\.value.isOnHost).keys + otherSubnets.compactMap(\.gateway))
         table.sets["internal-only"] = set(local.filter(\.value.isInternal).keys)
 
-        // Subnets are in sets, one per prefix length, so that a new node changes no rule and needs no nft process.
         var toOtherNodes: [String] = []
-        for mask in Set((otherSubnets + [subnet]).map(\.netmask)).sorted() {
-            let name = "subnets-\(mask.rawValue.nonzeroBitCount)"
-            table.sets[name] = set(otherSubnets.filter { $0.netmask == mask }.map(\.network))
+        for (name, mask, networks) in subnetSets {
+            table.sets[name] = networks
             toOtherNodes.append("ip daddr & \(mask) == @\(name)")
         }
 
@@ -148,6 +156,8 @@ struct NetworkPolicy: Sendable, Hashable {
         }
         rules += [
             "ip saddr @internal-only ct direction original reject with icmp type net-unreachable",
+            // A reply that comes after its flow has expired must not go to the internet.
+            "ip saddr \(subnet) ip daddr \(ClientAddress.placeholder) reject",
             // A published port. Service addresses are in the subnet.
             "ct status dnat ct original ip daddr != \(subnet) accept",
             "ip saddr @containers ip daddr @containers drop",

@@ -9,6 +9,7 @@ actor PolicyFirewall {
     private let lock = AsyncLock()
     private var policy: NetworkPolicy?
     private var ipv6Guards: NodeGuards?
+    private var carriesClientAddresses = true
     /// The tables in the kernel; nil if their contents are unknown.
     private var installed: [NFTable]?
     /// The ``FirewallWatch/epoch()`` in which the tables were last known to be intact.
@@ -70,16 +71,34 @@ actor PolicyFirewall {
     private func install(_ policy: NetworkPolicy) async throws {
         var policy = policy
         policy.ipv6Guards = ipv6Guards
-        let tables = policy.tables(bridge: bridge)
+        policy.carriesClientAddresses = carriesClientAddresses
+        var tables = policy.tables(bridge: bridge)
         // An update fails if another program has changed the tables.
         let isUpdated =
             if let old = installed.take() { (try? await update(from: old, to: tables)) != nil } else { false }
         if !isUpdated {
             checkedEpoch = await watch.epoch()
-            try await commit(tables.flatMap { $0.commands(from: nil) })
+            tables = try await replaceTables(with: policy)
             await limitConnections()
         }
         installed = tables
+    }
+
+    /// A kernel without `nft_nat` still gets the policy, but not the rules of ``ClientAddress``.
+    private func replaceTables(with policy: NetworkPolicy) async throws -> [NFTable] {
+        func replace(carryingAddresses: Bool) async throws -> [NFTable] {
+            var policy = policy
+            policy.carriesClientAddresses = carryingAddresses
+            let tables = policy.tables(bridge: bridge)
+            try await commit(tables.flatMap { $0.commands(from: nil) })
+            carriesClientAddresses = carryingAddresses
+            return tables
+        }
+        do { return try await replace(carryingAddresses: true) } catch {
+            let tables = try await replace(carryingAddresses: false)
+            logger.warning("cannot keep client addresses between nodes", metadata: ["reason": "\(error)"])
+            return tables
+        }
     }
 
     private func update(from old: [NFTable], to tables: [NFTable]) async throws {

@@ -90,10 +90,7 @@ struct ClusterNetworkTests {
     private func refusesOverlayPort(on node: StellarCluster.Node, image: String) async throws {
         let thief = shellApp("thief", image, "sleep 600", #", "ports": ["51820:51820/udp"]"#)
         let refused = try await node.run("apps", "create", "-f", node.file("thief.json", thief))
-        let link = try await node.inside("ip", "-details", "link", "show", "wg-\(node.bridge)").output
-        // The kernel's socket has no process, so the daemon reports the port as its own.
-        let owner = link.contains(" wireguard ") ? "stellar;" : "wireguard-go (process "
-        #expect(refused.errors.contains("is in use by \(owner)"), "\(refused)")
+        #expect(refused.errors.contains("is in use by Stellar's WireGuard tunnel;"), "\(refused)")
     }
 
     /// A container that could reach the API or the gossip port could run anything on any node.

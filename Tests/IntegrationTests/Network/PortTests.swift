@@ -135,7 +135,10 @@ struct PortTests {
             let program = try await refusal("a", #""8080:80""#)
             #expect(program.contains("busybox (process") && program.contains(second.name), "\(program)")
             let daemon = try await refusal("a", #""9000:80""#)
-            #expect(daemon.contains("stellar (process"), "\(daemon)")
+            #expect(
+                daemon.contains("Stellar's API; publish another port") && daemon.contains("0.0.0.0:7950"),
+                "\(daemon)"
+            )
             try await first.sctl("apps", "create", "-f", try first.file("b.json", Self.app("b", image, #""81:80""#)))
             let app = try await refusal("a", #""81:80""#)
             #expect(app.contains("b.page"), "\(app)")

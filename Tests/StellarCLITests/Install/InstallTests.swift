@@ -59,7 +59,7 @@ struct InstallTests {
     }
 
     @Test func probeNeedsAllPortsAtOneAddress() {
-        var probe = PortProbe(ports: PortProbe.tunnel, addresses: ["10.0.0.1", "2001:db8::1"])
+        var probe = PortProbe(ports: ["9000/tcp", "51820/udp"], addresses: ["10.0.0.1", "2001:db8::1"])
         probe.received = ["2001:db8::1 9000/tcp"]
         #expect(probe.problem(from: "b", to: "a") == "b cannot reach a (2001:db8::1) on 51820/udp")
         probe.received.append("2001:db8::1 51820/udp")
@@ -88,6 +88,26 @@ struct InstallTests {
         let failure = #expect(throws: Failure.self) { try ClusterUpgrade.checkOverlay("vxlan", of: "a") }
         #expect(failure?.messages == ["cannot upgrade a: the VXLAN overlay is no longer supported"])
         #expect(failure?.notes.last?.contains("sctl network encrypt") == true)
+    }
+
+    @Test(arguments: [("{}", 7947), (#"{"WireGuardPort": 7}"#, 7)])
+    func newClusterAvoidsTheUsualWireGuardPort(file: String, port: Int) throws {
+        var first = try #require(NodeConfiguration(file))
+        first.useNewClusterPorts()
+        #expect(first == NodeConfiguration(#"{"WireGuardPort": \#(port)}"#))
+    }
+
+    @Test(arguments: [
+        ("{}", ["9000/tcp", "51820/udp"]),
+        (#"{"GRPCAddress": "10.0.0.1:7950", "WireGuardPort": 7947}"#, ["7950/tcp", "7947/udp"]),
+    ])
+    func newNodeKeepsTheClustersPorts(peer: String, ports: [String]) throws {
+        var new = try #require(NodeConfiguration(""))
+        new.usePorts(of: try #require(NodeConfiguration(peer)))
+        new.setAddress(nil, isChosen: false, on: ServerNetwork(links: [], source: nil))
+        new.useForward()
+        new.stopUsingForward()
+        #expect(new.tunnelPorts == ports)
     }
 
     @Test func newNodeInheritsOnlyClusterWideSettings() throws {

@@ -17,7 +17,11 @@ import Testing
             from: tables(withOtherSubnets: []),
             to: tables(withOtherSubnets: ["172.16.4.0/22"])
         )
-        #expect(changes?.map { "\($0.set) \($0.address)" }.sorted() == ["nodes 172.16.4.1", "subnets-22 172.16.4.0"])
+        #expect(
+            changes?.map { "\($0.set) \($0.address)" }.sorted() == [
+                "nodes 172.16.4.1", "subnets-22 172.16.4.0", "subnets-22 172.16.4.0",
+            ]
+        )
     }
 
     @Test func aSubnetOfAnotherSizeIsGuardedToo() throws {

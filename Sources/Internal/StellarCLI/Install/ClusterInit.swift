@@ -74,8 +74,8 @@ struct ClusterInit: Verb {
             )
         }
         try SavedContext.check(name)
-        try installer.install()
         installer.configureFirstNode()
+        try installer.install()
         installer.setAddress(installer.facts.network.preferred)
         try installer.findPublicAddress()
         installer.noteAddresses()

@@ -87,9 +87,15 @@ struct HostDescription {
         if let free = self["free"].flatMap({ Int($0) }), free < Self.minimumFreeKilobytes {
             found.append("/var/lib has only \(free >> 10) MB free; make room for at least 1 GB")
         }
-        for port in [NodeConfiguration.apiPort, NodeConfiguration.gossipPort] {
+        for port in [configuration.apiPort, NodeConfiguration.gossipPort] {
             guard let process = listener(on: port), process != "stellar" else { continue }
-            found.append("Stellar needs port \(port), which \(process) is using; stop that process")
+            var advice = "stop that process, or give it another port"
+            if port == configuration.apiPort {
+                advice +=
+                    ". Or move Stellar's API: put {\(ClusterListener.movedAPISetting)} in /etc/stellar.json on this "
+                    + "server. Any existing nodes need that setting too, and a restart"
+            }
+            found.append("Stellar needs port \(port), which \(process) is using; \(advice)")
         }
         return found.map { "\(host): \($0)" }
     }

@@ -9,7 +9,8 @@ struct NetworkEncrypt: Verb {
         usage: "sctl [global options] network encrypt",
         discussion: """
             WireGuard encrypts the traffic between nodes, and lets machines behind NAT join. One node must accept \
-            connections from all others on 9000/tcp and 51820/udp.
+            connections from all others on 9000/tcp and on its WireGuardPort: 7947/udp, or 51820/udp if the \
+            cluster was created by hand or with version 0.4.0.
 
             All daemons restart together, which briefly interrupts traffic between nodes. Containers keep running. \
             If the command is interrupted, run it again.
@@ -62,7 +63,8 @@ extension ClusterHosts {
         var problems: [String] = []
         candidates: for node in nodes {
             guard let server = try connectIfReachable(to: node.id) else { continue }
-            let probe = PortProbe(ports: PortProbe.tunnel, addresses: node.publicAddresses + node.localAddresses)
+            let ports = try server.facts().configuration.tunnelPorts
+            let probe = PortProbe(ports: ports, addresses: node.publicAddresses + node.localAddresses)
             for name in names where name != node.id {
                 if let problem = try probe.run(from: connect(to: name), to: server).problem(from: name, to: node.id) {
                     problems.append(problem)

@@ -10,7 +10,8 @@ struct NodeAdd: Verb {
         discussion: """
             Nodes that all share a private network must reach each other on 9000/tcp, 7946/tcp and 7946/udp. \
             Otherwise the whole cluster switches to WireGuard, which briefly interrupts traffic between nodes. The \
-            server then needs no inbound ports, but must reach one node on 9000/tcp and 51820/udp. If no public \
+            server then needs no inbound ports, but must reach one node on 9000/tcp and 7947/udp (51820/udp \
+            if the cluster was created by hand or with version 0.4.0). If no public \
             node is up, the nodes must reach the server on these ports instead.
 
             The command lists each port that becomes public on the server. It asks first if a port has been private \
@@ -130,6 +131,7 @@ private struct Enrollment {
     private var console: Console { command.console }
 
     mutating func run() async throws {
+        if installer.isNew { try adoptClusterPorts() }
         try installer.install()
         let name = installer.name
         var peer = hosts.live.first { $0.id != name }?.id
@@ -223,6 +225,14 @@ private struct Enrollment {
         var isHidden = false
     }
 
+    /// Reads the ports from another node. Public nodes come first, because they are the most likely to answer.
+    private mutating func adoptClusterPorts() throws {
+        for node in hosts.live.sorted(by: { !$0.publicAddresses.isEmpty && $1.publicAddresses.isEmpty }) {
+            guard let host = try hosts.connectIfReachable(to: node.id) else { continue }
+            return installer.configuration.usePorts(of: try host.facts().configuration)
+        }
+    }
+
     /// Gives a member that has lost contact the address of a node that is up.
     private mutating func reconnect() async throws {
         console.note("\(installer.name) has no contact with the cluster; looking for a peer".singleLine)
@@ -251,12 +261,12 @@ private struct Enrollment {
         installer.configuration.useForward()
         do {
             defer {
-                host.cancelAPIForward()
+                host.cancelAPIForward(port: settings.apiPort)
                 installer.configuration = settings
             }
             // A running daemon has to release the port first.
             if !installer.isNew { try installer.start() }
-            try host.forwardAPI(to: peer.host)
+            try host.forwardAPI(to: peer.host, port: settings.apiPort)
             try installer.start()
             try await waitForContact(with: peer)
         } catch {
@@ -305,7 +315,7 @@ private struct Enrollment {
         try installer.findPublicAddress(witness: peer.host)
         guard overlay == "wireguard", !peer.isHidden else { return peer }
         let inbound = PortProbe(
-            ports: PortProbe.tunnel,
+            ports: installer.configuration.tunnelPorts,
             addresses: installer.publicAddresses + [installer.localAddress]
         )
         let result = try inbound.run(from: peer.host, to: installer.host)
@@ -324,7 +334,7 @@ private struct Enrollment {
         let others = hosts.claims.map(\.address).filter { !$0.isEmpty }
         let shared = installer.facts.network.privateAddress(inSubnetOf: others)
         if overlay == "routes", shared == nil || installer.chosenAddress ?? shared != shared { return nil }
-        let ports = [PortProbe.api] + PortProbe.gossip
+        let ports = ["\(installer.configuration.apiPort)/tcp"] + PortProbe.gossip
         for node in hosts.live {
             guard let address = hosts.claim(of: node.id)?.address, let host = try hosts.connectIfReachable(to: node.id)
             else { continue }
@@ -363,7 +373,7 @@ private struct Enrollment {
             }
             let near = node.localAddresses.filter { installer.facts.network.privateAddress(inSubnetOf: [$0]) != nil }
             let probe = try PortProbe(
-                ports: PortProbe.tunnel,
+                ports: host.facts().configuration.tunnelPorts,
                 addresses: near + node.publicAddresses + node.localAddresses
             )
             .run(from: installer.host, to: host)
@@ -374,7 +384,7 @@ private struct Enrollment {
             }
         }
         if let first = hidden.first { try installer.findPublicAddress(witness: first.host) }
-        let inbound = PortProbe(ports: PortProbe.tunnel, addresses: installer.publicAddresses)
+        let inbound = PortProbe(ports: installer.configuration.tunnelPorts, addresses: installer.publicAddresses)
         for peer in hidden where !inbound.addresses.isEmpty {
             let result = try inbound.run(from: peer.host, to: installer.host)
             guard let problem = result.problem(from: peer.name, to: installer.name) else { return peer }
@@ -383,9 +393,10 @@ private struct Enrollment {
         var notes = [PortProbe.advice]
         if exposed.isEmpty, installer.publicAddresses.isEmpty {
             problems.append("neither \(installer.name) nor any node that is up has a public address")
+            let ports = inbound.ports.joined(separator: " and ")
             notes = [
                 "Add a public server first.",
-                "Or forward 9000/tcp and 51820/udp to one node, and run: sctl node add USER@NODE --public-addr ADDRESS",
+                "Or forward \(ports) to one node, and run: sctl node add USER@NODE --public-addr ADDRESS",
             ]
         }
         throw Failure(problems, status: .unavailable, notes: notes)

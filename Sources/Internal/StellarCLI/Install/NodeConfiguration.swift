@@ -2,9 +2,9 @@ import StellarCore
 
 /// A daemon's configuration file, which keeps the settings that the installer does not know. Names match in any case.
 struct NodeConfiguration: Equatable {
-    static let apiPort = 9000
     static let gossipPort = 7946
-    private static let addressBesideForward = "127.0.0.2:\(apiPort)"
+    /// WireGuard's usual port is left to the owner's own VPN. It stays the daemon's default, which older clusters rely on.
+    private static let newClusterWireGuardPort = 7947
     private static let maximumBytes = 1 << 20
     /// The settings that a new node does not inherit from the cluster.
     private static let perNode = [
@@ -30,6 +30,24 @@ struct NodeConfiguration: Equatable {
         set { set(name, to: newValue.map { JSONNode(.string($0)) }) }
     }
 
+    var apiPort: Int { self["GRPCAddress"]?.split(separator: ":").last.flatMap { Int($0) } ?? 9000 }
+    var wireguardPort: Int { self["WireGuardPort"].flatMap { Int($0) } ?? 51820 }
+    /// The ports at which the node accepts WireGuard tunnels.
+    var tunnelPorts: [String] { ["\(apiPort)/tcp", "\(wireguardPort)/udp"] }
+    private var addressBesideForward: String { "127.0.0.2:\(apiPort)" }
+
+    /// Chooses the ports of a new cluster, unless the user has.
+    mutating func useNewClusterPorts() {
+        guard self["WireGuardPort"] == nil else { return }
+        set("WireGuardPort", to: JSONNode(.number("\(Self.newClusterWireGuardPort)")))
+    }
+
+    /// Takes the ports of a node in the cluster that this one joins.
+    mutating func usePorts(of other: NodeConfiguration) {
+        self["GRPCAddress"] = "0.0.0.0:\(other.apiPort)"
+        if let index = other.index(of: "WireGuardPort") { set("WireGuardPort", to: other.members[index].node) }
+    }
+
     /// The address at which other nodes reach this one, if the file has it.
     var address: IPv4Address? {
         (self["AdvertiseAddress"] ?? self["ClusterAddress"]).flatMap { IPv4Address(ignoringPort: $0) }
@@ -38,7 +56,7 @@ struct NodeConfiguration: Equatable {
     /// Sets the address at which other nodes reach this one. An address that the daemon detects is left out unless the user
     /// chose it, so that it may change.
     mutating func setAddress(_ address: IPv4Address?, isChosen: Bool, on network: ServerNetwork) {
-        self["GRPCAddress"] = "0.0.0.0:\(Self.apiPort)"
+        self["GRPCAddress"] = "0.0.0.0:\(apiPort)"
         self["ClusterAddress"] = nil
         self["AdvertiseAddress"] = nil
         guard let address, isChosen || address != network.detected else { return }
@@ -74,17 +92,17 @@ struct NodeConfiguration: Equatable {
         set { self.set("Peers", to: JSONNode(.array(newValue.map { JSONNode(.string($0)) }))) }
     }
 
-    /// Makes the daemon call the forward of ``RemoteHost/forwardAPI(to:)``. A daemon calls its peers on its own API port,
+    /// Makes the daemon call the forward of ``RemoteHost/forwardAPI(to:port:)``. A daemon calls its peers on its own API port,
     /// so its API has to move to another address. It still answers inside the tunnel.
     mutating func useForward() {
-        self["GRPCAddress"] = Self.addressBesideForward
+        self["GRPCAddress"] = addressBesideForward
         addPeer("127.0.0.1")
     }
 
     /// Undoes the ``useForward()`` of an interrupted command.
     mutating func stopUsingForward() {
-        guard self["GRPCAddress"] == Self.addressBesideForward else { return }
-        self["GRPCAddress"] = "0.0.0.0:\(Self.apiPort)"
+        guard self["GRPCAddress"] == addressBesideForward else { return }
+        self["GRPCAddress"] = "0.0.0.0:\(apiPort)"
         peers = peers.filter { !$0.hasPrefix("127.0.0.1:") }
     }
 

@@ -96,6 +96,7 @@ struct NodeInstaller {
         // Nodes join with tokens, so no join window is needed. They may be in other data centers.
         configuration["Admission"] = configuration["Admission"] ?? "approve"
         configuration["ConnectionType"] = configuration["ConnectionType"] ?? "lan"
+        configuration.useNewClusterPorts()
         // The other overlays need IPv4.
         if facts.network.detected == nil { configuration["Overlay"] = "wireguard" }
     }
@@ -134,7 +135,7 @@ struct NodeInstaller {
         } else if isNew, witness == nil {
             // Only the first node is expected to be public.
             console.note(
-                "\(first) does not lead to this server on port 80, 443 or 9000, so it is not its public address."
+                "\(first) does not lead to this server on port 80, 443 or \(configuration.apiPort), so it is not its public address."
             )
             console.note("If a firewall blocks these ports, open them and run this command again.")
         }
@@ -151,7 +152,7 @@ struct NodeInstaller {
 
     /// A working SSH connection proves nothing, because it may use a port forward or a jump host.
     private func respondingAddress(among addresses: [String], witness: RemoteHost?) throws -> String? {
-        let probe = PortProbe(ports: [PortProbe.api, "80/tcp", "443/tcp"], addresses: addresses)
+        let probe = PortProbe(ports: ["\(configuration.apiPort)/tcp", "80/tcp", "443/tcp"], addresses: addresses)
         if let witness, let address = try probe.run(from: witness, to: host).respondingAddress { return address }
         return try probe.run(from: nil, to: host).respondingAddress
     }
@@ -168,6 +169,7 @@ struct NodeInstaller {
             try checkWebPorts()
             if let binary { try host.upload(binary) }
             try host.run("install", binary.map { [$0.checksum] } ?? [])
+            try host.run("firewall", ["\(configuration.apiPort)", "\(configuration.wireguardPort)"])
             try SavedContext.forget(host.target)
         }
         if isNew || !facts.isRoot { try host.run("grant") }

@@ -3,10 +3,7 @@ import CStellarPackaging
 /// Tests which ports of a server can be reached. A port counts as open only if a random token arrives on that server, so
 /// another machine with the same address does not pass.
 struct PortProbe {
-    static let api = "9000/tcp"
     static let gossip = ["7946/tcp", "7946/udp"]
-    /// The ports of a node that accepts WireGuard tunnels.
-    static let tunnel = [api, "51820/udp"]
     static let advice = "Allow these ports in the servers' and the provider's firewalls, and run this command again."
 
     let ports: [String]

@@ -91,18 +91,17 @@ final class RemoteHost {
         ["ssh"] + arguments + [(sudo + words).map(\.shellQuoted).joined(separator: " ")]
     }
 
-    private static let loopbackAPI = "127.0.0.1:\(NodeConfiguration.apiPort)"
     private var forwardSocket: String { "\(controlDirectory)/api" }
-    private var remoteForward: [String] { ["-R", "\(Self.loopbackAPI):\(forwardSocket)"] }
+    private func remoteForward(port: Int) -> [String] { ["-R", "127.0.0.1:\(port):\(forwardSocket)"] }
 
     /// Forwards the API port on this host's 127.0.0.1 to another host's API, through this machine.
-    func forwardAPI(to other: RemoteHost) throws {
-        try other.forward(["-L", "\(forwardSocket):\(Self.loopbackAPI)"])
-        try forward(remoteForward)
+    func forwardAPI(to other: RemoteHost, port: Int) throws {
+        try other.forward(["-L", "\(forwardSocket):127.0.0.1:\(port)"])
+        try forward(remoteForward(port: port))
     }
 
-    func cancelAPIForward() {
-        _ = try? Program("ssh").run(["-O", "cancel"] + remoteForward + arguments, isQuiet: true)
+    func cancelAPIForward(port: Int) {
+        _ = try? Program("ssh").run(["-O", "cancel"] + remoteForward(port: port) + arguments, isQuiet: true)
     }
 
     private func forward(_ option: [String]) throws {

@@ -388,7 +388,10 @@ package struct DaemonSettings: Sendable {
         default: 51820,
         range: ports,
         flag: .hidden("wireguard-port"),
-        help: "This node's UDP port for the `wireguard` overlay. It must be open between the nodes."
+        help: """
+            This node's UDP port for the `wireguard` overlay. It must be open between the nodes. `sctl cluster init` \
+            sets it to 7947, and `sctl node add` copies it.
+            """
     )
     let logLevel = Setting(
         "LogLevel",

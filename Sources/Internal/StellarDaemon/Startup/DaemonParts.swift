@@ -48,7 +48,7 @@ struct DaemonParts: Sendable {
             cluster: cluster,
             disk: disk,
             network: network,
-            tunnels: NetworkArea.tunnels(context, operations, gossip: cluster.gossip),
+            tunnels: network.tunnels(context, operations, gossip: cluster.gossip),
             runtime: runtime,
             operations: operations,
             traffic: traffic,

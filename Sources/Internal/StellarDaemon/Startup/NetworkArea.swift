@@ -13,20 +13,24 @@ struct NetworkArea: Sendable {
     var network: ContainerNetwork
     var nameserver: NodeNameserver
     var nodeNetwork: NodeNetwork
+    var pathMTUs: PathMTUMonitor
     var files: HostFiles
     /// The API, gossip and overlay ports. The overlay port has no owning process, and is open only if there are other
     /// nodes.
-    var ownPorts: [(transport: PublishedPort.Transport, number: Int)]
+    var ownPorts: [(transport: PublishedPort.Transport, number: Int, listener: ClusterListener)]
 
     /// Returns the name of the host process that is using a port.
     var portHolder: @Sendable (PublishedPort) -> String? {
         { [network, ownPorts] port in
-            let isOwn = ownPorts.contains { $0 == port.transport && port.ports.contains(UInt16(clamping: $1)) }
+            let own = ownPorts.first {
+                $0.transport == port.transport && port.ports.contains(UInt16(clamping: $0.number))
+            }
+            if let own { return own.listener.rawValue }
             // The daemon's other ports are the HTTP gateway's, which an admin's app may take: MinIO's console has 9001 too.
-            if let holder = PortHolder.of(port, gateway: network.subnet?.gateway), isOwn || holder.pid != getpid() {
+            if let holder = PortHolder.of(port, gateway: network.subnet?.gateway), holder.pid != getpid() {
                 return holder.description
             }
-            return isOwn ? "stellar" : nil
+            return nil
         }
     }
 
@@ -35,12 +39,14 @@ struct NetworkArea: Sendable {
         let network = try network(context)
         let nameserver = try nameserver(disk, context)
         let files = HostFiles(dataDirectory: context.configuration.dataDirectory, store: disk.store)
+        let pathMTUs = PathMTUMonitor(clock: context.clock, logger: context.logger("network"))
         let nodeNetwork = NodeNetwork(
             try settings(context.configuration),
             store: disk.store,
             database: disk.database,
             gossip: gossip,
             host: HostSubnet(network: network, nameserver: nameserver),
+            pathMTUs: pathMTUs,
             addresses: disk.addresses,
             files: files,
             now: NodeNetwork.sinceStart(on: context.clock),
@@ -53,26 +59,28 @@ struct NetworkArea: Sendable {
         context.resources.add { [caddy = context.configuration.caddyProcess] in
             if caddy.running == nil, (try? await network.attachedIDs().isEmpty) == true { await nameserver.stop() }
         }
-        context.problems.register(.node) { await nodeNetwork.problems() }
+        context.problems.register(.node) { await nodeNetwork.problems() + pathMTUs.problems }
         return NetworkArea(
             network: network,
             nameserver: nameserver,
             nodeNetwork: nodeNetwork,
+            pathMTUs: pathMTUs,
             files: files,
             ownPorts: ownPorts(context.configuration)
         )
     }
 
     /// Returns nil unless the overlay is WireGuard.
-    static func tunnels(_ context: DaemonContext, _ cluster: ClusterOperations, gossip: NodeGossip) -> NodeTunnels? {
+    func tunnels(_ context: DaemonContext, _ cluster: ClusterOperations, gossip: NodeGossip) -> NodeTunnels? {
         let configuration = context.configuration
-        guard case .wireguard(let port) = overlay(configuration), let api = HostPort(configuration.grpcAddress),
+        guard case .wireguard(let port) = Self.overlay(configuration), let api = HostPort(configuration.grpcAddress),
             let gossipPort = HostPort(configuration.clusterAddress)?.port
         else { return nil }
         let seeds = AccessArea.otherPeers(configuration).map { HostPort(host: $0.host, port: api.port).description }
         let tunnels = NodeTunnels(
             .init(port: port, gossipPort: UInt16(clamping: gossipPort), seeds: seeds),
             overlay: Overlay(bridge: configuration.bridge, keyPath: "\(configuration.dataDirectory)/wireguard.key"),
+            pathMTUs: pathMTUs,
             cluster: cluster,
             clock: context.clock,
             logger: context.logger("network"),
@@ -82,17 +90,20 @@ struct NetworkArea: Sendable {
         return tunnels
     }
 
-    private static func ownPorts(_ configuration: DaemonConfiguration) -> [(PublishedPort.Transport, Int)] {
+    private static func ownPorts(
+        _ configuration: DaemonConfiguration
+    ) -> [(PublishedPort.Transport, Int, ClusterListener)] {
         let (api, gossip) = (HostPort(configuration.grpcAddress), HostPort(configuration.clusterAddress))
         let overlay: Int? =
             switch configuration.overlay {
             case .routes: nil
             case .wireguard: configuration.wireguardPort
             }
-        let ports: [(PublishedPort.Transport, Int?)] = [
-            (.tcp, api?.port), (.tcp, gossip?.port), (.udp, gossip?.port), (.udp, overlay),
+        let ports: [(PublishedPort.Transport, Int?, ClusterListener)] = [
+            (.tcp, api?.port, .api), (.tcp, gossip?.port, .gossip), (.udp, gossip?.port, .gossip),
+            (.udp, overlay, .wireguard),
         ]
-        return ports.compactMap { transport, number in number.map { (transport, $0) } }
+        return ports.compactMap { transport, number, listener in number.map { (transport, $0, listener) } }
     }
 
     private static func settings(_ configuration: DaemonConfiguration) throws -> NodeNetwork.Settings {

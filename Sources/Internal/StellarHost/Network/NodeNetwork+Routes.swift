@@ -49,7 +49,16 @@ extension NodeNetwork {
             claimed: storedClaims.filter { $0.node != settings.node }.map(\.subnet),
             added: addedRoutes
         )
-        if let plan { try await apply(plan, link: mtu) }
+        guard var plan else { return }
+        plan.limitRoutes(to: await pathMTUs?.limits ?? [:])
+        try await apply(plan, link: mtu)
+        guard !settings.overlay.isWireGuard else { return }
+        var paths: [String: PathMTUMonitor.Path] = [:]
+        for route in outcome.routes where route.problem == nil {
+            guard let node = route.node, let gateway = route.destination.gateway else { continue }
+            paths[node] = .init(address: gateway, nextHop: node)
+        }
+        await pathMTUs?.measure(paths, from: plan.source)
     }
 
     /// The Ethernet MTU. Containers never get a larger one, because traffic that leaves the cluster crosses links with

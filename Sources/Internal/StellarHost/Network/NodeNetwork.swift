@@ -64,6 +64,8 @@ package actor NodeNetwork {
     package let database: Database
     package let gossip: any GossipBackend
     package let host: any SubnetBackend
+    /// nil if the host has no real network to measure.
+    let pathMTUs: PathMTUMonitor?
     package let addresses: IPAllocator
     package let files: HostFiles
     package let logger: Logger
@@ -106,6 +108,7 @@ package actor NodeNetwork {
         database: Database,
         gossip: any GossipBackend,
         host: any SubnetBackend,
+        pathMTUs: PathMTUMonitor? = nil,
         addresses: IPAllocator,
         files: HostFiles,
         now: @escaping @Sendable () -> Duration,
@@ -114,6 +117,7 @@ package actor NodeNetwork {
     ) {
         self.clock = clock
         self.settings = settings
+        self.pathMTUs = pathMTUs
         (self.store, self.database, self.gossip) = (store, database, gossip)
         (self.host, self.addresses, self.files) = (host, addresses, files)
         (self.now, self.logger) = (now, logger)
@@ -160,6 +164,9 @@ package actor NodeNetwork {
             group.addTask { await self.repairPeriodically() }
             group.addTask { await self.restoreOverlay(after: losses) }
             group.addTask { await self.host.run() }
+            guard let pathMTUs else { return }
+            group.addTask { for await _ in pathMTUs.changes { await self.reconcile() } }
+            if !settings.overlay.isWireGuard { group.addTask { await pathMTUs.run() } }
         }
     }
 

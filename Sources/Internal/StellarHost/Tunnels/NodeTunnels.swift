@@ -30,6 +30,7 @@ package actor NodeTunnels {
     let clock: HostClock
     let logger: Logger
     private let overlay: Overlay
+    private let pathMTUs: PathMTUMonitor
     private let start: ContinuousClock.Instant
     private let turn = AsyncLock()
     private let pathController: Controller
@@ -40,6 +41,7 @@ package actor NodeTunnels {
     private var pinger: TunnelPinger?
     private var nodesByProbeAddress: [IPv4Address: String] = [:]
     private var appliedPeers: [WireGuardPeer]?
+    private var appliedMTUs: [String: UInt32]?
     var introductions: [String: TunnelIntroduction] = [:]
     /// The connections for introductions, and the nodes that had been removed when they were opened.
     var callers: (clients: NodeClients, removed: Set<String>)?
@@ -53,6 +55,7 @@ package actor NodeTunnels {
     package init(
         _ settings: Settings,
         overlay: Overlay,
+        pathMTUs: PathMTUMonitor,
         cluster: ClusterOperations,
         clock: HostClock,
         logger: Logger,
@@ -60,6 +63,7 @@ package actor NodeTunnels {
     ) {
         (self.settings, self.overlay, self.cluster, self.join) = (settings, overlay, cluster, join)
         (self.clock, self.logger, start) = (clock, logger, clock.now)
+        self.pathMTUs = pathMTUs
         mesh = TunnelMesh(node: cluster.own.id)
         status = TunnelStatus(key: "", port: settings.port, gossipPort: settings.gossipPort)
         pathController = Controller(
@@ -104,6 +108,7 @@ package actor NodeTunnels {
                 }
             }
             group.addTask { await self.receiveEchoes() }
+            group.addTask { await self.pathMTUs.run() }
             group.addTask { await self.contactMissingNodes() }
         }
     }
@@ -129,6 +134,7 @@ package actor NodeTunnels {
     private func repairDevice() async throws {
         status.key = try await overlay.setUpWireGuard(for: cluster.own.id, port: settings.port).description
         appliedPeers = nil
+        appliedMTUs = nil
         loadPeers()
     }
 
@@ -139,8 +145,21 @@ package actor NodeTunnels {
             defer { for node in due { pinger?.ping(.tunnelProbe(of: node)) } }
             try await applyPeers()
         }
+        try await updatePathMTUs()
         status.relays = mesh.relays
         try await store.update(cluster.own.id, in: Tables.nodeTunnels, to: status)
+    }
+
+    private func updatePathMTUs() async throws {
+        var paths: [String: PathMTUMonitor.Path] = [:]
+        for node in mesh.peers.keys {
+            paths[node] = .init(address: .tunnel(of: node), nextHop: mesh.isDirect(node) ? node : mesh.relay(to: node))
+        }
+        await pathMTUs.measure(paths, from: .tunnel(of: cluster.own.id))
+        let limits = await pathMTUs.limits
+        guard limits != appliedMTUs else { return }
+        try await overlay.setPathMTUs(limits, from: cluster.own.id)
+        appliedMTUs = limits
     }
 
     func applyPeers() async throws { try await turn.withLock { try await self.applyPeersInTurn() } }

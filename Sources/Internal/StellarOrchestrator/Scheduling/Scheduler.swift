@@ -252,7 +252,7 @@ struct Scheduler {
             let advice =
                 isOwnProxy
                 ? "if that is Stellar's proxy, first deploy without the app's endpoints (x-ports), and then publish the port"
-                : "stop that process, or publish another port"
+                : ClusterListener.advice(forPortHeldBy: conflict.process)
             throw AppError(
                 .failedPrecondition,
                 "port \(conflict.port) on node \(conflict.node) is in use by \(conflict.process); \(advice)"

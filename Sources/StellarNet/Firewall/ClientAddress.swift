@@ -1,0 +1,95 @@
+import StellarCore
+
+/// The source address that a replica sees for a client of a published port. Many apps trust private addresses, so a public
+/// client must never get one.
+///
+/// ## Design
+/// A node that forwards a connection to another node has to use a source in its own subnet: replies must return through it,
+/// and WireGuard accepts no other. It uses one of two addresses that no container can send from, and the replica's node
+/// translates the source a second time:
+///
+/// | between the nodes | used for | the replica sees |
+/// |---|---|---|
+/// | ``carrying(from:)`` | TCP | the client's address |
+/// | ``anonymous(from:)`` | other public clients | ``placeholder`` |
+///
+/// The client's address travels in the acknowledgment number of the SYN, which has no meaning without the ACK flag (RFC 9293,
+/// section 3.1). So it needs no second tunnel and no extra bytes. UDP has no such field.
+///
+/// iptables applies the placeholder, and nftables, which runs first, the real address. If either node lacks the nftables
+/// rules, the replica therefore sees the placeholder.
+enum ClientAddress {
+    /// Stands for a public client whose address is lost. This former 6to4 relay address (RFC 7526) belongs to nobody. Common
+    /// libraries count the other unassigned ranges, such as 100.64.0.0/10, 192.0.2.0/24 and 240.0.0.0/4, as private.
+    static let placeholder = IPv4Address(192, 88, 99, 1)
+
+    /// The source of ``PortRelay``'s connections for public clients. Without the firewall's translation, they fail.
+    static let relaySource = IPv4Address(127, 88, 99, 1)
+
+    /// The clients that may appear as a node's gateway: RFC 1918, and RFC 6598, which VPNs use.
+    static let privateRanges = ["10.0.0.0/8", "100.64.0.0/10", "172.16.0.0/12", "192.168.0.0/16"]
+
+    static func anonymous(from subnet: IPv4Subnet) -> IPv4Address { subnet.network }
+    static func carrying(from subnet: IPv4Subnet) -> IPv4Address { subnet.broadcast }
+}
+
+extension NodeFirewall {
+    /// Gives the placeholder to the clients that other nodes forward to this one.
+    var forwardedClientChain: FirewallChain {
+        let sources = guards.otherSubnets.sorted().flatMap {
+            [ClientAddress.anonymous(from: $0), ClientAddress.carrying(from: $0)]
+        }
+        return FirewallChain(
+            name: "\(chain)-ext",
+            rules: sources.map { "-s \($0)/32 -j SNAT --to-source \(ClientAddress.placeholder)" },
+            jumps: [.init(builtin: "POSTROUTING", condition: "-o \(bridge)", position: 1)]
+        )
+    }
+
+    /// Translates the source of ``PortRelay``'s connections for public clients.
+    var relayedClientChain: FirewallChain {
+        let rules = [
+            "-d \(subnet) -j SNAT --to-source \(ClientAddress.placeholder)",
+            "-j SNAT --to-source \(ClientAddress.anonymous(from: subnet))",
+        ]
+        let condition = "-s \(ClientAddress.relaySource)/32 -d \(network)"
+        return FirewallChain(
+            name: "\(chain)-six",
+            rules: hasPorts ? rules : [],
+            jumps: [.init(builtin: "POSTROUTING", condition: condition, position: 1)]
+        )
+    }
+}
+
+extension NetworkPolicy {
+    /// Adds the rules that carry the addresses of TCP clients between nodes.
+    ///
+    /// The rule that writes the address and the rule that announces it must have the same match, and be in the same table.
+    /// Otherwise a client could choose its own address.
+    func addingClientAddresses(to table: NFTable) -> NFTable {
+        guard carriesClientAddresses else { return table }
+        let syn = "tcp flags & (syn | ack) == syn"
+        let client = "ip saddr != \(subnet) ip saddr != 127.0.0.0/8 ip saddr != \(IPv4Subnet.tunnels)"
+        var table = table
+        var writes: [String] = []
+        var translations: [String] = []
+        for (name, mask, set) in subnetSets {
+            table.sets[name] = set
+            let forwarded = "\(syn) ct status dnat \(client) ip daddr & \(mask) == @\(name)"
+            let hostBits = IPv4Address(rawValue: ~mask.rawValue)
+            let carrying = "ip saddr & \(mask) == @\(name) ip saddr & \(hostBits) == \(hostBits)"
+            writes.append("\(forwarded) jump write-client")
+            translations += [
+                "\(forwarded) snat ip to \(ClientAddress.carrying(from: subnet))",
+                "\(syn) ip daddr \(subnet) \(carrying) tcp ackseq != 0 snat ip to tcp ackseq",
+            ]
+        }
+        // The raw expression is the source address. In a rule that is known to be IPv4, `nft list ruleset` would print it in
+        // a form that nft cannot load again.
+        table.chains["write-client"] = .init(rules: ["tcp ackseq set @nh,96,32"])
+        // The kernel translates sources at priority 100, which is also the priority of iptables.
+        table.chains["forwarded-clients"] = .init(hook: "postrouting priority 90", rules: writes)
+        table.chains["client-sources"] = .init(type: "nat", hook: "postrouting priority 90", rules: translations)
+        return table
+    }
+}
