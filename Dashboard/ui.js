@@ -87,6 +87,7 @@ export function appStatus(app) {
   if (!app.services.length) return { tone: 'idle', label: 'Stopped' };
   if (app.rollout?.state === 'running') return { tone: 'info', label: 'Deploying' };
   if (app.rollout) return { tone: 'warning', label: 'Rollout paused' };
+  if (app.services.every(replica => replica.status.state === 'unknown')) return { tone: 'unknown', label: 'Unknown' };
   if (alert) return { tone: alert.severity, label: { critical: 'Failing', warning: 'Needs attention', info: 'Starting' }[alert.severity] };
   const isComplete = replicasOf(app).every(replica => ['ok', 'idle'].includes(replicaStatus(replica).tone));
   return { tone: app.status === 'running' ? 'ok' : isComplete ? 'idle' : 'warning', label: capitalize(app.status ?? '') };

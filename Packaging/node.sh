@@ -92,8 +92,16 @@ missing_packages() {
     if grep -qs Y /sys/module/apparmor/parameters/enabled && ! has apparmor_parser; then echo apparmor; fi
 }
 
+# Packages that came with Docker would otherwise be removed with it by `apt-get autoremove`.
+keep_packages() {
+    apt-mark showauto apparmor bubblewrap ca-certificates containerd containerd.io containernetworking-plugins iptables \
+        libcurl4 libnghttp2-14 nftables openssh-client pigz rsync runc tini zstd 2> /dev/null |
+        xargs -r apt-mark manual > /dev/null 2>&1 || true
+}
+
 # shellcheck disable=SC2086 # The package names are separate words.
 install_packages() {
+    keep_packages
     packages=$(missing_packages | xargs)
     [ -n "$packages" ] || return 0
     echo "Installing $packages" >&2

@@ -13,7 +13,7 @@ public struct AppStatus: Sendable, Hashable, Codable {
         public var node: String
         /// The image's reference.
         public var image: String
-        /// The state; nil if the node is unavailable.
+        /// The state; nil if it is unknown, because the node is unavailable or cannot report it.
         public var state: ReplicaState?
         /// The result of its health check; nil if it has none.
         public var health: Health?

@@ -37,6 +37,7 @@ struct FakePeers: OrchestratorEnvironment, ClusterBackend, LeaseBackend {
     func checkURLs(of desired: DesiredApp) -> [URLReport] { [] }
     func drain(_ id: ContainerID, replica: Replica) {}
     func announce(isUnfit: Bool) {}
+    func announce(statusFault: StatusFault?) {}
     func livePeers() -> [String] { [] }
     func claim(_ claims: [LeaseClaim], sent: MonotonicTime) -> [String: [ContainerID: String]] { [:] }
 }

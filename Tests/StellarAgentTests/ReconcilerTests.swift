@@ -244,6 +244,19 @@ struct ReconcilerTests {
         }
     }
 
+    @Test func replicasKeepServingWhileContainerdIsDown() async throws {
+        try await FakeNode.with { node in
+            try await node.run { daemon in
+                try await daemon.apps.create(app) { _ in }
+                node.host.setFault(.crash(0))
+                let failures = await daemon.reconciler.reconcile("demo", .requested) { _ in }
+                #expect(!failures.isEmpty)
+                await expectNotNil(failure { try await daemon.apps.restarts.restart("demo.db") { _ in } })
+                await expectEqual(Set(daemon.reconciler.statuses.values.map(\.state)), [.running])
+            }
+        }
+    }
+
     /// A deploy must not report success while the replica still runs the previous spec.
     @Test func aReplicaToBeRecreatedDoesNotCountAsRunning() async throws {
         try await FakeNode.with { node in

@@ -57,6 +57,16 @@ extension ClusterSnapshot {
         #expect(metrics.text.contains(#"stellar_service_oom_kills_total{app="shop",service="web"} 4"#))
     }
 
+    @Test func unknownReplicasAreNeitherReadyNorDown() {
+        var snapshot = ClusterSnapshot.three().running(.unknown)
+        snapshot.nodes[0].cannotListContainers = true
+        #expect(snapshot.lines == ["critical runtime_down/a", "critical replicas_missing/shop.web"])
+        #expect(snapshot.alerts.last?.summary == "shop.web may be down: 0 of 1 replica ready, 1 unknown.")
+        var metrics = MetricsText()
+        metrics.add(cluster: snapshot)
+        #expect(metrics.text.contains(#"stellar_service_replicas_unknown{app="shop",service="web"} 1"#))
+    }
+
     @Test func theSeverityFollowsTheReplicas() {
         let cluster = ClusterSnapshot.three()
         #expect(cluster.running().lines.isEmpty && cluster.running(.completed).lines.isEmpty)

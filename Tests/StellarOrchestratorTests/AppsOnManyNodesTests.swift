@@ -603,9 +603,41 @@ struct AppsOnManyNodesTests {
                 // A firewall blocks gossip but not the containers' network.
                 await expectEqual(serving(state, for: 600, responding: "172.16.4.1:7946"), 1)
             }
+            try await checkFaultyNode(from: first.reconciler)
             // The node cannot stop the replica of a deleted app while its daemon is down.
             try await first.apps.delete("demo") { _ in }
             await expectEqual(serving(.dead, for: 600, responding: "10.0.0.2:7946"), 0)
         }
     }
+}
+
+/// n2 is up but cannot report. Its replica of demo.web is left out only if it refuses connections and another one serves.
+private func checkFaultyNode(from agent: Reconciler) async throws {
+    var announcement = NodeAnnouncement(address: "10.0.0.2:9000")
+    announcement.statusFault = .runtime
+    let member = ClusterMember(name: "n2", address: "10.0.0.2:7946", metadata: try announcement.metadata().bytes)
+    let directory = ServiceDirectory(store: agent.store)
+    func serving(_ presence: HostPresence) async -> Int? {
+        let names = RemoteNames(
+            own: "n1",
+            store: agent.store,
+            directory: directory,
+            gossip: FakeGossip([member]),
+            cache: agent.cache,
+            setUnreachable: { _ in },
+            probe: { _, _ in presence }
+        )
+        await names.refresh()
+        return directory.serving()["demo.web"]?.count
+    }
+    let replica = Replica(address: IPv4Address(172, 16, 4, 2), endpoints: [.init(Endpoint(service: "web", port: 80))])
+    directory.set(ContainerID(app: "demo", service: "web", replica: 0), on: "n2", replica)
+    await expectEqual(serving(.refused), 1)
+    directory.set(
+        ContainerID(app: "demo", service: "web", replica: 1),
+        on: "n1",
+        Replica(address: IPv4Address(172, 16, 0, 2))
+    )
+    await expectEqual(serving(.refused), 1)
+    await expectEqual(serving(.accepted), 2)
 }

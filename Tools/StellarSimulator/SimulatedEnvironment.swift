@@ -160,4 +160,5 @@ struct SimulatedClusterBackend: ClusterBackend {
 
     /// The simulator does not monitor the health of its hosts.
     func announce(isUnfit: Bool) {}
+    func announce(statusFault: StatusFault?) {}
 }

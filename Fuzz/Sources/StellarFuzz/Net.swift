@@ -147,7 +147,9 @@ private func fuzzForwarding(
         let saved = FirewallTables(text)
         _ = firewall.changes(from: saved)
         _ = firewall.removal(from: saved)
-    case 3: _ = MountTable.mount(holding: "/run/stellar/ns", in: MountTable.parse(text))
+    case 3:
+        _ = MountTable.points(inFstab: text)
+        _ = MountTable.mount(holding: "/run/stellar/ns", in: MountTable.parse(text))
     case 4:
         require(
             !HostResolution(resolvConf: text).servers.isEmpty,

@@ -112,6 +112,8 @@ package struct LocalNode: LocalAppNode {
     package func restart(_ ids: [ContainerID], _ progress: @escaping ProgressHandler) async throws -> AppOutcome {
         try await reconciler.queue.perform {
             try await reconciler.recover()
+            // A restart first takes the replica out of routing, so do not begin one that cannot finish.
+            try await reconciler.runner.runtime.checkConnection()
             let failures = await reconciler.restart(ids, progress)
             return AppOutcome(failures: failures, statuses: try await reconciler.currentStatus(of: Set(ids.map(\.app))))
         }

@@ -86,6 +86,7 @@ extension Reconciler {
             case .log(let what): log(what, id)
             case .forget:
                 machines[id] = nil
+                hostPathErrors[id] = nil
                 statusSignal.yield()
             }
         }
@@ -173,9 +174,18 @@ extension Reconciler {
         await cluster.drain(id, replica: replica)
     }
 
+    private func inspect(_ slot: Slot) async throws -> (SharedNetwork?, ObservedContainer?) {
+        do {
+            return try await (sharedNetwork(for: slot), runner.runtime.container(slot.id))
+        } catch {
+            var failure = SlotFailure(slot.id, error)
+            failure.isInconclusive = machines[slot.id].map { runner.processes.isAlive($0.status.pid) } ?? false
+            throw failure
+        }
+    }
+
     private func observe(_ slot: Slot, isBegun: Bool) async throws -> SlotObservation {
-        let shared = try await sharedNetwork(for: slot)
-        let container = try await runner.runtime.container(slot.id)
+        let (shared, container) = try await inspect(slot)
         if container?.task?.isAlive != true, machines[slot.id]?.status.isOver != true {
             try checkNotShuttingDown(slot.id)
         }
@@ -185,6 +195,7 @@ extension Reconciler {
         let isSettled = container?.task?.isAlive == true || machines[slot.id]?.status.isOver == true
         if !isSettled || container?.specification != SpecificationHash(of: slot.service) {
             try await withVolumes(of: slot, starts: false) {}
+            try await checkHostPaths(of: slot)
             _ = try slot.joining(shared)
         }
         if container?.task?.isAlive == true, container?.specification != SpecificationHash(of: slot.service),
@@ -274,6 +285,11 @@ extension Reconciler {
         let (id, watchers) = (slot.id, watchers)
         let report: SlotRunner.Report = { state, pull in
             watchers.report(tokens, SlotProgress(id: id, state: state, pull: pull))
+        }
+        try await checkHostPaths(of: slot)
+        let permit: SlotRunner.Permit = { slot in
+            await self.recordHostPaths(of: slot)
+            try await self.permit(slot)
         }
         var address: IPv4Address?
         if slot.service.network {

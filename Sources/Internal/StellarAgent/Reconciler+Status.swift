@@ -14,8 +14,20 @@ extension Reconciler {
         let controller = Controller(failure: "cannot report replica status", clock: clock, logger: logger)
         await controller.run(on: [statusChangeFeed], waitsFirst: true) {
             try await clock.sleep(for: Self.statusDelay)
-            _ = try await writeStatus()
+            try await publishStatus()
         }
+    }
+
+    /// Writes the statuses, and announces whether they are up to date.
+    private func publishStatus() async throws {
+        let fault: StatusFault? = canListContainers ? nil : .runtime
+        do {
+            _ = try await writeStatus()
+        } catch let error as StorageError {
+            await cluster.announce(statusFault: fault ?? .disk)
+            throw error
+        }
+        await cluster.announce(statusFault: fault)
     }
 
     /// Publishes this node's hardware capacity to the store, and publishes it again if the cluster removes the record of this

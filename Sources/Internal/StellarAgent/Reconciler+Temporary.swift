@@ -20,11 +20,13 @@ extension Reconciler {
     package func make(temporary slot: Slot) async throws {
         try checkNotShuttingDown(slot.id)
         let slot = try await slot.joining(sharedNetwork(for: slot))
+        try await checkHostPaths(of: slot)
         let id = slot.id.description
         do {
             let address =
                 slot.service.network ? try await addresses.allocate([id], node: node.id)[id] : nil
             _ = try await runner.makeTask(slot, address)
+            await recordHostPaths(of: slot)
         } catch {
             await remove(temporary: slot.id)
             throw error

@@ -72,6 +72,12 @@ package actor Reconciler {
     package private(set) var problem: String?
     /// The number of consecutive resyncs that found this node unable to run containers.
     var failedResyncs = 0
+    /// False from a failed resync until the next listing. Exits go unnoticed meanwhile.
+    private(set) var canListContainers = true {
+        didSet { if canListContainers != oldValue { statusSignal.yield() } }
+    }
+    /// The error of each replica whose last start found a host path missing.
+    var hostPathErrors: [ContainerID: String] = [:]
     /// The last listing of the containers, by id; nil if the next resync must list them again.
     private var listing: (containers: [String: ObservedContainer], time: ContinuousClock.Instant)?
 
@@ -217,6 +223,8 @@ package actor Reconciler {
         } catch {
             // If the task was cancelled, the error comes from daemon shutdown. Do not report it as a problem with this node.
             guard !Task.isCancelled else { return }
+            canListContainers = false
+            listing = nil
             problem = "cannot list the containers: \(StellarError(of: error).message)"
             logger.warning("cannot list the containers", metadata: ["error": "\(StellarError(of: error).message)"])
         }
@@ -236,6 +244,7 @@ package actor Reconciler {
     package func reconcile(_ observed: [ObservedContainer]) {
         let containers = Dictionary(observed.map { ($0.id, $0) }, uniquingKeysWith: { first, _ in first })
         listing = (containers, clock.now)
+        canListContainers = true
         // A resync can come between a new revision and the request that acts on it.
         let waiting = Dictionary(grouping: machines.keys, by: \.app).values.flatMap(replicasSharingDirectories)
         for id in machines.keys.sorted() where machines[id]?.waitsForOthers == 0 && !waiting.contains(id) {

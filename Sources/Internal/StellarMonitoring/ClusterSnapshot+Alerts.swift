@@ -14,7 +14,7 @@ extension ClusterSnapshot {
 
     /// The cluster's current problems, the most severe first.
     package var alerts: [Alert] {
-        let ofNodes: [Alert] = nodeAlerts + diskAlerts + proxyAlerts
+        let ofNodes: [Alert] = nodeAlerts + runtimeAlerts + diskAlerts + proxyAlerts
         let all =
             ofNodes + memoryAlerts + services.compactMap(alert) + deployAlerts
             + jobs.compactMap(alert) + volumeAlerts + backupAlerts + certificateAlerts + receiverAlerts
@@ -58,6 +58,18 @@ extension ClusterSnapshot {
         }
     }
 
+    private var runtimeAlerts: [Alert] {
+        nodes.filter { $0.isUp && $0.cannotListContainers && !$0.isDraining }.map {
+            Alert(
+                kind: Alert.runtimeDown,
+                subject: $0.name,
+                severity: .critical,
+                summary: "Node \($0.name) \(StatusFault.runtime.explanation), so their state is unknown.",
+                hint: "sctl cluster health"
+            )
+        }
+    }
+
     private var proxyAlerts: [Alert] {
         nodes.compactMap { node -> Alert? in
             guard let time = proxyCrashes[node.name], Int64(time) > now - Self.killLifetime else { return nil }
@@ -73,12 +85,13 @@ extension ClusterSnapshot {
 
     private var diskAlerts: [Alert] {
         nodes.compactMap { node in
-            guard let free = node.freeDiskPercent else { return nil }
+            guard let free = node.cannotWrite ? 0 : node.freeDiskPercent else { return nil }
+            let state = node.cannotWrite ? "is full or read-only" : "has \(free)% of its space or inodes left"
             return Alert(
                 kind: Alert.diskFull,
                 subject: node.name,
                 severity: free < 3 ? .critical : .warning,
-                summary: "The disk of \(node.name) has \(free)% of its space or inodes left.",
+                summary: "The disk of \(node.name) \(state).",
                 hint: "sctl cluster health --disk"
             )
         }
@@ -90,7 +103,9 @@ extension ClusterSnapshot {
         guard ready < wanted else { return nil }
         let isStarting = ready + service.count(.starting) == wanted
         let isCrashing = service.count(.crashing) > 0
-        let state = isStarting ? "is starting" : ready == 0 ? "is down" : "is degraded"
+        let unknown = service.count(.unknown)
+        let isCertain = ready == 0 ? unknown == 0 : ready + unknown < wanted
+        let state = isStarting ? "is starting" : "\(isCertain ? "is" : "may be") \(ready == 0 ? "down" : "degraded")"
         let counts = "\(ready) of \(wanted) \(wanted == 1 ? "replica" : "replicas")"
         let summary =
             if isCrashing {
@@ -98,7 +113,7 @@ extension ClusterSnapshot {
             } else if isCutOff {
                 "\(node) can reach \(counts) of \(service.name)."
             } else {
-                "\(service.name) \(state): \(counts) ready."
+                "\(service.name) \(state): \(counts) ready\(unknown == 0 ? "" : ", \(unknown) unknown")."
             }
         return Alert(
             kind: isCrashing ? Alert.crashLoop : Alert.replicasMissing,
@@ -270,6 +285,8 @@ extension Alert {
     /// Critical. A node is down or unreachable, or its daemon has been stopped for over a minute. Drained nodes are
     /// excluded. If the node is gone permanently, run `sctl node remove --gone NODE`.
     static let nodeDown = "node_down"
+    /// Critical. A node cannot list its containers, usually because containerd is down or hangs. Drained nodes are excluded.
+    static let runtimeDown = "runtime_down"
     /// Critical. The reporting node has lost contact with two or more nodes, and no longer has a majority.
     static let partition = "partition"
     /// Warning. Some replicas of a service are not ready. Critical if none is ready, and info while they are only
@@ -300,7 +317,7 @@ extension Alert {
     /// if a complete backup is 12 hours late.
     static let backupFailed = "backup_failed"
     /// Warning. The file system of the data directory or of `/var/lib/containerd` has under 10% free space, or too
-    /// little for a new build of the largest image in use. Critical under 3%.
+    /// little for a new build of the largest image in use. Critical under 3%, or if the node cannot write to it.
     static let diskFull = "disk_full"
     /// Warning. A certificate has under 14 days left, or a sixth of its lifetime if that is shorter. Critical under 2
     /// days. Certificates from the cluster's own CA are excluded.

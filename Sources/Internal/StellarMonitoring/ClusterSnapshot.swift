@@ -16,6 +16,9 @@ package struct ClusterSnapshot: Sendable {
         /// Set only while the node is running out of disk space.
         var freeDiskPercent: Int?
         var group = NodeGroups.main
+        /// Whether its disk is full or read-only.
+        var cannotWrite = false
+        var cannotListContainers = false
     }
 
     package struct ReplicaState: Sendable {
@@ -26,8 +29,10 @@ package struct ClusterSnapshot: Sendable {
             /// It exited successfully, and is not meant to restart.
             case completed
             case crashing
-            /// It failed or is unhealthy, or its node is down.
+            /// It failed or is unhealthy.
             case unavailable
+            /// Its node is down, or cannot keep its status up to date.
+            case unknown
         }
 
         package var node: String
@@ -109,12 +114,15 @@ extension ClusterSnapshot {
                 status: $0.status,
                 isUp: up.contains($0.id),
                 isDraining: store.schedule(of: $0.id) == .draining,
-                freeDiskPercent: $0.isUnfit ? 0 : store.get($0.id, from: Tables.lowDiskSpace),
-                group: store.group(of: $0.id)
+                freeDiskPercent: store.get($0.id, from: Tables.lowDiskSpace),
+                group: store.group(of: $0.id),
+                cannotWrite: $0.declinesToLead || $0.statusFault == .disk,
+                cannotListContainers: $0.statusFault == .runtime
             )
         }
+        let reporting = up.subtracting(members.filter { $0.statusFault != nil }.map(\.id))
         let apps = cache.current.apps
-        for (_, desired) in apps.sorted(by: { $0.key < $1.key }) { add(desired, up: up, store: store) }
+        for (_, desired) in apps.sorted(by: { $0.key < $1.key }) { add(desired, reporting: reporting, store: store) }
         volumes = cache.volumeReports(nodes: members).map { ($0, apps[$0.volume.app]?.standby(of: $0.volume)) }
         for name in up.sorted() {
             proxyCrashes[name] = store.get(name, from: Tables.proxyCrashes)
@@ -129,7 +137,7 @@ extension ClusterSnapshot {
         }
     }
 
-    private mutating func add(_ desired: DesiredApp, up: Set<String>, store: any StoreBackend) {
+    private mutating func add(_ desired: DesiredApp, reporting: Set<String>, store: any StoreBackend) {
         let app = desired.app.name
         let placed = Dictionary(grouping: desired.assignment.entries, by: \.slot.service)
         let runs = AppJobs(desired: desired, runs: store.jobRuns(of: app))
@@ -139,7 +147,7 @@ extension ClusterSnapshot {
                 continue
             }
             let replicas = (placed[spec.name] ?? []).map { id, node in
-                guard up.contains(node) else { return ReplicaState(node: node, condition: .unavailable) }
+                guard reporting.contains(node) else { return ReplicaState(node: node, condition: .unknown) }
                 let isCrashing = store.get(node, from: Tables.crashLoops)?.contains("\(id)") == true
                 let status = store.status(of: id, on: node)
                 if status?.hasCompleted == true, spec.isRestartedServer {

@@ -145,6 +145,12 @@ extension Metric {
         labels: ["app", "service"],
         help: "The number of replicas that are running and healthy."
     )
+    static let unknownReplicas = Metric(
+        "stellar_service_replicas_unknown",
+        .gauge,
+        labels: ["app", "service"],
+        help: "The number of replicas whose node is unreachable or cannot report their state."
+    )
     static let outOfMemoryKills = Metric(
         "stellar_service_oom_kills_total",
         .counter,

@@ -93,6 +93,8 @@ package struct MetricsText {
         add(.desiredReplicas, desired)
         let ready = cluster.services.map { Sample(labels($0.name), Double($0.count(.ready))) }
         add(.readyReplicas, ready)
+        let unknown = cluster.services.map { Sample(labels($0.name), Double($0.count(.unknown))) }
+        add(.unknownReplicas, unknown)
         let kills = cluster.serviceNames.map { name -> Sample in
             let totals = cluster.outOfMemoryKills[name, default: []].map { Double($0.total) }
             return (labels(name), totals.reduce(0, +))

@@ -55,13 +55,13 @@ package actor NodePorts {
     /// All published ports of the cluster, with the number of replicas behind them.
     package func all(on nodes: [PortNode]) -> [(entry: PortTable.Entry, replicas: Int)] {
         let serving = directory.reachable()
-        return PortTable(cache.current.apps.values, nodes: nodes).entries.map { ($0, serving[$0.service]?.count ?? 0) }
+        return PortTable(cache.received.apps.values, nodes: nodes).entries.map { ($0, serving[$0.service]?.count ?? 0) }
     }
 
     /// Watches apps, replicas and node labels until cancelled. The ports stay published afterwards.
     package func run() async {
-        let labels = cache.store.changes(in: Tables.nodeLabels)
-        let groups = cache.store.changes(in: Tables.nodeGroups)
+        let labels = cache.store.received.changes(in: Tables.nodeLabels)
+        let groups = cache.store.received.changes(in: Tables.nodeGroups)
         await controller.run(on: [cache.changes(), directory.news(), labels, groups]) { await follow() }
     }
 
@@ -71,8 +71,8 @@ package actor NodePorts {
     /// Applies a change of apps or replicas, ignoring replicas that publish no ports.
     private func follow() async {
         let changed = directory.takeChanges(for: .ports)
-        if !needsRetry, let basis, basis.versions == cache.current.versions, basis.services.isDisjoint(with: changed),
-            basis.labels == cache.store.portNode(own: node).node.labels
+        if !needsRetry, let basis, basis.versions == cache.received.versions, basis.services.isDisjoint(with: changed),
+            basis.labels == cache.store.received.portNode(own: node).node.labels
         {
             return
         }
@@ -86,8 +86,8 @@ package actor NodePorts {
     }
 
     private func updateInTurn() async {
-        let current = cache.current
-        let local = cache.store.portNode(own: node)
+        let current = cache.received
+        let local = cache.store.received.portNode(own: node)
         let table = PortTable(current.apps.values, nodes: [local])
         let services = table.entries.map(\.service)
         basis = (current.versions, local.node.labels, Set(services))

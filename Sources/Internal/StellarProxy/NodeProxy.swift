@@ -133,7 +133,7 @@ package actor NodeProxy {
 
     private var dashboardHost: String? { cache.store.get(.only, from: Tables.dashboardHost) }
 
-    private var isNeeded: Bool { dashboardHost != nil || cache.current.apps.values.contains(where: \.app.hasHost) }
+    private var isNeeded: Bool { dashboardHost != nil || cache.received.apps.values.contains(where: \.app.hasHost) }
 
     /// Sets the address of this node's gateway.
     package func setGateway(_ target: ProxyTarget) async {
@@ -155,7 +155,7 @@ package actor NodeProxy {
         let end = clock.now + limit
         while clock.now < end || isStarting, isNeeded {
             if case .failed = status { return }
-            if table.basis == cache.current.versions,
+            if table.basis == cache.received.versions,
                 state.loaded == table.checked.apps || state.refused?.apps == table.checked.apps
             {
                 return
@@ -262,7 +262,7 @@ package actor NodeProxy {
     private func follow() async {
         scheduleCheck()
         let isDone = await routeLock.withLock {
-            self.state.refused == nil && self.table.updateReplicas(from: directory, apps: cache.current)
+            self.state.refused == nil && self.table.updateReplicas(from: directory, apps: cache.received)
         }
         if !isDone { await update() }
     }
@@ -278,7 +278,7 @@ package actor NodeProxy {
 
     /// - Returns: false if there is nothing to serve, or if the write failed.
     private func writeNewest() async -> Bool {
-        let current = cache.current
+        let current = cache.received
         let apps = current.apps.values
         table.basis = nil
         _ = directory.takeChanges(for: .routes)
@@ -302,7 +302,7 @@ package actor NodeProxy {
             throw StellarError(.alreadyExists, "\(conflict), which the published dashboard needs")
         }
         guard app.hasHost else { return }
-        let others = cache.current.apps.values.filter { $0.app.name != app.name }
+        let others = cache.received.apps.values.filter { $0.app.name != app.name }
         var candidate = DesiredApp(app: app, assignment: Assignment(), createdAt: .max)
         // It has no placement yet, and without one only services with zero replicas get routes.
         for index in app.services.indices { candidate.app.services[index].replicas = 0 }

@@ -138,8 +138,6 @@ extension String {
         defer { free(resolved) }
         return String(cString: resolved)
     }
-
-    package func isPath(atOrBelow directory: String) -> Bool { pathParts.starts(with: directory.pathParts) }
 }
 
 extension JSONNode {

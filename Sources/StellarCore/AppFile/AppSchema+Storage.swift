@@ -29,7 +29,7 @@ extension AppSchema {
                     """
                 )
             ),
-            ("create", .boolean.described("If true, a bind mount's source directory is created if it is missing.")),
+            ("create", .boolean.described("If true, a bind mount's source directory is created at its first use.")),
         ]
     )
     .described(

@@ -9,7 +9,7 @@ public struct Mount: Sendable, Hashable {
     public var destination: String
     /// The mount(8) options, one per element, such as `ro`, `rbind` or `size=64m`.
     public var options: [String]
-    /// Whether the node creates the source directory of a bind mount if it is missing (mode 0755, owned by the process's user).
+    /// Whether the node creates the source directory of a bind mount at its first use (mode 0755, owned by the process's user).
     public var createsSource: Bool
 
     /// Creates a mount. ``App/validate()`` checks its values.

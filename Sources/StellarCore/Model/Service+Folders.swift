@@ -19,6 +19,9 @@ extension Service {
     /// The bind mounts that decide where the service runs.
     package var dataMounts: [Mount] { isGlobal ? [] : mounts.filter(\.holdsData) }
 
+    /// The mounted host paths, other than system paths.
+    package var hostDataPaths: [String] { mounts.filter(\.holdsData).map(\.normalSource) }
+
     /// Whether the app file asks for replicas on several nodes, each of which has its own host paths.
     var isSpread: Bool {
         replicas > maxReplicasPerNode ?? .max || placementPreference?.spread.isEmpty == false

@@ -16,6 +16,8 @@ extension StringProtocol {
     /// Whether this absolute path is `/dev`, `/proc` or `/sys`, or lies below one of them.
     package var isKernelPath: Bool { ["dev", "proc", "sys"].contains(pathParts.first) }
 
+    package func isPath(atOrBelow directory: String) -> Bool { pathParts.starts(with: directory.pathParts) }
+
     /// Returns whether this path is strictly inside the given directory.
     package func isPath(below folder: some StringProtocol) -> Bool {
         let (own, other) = (pathParts, folder.pathParts)

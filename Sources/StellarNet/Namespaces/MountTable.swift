@@ -1,10 +1,22 @@
 /// The mounts this process sees (`/proc/self/mountinfo`, proc(5)).
-enum MountTable {
+package enum MountTable {
     struct Mount: Hashable {
         /// The path where it is mounted.
         var point: String
         /// Whether mounts and unmounts under it reach its peers in other mount namespaces (`shared:N`).
         var isShared: Bool
+    }
+
+    /// The mount points in a table in the format of fstab(5), such as `/proc/self/mounts`. It leaves out file systems that are
+    /// only mounted by hand, and the placeholders of an automounter.
+    package static func points(inFstab text: String) -> [String] {
+        text.split(separator: "\n").compactMap { line in
+            let fields = line.split(whereSeparator: \.isWhitespace)
+            guard fields.count > 2, !fields[0].hasPrefix("#"), fields[1].hasPrefix("/"), fields[2] != "autofs" else {
+                return nil
+            }
+            return fields.count > 3 && fields[3].split(separator: ",").contains("noauto") ? nil : unescaped(fields[1])
+        }
     }
 
     /// Parses the table, skipping malformed lines.

@@ -50,7 +50,7 @@ struct AlertFaultTests {
                 for format in formats { try await receive("RESOLVED (was: lost.org", format: format) }
 
                 try await loseData(on: node, andKill: other)
-                try await receive("node_down", "far.main is down", "job_missed")
+                try await receive("node_down", "far.main may be down", "job_missed")
                 try await receive("volume_unusable", "standby_overdue", "backup_failed")
 
                 try disk.fill()

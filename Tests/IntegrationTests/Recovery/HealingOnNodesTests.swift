@@ -127,7 +127,7 @@ struct HealingOnNodesTests {
 
     /// Both nodes stay alive in gossip. The node with the full disk cannot store its status, and must not receive the
     /// other node's replica.
-    @Test func replicasMoveOffNodesWithoutContainerdOrDiskSpace() async throws {
+    @Test(.requires(.caddy)) func replicasMoveOffNodesWithoutContainerdOrDiskSpace() async throws {
         try await StellarCluster.with(3, containerd: .each) { cluster in
             let image = try await cluster.push("busybox", .busybox())
             let (first, broken, full) = (cluster.nodes[0], cluster.nodes[1], cluster.nodes[2])
@@ -142,19 +142,68 @@ struct HealingOnNodesTests {
                 )
                 try await first.sctl("apps", "create", "-f", first.file("web.json", servers))
                 try await expectEqual(first.running().count, 1)
+                let pinned = shellApp("pinned", image, "sleep 1000", #", "replicas": 2, "node": "\#(broken.name)""#)
+                try await first.sctl("apps", "create", "-f", first.file("pinned.json", pinned))
+                try await deploySite(version: 1, image: image, on: first, visitedAt: full)
                 try disk.fill()
                 await broken.containerd?.losePower()
+                try await deploySite(version: 2, image: image, on: first, visitedAt: full)
+                try await expectValue(full.run("cluster", "health")) {
+                    ($0.output + $0.errors).contains("cannot write to the store")
+                }
+                try await first.sctl("apps", "delete", "site")
+                try await eventually("the full node forgets the site") {
+                    try await full.lookUp("tasks.site.main.stellar").isEmpty
+                }
+                try await expectUnknown("pinned", at: first)
                 try await eventually("one host runs all", within: .seconds(180), every: .seconds(1)) {
                     try await first.running().count == 3
                 }
                 disk.free()
                 try await broken.containerd?.start()
+                try await eventually("the state is known again") {
+                    try await first.run("why", "pinned").output.contains("2 of 2 replicas running")
+                }
+                try await first.sctl("apps", "delete", "pinned")
                 _ = try await first.run("apps", "delete", "web")
                 try await cluster.runs("web", 0)
                 for node in cluster.nodes { await node.stop() }
                 await full.containerd?.stop()
             }
         }
+    }
+
+    /// Each version listens on another port, so the visited node needs both the new app and the new replica.
+    private func deploySite(
+        version: Int,
+        image: String,
+        on node: StellarCluster.Node,
+        visitedAt visited: StellarCluster.Node
+    ) async throws {
+        let port = 8080 + version
+        let settings =
+            #", "node": "\#(node.name)", "endpoints": ["site.test:\#(port)/http"], "#
+            + #""ports": [{"port": "81:\#(port)", "mode": "mesh"}]"#
+        let app = shellApp("site", image, "echo v\(version) > /index.html; httpd -f -p \(port) -h /", settings)
+        try await node.sctl("deploy", "-f", node.file("site.json", app))
+        for url in ["http://\(visited.address)/", "http://\(visited.address):81/"] {
+            let curl = node.wrapper + ["curl", "-sS", "--noproxy", "*", "-m", "30", "-H", "Host: site.test", url]
+            try await expectValue(ChildProcess.check(curl[0], Array(curl.dropFirst()))) { $0.hasPrefix("v\(version)") }
+        }
+        let running = try await node.running().filter { $0.hasPrefix("site.") }
+        let address = try await node.address(of: #require(running.first))
+        try await eventually("the name leads to the new replica") {
+            try await visited.lookUp("tasks.site.main.stellar") == [address]
+        }
+    }
+
+    private func expectUnknown(_ app: String, at node: StellarCluster.Node) async throws {
+        try await eventually("why says that the state is unknown", within: .seconds(120), every: .milliseconds(500)) {
+            try await node.run("why", app).output.contains("the state of its 2 replicas is unknown")
+        }
+        try await expectValue(node.sctl("ps", app)) { $0.contains("unknown") && !$0.contains("running") }
+        try await expectValue(node.sctl("apps", "list")) { $0.contains("unknown, 2 on") }
+        try await expectValue(node.run("alerts", "list")) { $0.output.contains("\(app).main may be down") }
     }
 
     @Test func labelChangeDoesNotRestartReplicas() async throws {

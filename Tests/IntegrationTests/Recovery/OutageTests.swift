@@ -30,6 +30,10 @@ struct OutageTests {
                 host.tailOfLog(lines: 1000).contains(host.containerd.address)
             }
 
+            try await eventually("the state is unknown") {
+                try await host.run("why", "early").output.contains("cannot list its containers")
+            }
+
             try await host.containerd.start()
             // The existing app restarts by itself, and a new one can be created.
             try await eventually("the former app runs", within: Self.timeout) {
@@ -40,7 +44,47 @@ struct OutageTests {
             }
             try await host.sctl("apps", "delete", "late")
             try await host.sctl("apps", "delete", "early")
+            try await mountDiskLate(on: host, image: image)
         }
+    }
+
+    /// One app mounts a disk's mount point, and another a directory on it. Each start appends a line to the app's data.
+    private func mountDiskLate(on host: TestHost, image: String) async throws {
+        let disk = "\(host.directory)/disk"
+        let point = "\(host.directory)/mnt"
+        try await ChildProcess.check("mkdir", [disk, point])
+        try await ChildProcess.check("mount", ["--bind", disk, point])
+        func deploy(_ name: String, path: String) async throws {
+            let mount = #", "mounts": [{"source": "\#(path)", "destination": "/db", "create": true}]"#
+            let app = shellApp(name, image, "echo start >> /db/rows; sleep 1000", mount)
+            try await host.sctl("apps", "create", "-f", host.file("db.json", app))
+        }
+        // Version 0.4.0 kept no records.
+        try await deploy("old", path: point)
+        await host.stop()
+        try await ChildProcess.check("rm", ["-r", "\(host.dataDirectory)/host-paths"])
+        try await host.start()
+        try await deploy("new", path: "\(point)/db")
+
+        await host.stop()
+        await host.containerd.losePower()
+        try await ChildProcess.check("umount", [point])
+        try await host.containerd.start()
+        try await host.start()
+        for command in [["why", "old"], ["why", "new"], ["cluster", "health"]] {
+            try await eventually("\(command) names the disk") {
+                let result = try await host.run(command[0], command[1])
+                return (result.output + result.errors).contains("is not mounted at \(point)")
+            }
+        }
+        try await expectEqual(ChildProcess.check("ls", ["-A", point]), "")
+
+        try await ChildProcess.check("mount", ["--bind", disk, point])
+        try await eventually("both start on their data", within: Self.timeout) {
+            try await ChildProcess.check("cat", ["\(disk)/rows", "\(disk)/db/rows"]).split(separator: "\n").count == 4
+        }
+        for name in ["old", "new"] { try await host.sctl("apps", "delete", name) }
+        try await ChildProcess.check("umount", [point])
     }
 
     @Test func deleteCompletesAfterContainerdOutage() async throws {

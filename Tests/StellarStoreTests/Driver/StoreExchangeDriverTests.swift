@@ -188,6 +188,28 @@ struct StoreExchangeDriverTests {
         }
     }
 
+    @Test func aReadOnlyStoreReceivesEntriesButDoesNotClaimThem() async throws {
+        try await TemporaryDirectory.with { path in
+            let healthy = try await ReplicatedStore.alone(Database.open(path: "\(path)/a.db"), node: "a")
+            let faulty = try await ReplicatedStore.alone(Database.open(path: "\(path)/b.db"), node: "b")
+            let old = try await healthy.write([StoreChange("x", "old", [1])])
+            try await exchange(faulty, healthy)
+            try await faulty.database.read { try $0.execute("PRAGMA query_only = true") }
+            // These take several messages.
+            for number in 0..<20 { try await healthy.write([StoreChange("x", "\(number)", value(100_000, 1))]) }
+            try await healthy.write([StoreChange("x", "old", nil)])
+
+            await #expect(throws: StorageError.self) { try await exchange(faulty, healthy) }
+            #expect(faulty.receivedEntries("x", prefix: "").map(\.key) == healthy.entries("x").map(\.key))
+            #expect(faulty.entries("x") == old && faulty.stamp(of: "a") == old[0].stamp)
+
+            try await faulty.database.read { try $0.execute("PRAGMA query_only = false") }
+            try await exchange(faulty, healthy)
+            #expect(faulty.entries("x").count == 20 && !faulty.hasUnsavedEntries)
+            for store in [healthy, faulty] { await store.database.close() }
+        }
+    }
+
     private func exchange(_ caller: ReplicatedStore, _ called: ReplicatedStore) async throws {
         let (ours, theirs) = StoreChannel.pair()
         try await withThrowingTaskGroup(of: Void.self) { group in

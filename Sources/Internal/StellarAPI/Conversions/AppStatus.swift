@@ -16,10 +16,13 @@ extension ApplicationApp {
         let known = services.filter(\.hasStatus)
         guard !known.isEmpty else { return "" }
         let running = known.count { $0.status.replicaState == .running }
-        let unavailable = Dictionary(grouping: known.filter(\.status.isNodeUnavailable), by: \.node).sorted {
+        let unavailable = Dictionary(grouping: known.filter(\.status.isUnknown), by: \.node).sorted {
             $0.key < $1.key
         }
-        let waits = unavailable.map { node, slots in "\(slots.count) on \(node) (\(slots[0].status.nodeStatus))" }
+        let waits = unavailable.map { node, slots -> String in
+            let status = slots[0].status
+            return "\(slots.count) on \(node) (\(status.isNodeUnavailable ? status.nodeStatus : "not reporting"))"
+        }
         // Jobs that have finished or are between runs.
         let resting = known.filter { $0.status.replicaState == .stopped }.map(\.status.displayState)
         let others = services.count - resting.count
@@ -36,7 +39,10 @@ extension ApplicationApp {
         }
         let old = known.count { $0.status.former }
         let progress = hasRollout ? ["rollout \(rollout.state) (\(old) old)"] : []
-        return ([state] + unready + waits + progress).joined(separator: ", ")
+        let isUnknown = others > 0 && known.count(where: \.status.isUnknown) >= others
+        return ([isUnknown ? RuntimeReplicaStatus.unknownState : state] + unready + waits + progress).joined(
+            separator: ", "
+        )
     }
 }
 

@@ -33,6 +33,11 @@ extension ReplicaState {
 }
 
 extension RuntimeReplicaStatus {
+    /// The state of a replica whose node is unavailable, or cannot keep its status up to date.
+    package static let unknownState = "unknown"
+
+    package var isUnknown: Bool { state == Self.unknownState || isNodeUnavailable }
+
     /// The word that tables show. The API reports both a finished replica and a job between runs as `stopped`.
     package var displayState: String {
         if replicaState == .stopped, !restingState.isEmpty { return restingState }

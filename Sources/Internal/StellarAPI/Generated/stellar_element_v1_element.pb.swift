@@ -50,6 +50,9 @@ public nonisolated struct ElementPeer: Sendable {
   /// Increases with each release that adds settings which earlier ones cannot read. Version 0.4.0 has level 0.
   public var featureLevel: UInt32 = 0
 
+  /// Why the node's replica statuses may be out of date: 1 if it cannot list its containers, 2 if it cannot write to its disk.
+  public var statusFault: UInt32 = 0
+
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
   public init() {}
@@ -61,7 +64,7 @@ fileprivate nonisolated let _protobuf_package = "io.stellar.element.v1"
 
 nonisolated extension ElementPeer: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".Peer"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}id\0\u{1}address\0\u{1}labels\0\u{2}a\u{1}unfit\0\u{1}proof\0\u{3}feature_level\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}id\0\u{1}address\0\u{1}labels\0\u{2}a\u{1}unfit\0\u{1}proof\0\u{3}feature_level\0\u{3}status_fault\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -75,6 +78,7 @@ nonisolated extension ElementPeer: SwiftProtobuf.Message, SwiftProtobuf._Message
       case 100: try { try decoder.decodeSingularBoolField(value: &self.unfit) }()
       case 101: try { try decoder.decodeSingularBytesField(value: &self.proof) }()
       case 102: try { try decoder.decodeSingularUInt32Field(value: &self.featureLevel) }()
+      case 103: try { try decoder.decodeSingularUInt32Field(value: &self.statusFault) }()
       default: break
       }
     }
@@ -99,6 +103,9 @@ nonisolated extension ElementPeer: SwiftProtobuf.Message, SwiftProtobuf._Message
     if self.featureLevel != 0 {
       try visitor.visitSingularUInt32Field(value: self.featureLevel, fieldNumber: 102)
     }
+    if self.statusFault != 0 {
+      try visitor.visitSingularUInt32Field(value: self.statusFault, fieldNumber: 103)
+    }
     try unknownFields.traverse(visitor: &visitor)
   }
 
@@ -109,6 +116,7 @@ nonisolated extension ElementPeer: SwiftProtobuf.Message, SwiftProtobuf._Message
     if lhs.unfit != rhs.unfit {return false}
     if lhs.proof != rhs.proof {return false}
     if lhs.featureLevel != rhs.featureLevel {return false}
+    if lhs.statusFault != rhs.statusFault {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }

@@ -10,6 +10,8 @@ package protocol ClusterBackend: Sendable {
     /// Tells other nodes whether this node is unable to run containers (`isUnfit`). It uses gossip instead of the store, so it
     /// works even if the disk is full.
     func announce(isUnfit: Bool) async
+    /// Tells all nodes, also by gossip, whether this node's replica statuses may be out of date.
+    func announce(statusFault: StatusFault?) async
 }
 
 /// Sets up the `api`, `networks` and `userns` settings of a service on the host.

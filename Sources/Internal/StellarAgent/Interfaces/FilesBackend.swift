@@ -19,11 +19,38 @@ package protocol FilesBackend: Sendable {
     func lastLines(_ id: ContainerID, count: Int, since: Int64) async -> [String]
     /// Removes the logs of replicas that were deleted long ago.
     func removeOldLogs() async
-    /// An error message if the containers' disk is full; otherwise nil.
+    /// An error message if the containers' disk is full or read-only; otherwise nil.
     func shortage() async -> String?
+    /// Throws if the disk of a host path is not mounted, or if a path that `user` has used is missing.
+    func checkHostPaths(_ paths: [String], for user: HostPathUser) async throws
+    /// Records that `user` uses these host paths, and which disks they are on.
+    func recordHostPaths(_ paths: [String], for user: HostPathUser, evidence: HostPathEvidence) async throws
 }
 
 extension FilesBackend {
+    package func checkHostPaths(_ paths: [String], for user: HostPathUser) async throws {}
+    package func recordHostPaths(_ paths: [String], for user: HostPathUser, evidence: HostPathEvidence) async throws {}
     package func removeOldLogs() async {}
     package func shortage() async -> String? { nil }
+}
+
+/// An app that mounts a host path. An app that is removed and deployed again is a new user.
+package struct HostPathUser: Sendable, Hashable, Codable {
+    var app: String
+    var createdAt: Int64?
+
+    package init(app: String, createdAt: Int64?) {
+        self.app = app
+        self.createdAt = createdAt
+    }
+}
+
+/// How the agent knows that an app uses a host path.
+package enum HostPathEvidence: Sendable {
+    /// A container with the path is starting now.
+    case start
+    /// A container with the path exists, so the path has been used even if it is missing now.
+    case container
+    /// A service with the path is stopped or placed on this node, but may never have run here.
+    case service
 }

@@ -128,6 +128,9 @@ extension SlotMachine {
             if run.journal == nil { return perform(.finish, .up(run, .abandoningRestart(failure)), activity) }
             return notUp(failure, run, activity)
         case .abandoningRestart(let first): return notUp(first, run, activity)
+        case .observing where failure.isInconclusive && status.state == .running:
+            // A failed status would take a working replica out of routing. The next resync inspects it again.
+            return end(.failed, run, activity, failure)
         case .observing, .checkingImage, .pulling, .clearing, .beginning, .finishingEnded,
             .finishing(_, isAdopted: true, _):
             return notUp(failure, run, activity)

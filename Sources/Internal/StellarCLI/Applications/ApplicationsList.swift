@@ -63,7 +63,7 @@ struct ApplicationsList: AppVerb {
             let service = ContainerID(replica.name).flatMap { spec?.service(named: $0.service) } ?? replica.decodedSpec
             return replica.hasStatus && replica.status.replicaState != .stopped && service?.job == nil
         }.map(\.status)
-        let ready = replicas.count(where: \.isReady)
+        let ready = replicas.allSatisfy(\.isUnknown) ? "?" : "\(replicas.count(where: \.isReady))"
         return replicas.isEmpty ? "-" : "\(ready)/\(replicas.count)"
     }
 

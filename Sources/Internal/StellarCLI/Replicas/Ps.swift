@@ -11,8 +11,8 @@ struct Ps: AppVerb {
         abstract: "List replicas.",
         usage: "sctl [global options] ps [<name>]",
         discussion: """
-            Shows each replica's node, status, uptime, restart count, IP address and image. If its node is down, the \
-            status is 'unknown' and the other columns are from the node's last report.
+            Shows each replica's node, status, uptime, restart count, IP address and image. If its node is down or \
+            cannot report, the status is 'unknown' and the other columns are from the node's last report.
 
             EXAMPLES:
               sctl ps shop.web  # List the replicas of one service

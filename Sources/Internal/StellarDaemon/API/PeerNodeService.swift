@@ -28,6 +28,7 @@ struct PeerNodeService: Sendable {
     var tunnels: NodeTunnels?
     var meter: ReplicaMeter?
     var history: NodeMeter?
+    var hostPaths: HostPathRecords?
     var volumes: VolumeOperations?
     /// nil in an open cluster.
     var admissions: Admissions?
@@ -57,7 +58,7 @@ struct PeerNodeService: Sendable {
                 request.response(holder: holder)
             },
             .unary(StellarMethods.PeerNode.findHostPaths) { (request: PeerNodeHostPathsRequest, _) in
-                let contents = try await BindSources.find(request.paths)
+                let contents = try await hostPaths?.find(request.paths) ?? [:]
                 return PeerNodeHostPathsResponse.with { $0.contents = contents }
             },
             .unary(StellarMethods.PeerNode.lease) { (request: PeerNodeLeaseRequest, _) in

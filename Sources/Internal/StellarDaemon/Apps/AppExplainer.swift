@@ -127,7 +127,8 @@ struct AppExplainer {
     }
 
     private func needsAttention(_ id: ContainerID, on node: String, in desired: DesiredApp, now: Int64) -> Bool {
-        guard picture.node(node).isAvailable, !desired.isHeld(id), let status = picture.status(id, on: node) else {
+        guard picture.whyStateIsUnknown(on: node) == nil, !desired.isHeld(id), let status = picture.status(id, on: node)
+        else {
             return true
         }
         if desired.app.service(named: id.service)?.job != nil {
@@ -139,8 +140,9 @@ struct AppExplainer {
 
     /// The next step for a replica whose own process is the problem.
     private func remedy(for id: ContainerID, on node: String) -> [String] {
-        guard picture.node(node).isAvailable, let status = picture.status(id, on: node) else { return [] }
+        guard picture.whyStateIsUnknown(on: node) == nil, let status = picture.status(id, on: node) else { return [] }
         switch status.state {
+        case .known(.failed) where status.isOver != true: return ["Fix the cause. \(node) keeps trying to start it."]
         case .known(.failed), .known(.restarting): return ["Fix the cause and deploy again. Logs: sctl logs \(id)"]
         case .known(.running): return ["Check its logs: sctl logs \(id)"]
         case .known(.stopped): return ["To start it again: sctl restart \(id)"]
@@ -227,11 +229,13 @@ struct AppExplainer {
         let running = slots.filter { picture.isRunning($0.slot, on: $0.node) }
         let notReady = running.count { picture.status($0.slot, on: $0.node)?.isServing == false }
         let name = selection.description
-        // A replica on an unreachable node may still be running.
-        let unknown = slots.count { !picture.node($0.node).isAvailable }
+        let unknown = slots.count { picture.whyStateIsUnknown(on: $0.node) != nil }
         if slots.count == 1, unknown == 1 {
-            return "\(name): the state of its replica is unknown because \(slots[0].node) is unreachable."
+            let node = picture.node(slots[0].node)
+            let fault = node.isAvailable ? node.statusFault?.explanation : nil
+            return "\(name): the state of its replica is unknown because \(node.id) \(fault ?? "is unreachable")."
         }
+        if unknown == slots.count { return "\(name): the state of its \(count(unknown)) is unknown." }
         let rest = unknown == 0 ? "" : "; the state of \(unknown) is unknown"
         let readiness = notReady == 0 ? "" : ", \(notReady) not ready"
         return "\(name): \(running.count) of \(count(slots.count)) running\(readiness)\(rest)."
@@ -291,6 +295,10 @@ struct AppExplainer {
         let node = picture.node(name)
         let status = picture.status(id, on: name)
         guard node.isAvailable else { return [waiting(id, for: node, status, desired)] }
+        if let cause = picture.whyStateIsUnknown(on: name) {
+            let last = status.map { " Last reported: \($0.summary)." } ?? ""
+            return ["The state of \(id) is unknown: \(cause).\(last) To see the cause: sctl cluster health"]
+        }
         if let hold = desired.restore, desired.isHeld(id) {
             return ["\(id) on \(name) is waiting: \(hold.explanation)."]
         }

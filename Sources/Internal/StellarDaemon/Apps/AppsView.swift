@@ -107,8 +107,13 @@ struct AppsSnapshot: Sendable {
         node == own ? statuses[id].map { ReplicaStatus($0, endpoints: []) } : store.status(of: id, on: node)
     }
 
+    /// See ``NodeView/whyStateIsUnknown``. This node's statuses come from memory, so its disk does not matter.
+    func whyStateIsUnknown(on name: String) -> String? {
+        name == own && node(name).statusFault == .disk ? nil : node(name).whyStateIsUnknown
+    }
+
     func isRunning(_ id: ContainerID, on name: String) -> Bool {
-        node(name).isAvailable && status(id, on: name)?.state == .known(.running)
+        whyStateIsUnknown(on: name) == nil && status(id, on: name)?.state == .known(.running)
     }
 
     /// Returns the volume problems of each replica, with possible remedies. Running replicas are omitted, because their
@@ -178,7 +183,7 @@ struct AppsSnapshot: Sendable {
             item.status.former = former[id] != nil
             if let problems = volumeProblems[id] {
                 item.status.volumeProblems = problems
-                let lastReport = self.node(node).isAvailable ? [] : [item.status.reason]
+                let lastReport = whyStateIsUnknown(on: node) == nil ? [] : [item.status.reason]
                 item.status.reason = (lastReport + problems).joined(separator: "; ")
             }
             if let move = desired.moves[id] {
@@ -214,10 +219,9 @@ struct AppsSnapshot: Sendable {
         message.address = status.address ?? ""
         message.restarts = UInt32(clamping: status.restarts)
         if status.startedAt > 0 { message.startedAt.seconds = status.startedAt }
-        guard node.isAvailable else {
-            // The node is unavailable, so its last report may be out of date.
-            message.state = "unknown"
-            message.reason = "\(node.standing); last reported: \(status.summary)"
+        if let cause = whyStateIsUnknown(on: name) {
+            message.state = RuntimeReplicaStatus.unknownState
+            message.reason = "\(cause); last reported: \(status.summary)"
             return message
         }
         message.state = status.isRestartInProgress ? SlotState.restarting.rawValue : status.state.rawValue

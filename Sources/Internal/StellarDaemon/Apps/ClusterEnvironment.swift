@@ -6,7 +6,6 @@ import StellarNet
 import StellarOrchestrator
 import StellarPeers
 import StellarProxy
-import StellarRuntime
 import StellarState
 import SwiftProtobuf
 
@@ -20,6 +19,7 @@ struct ClusterEnvironment: OrchestratorEnvironment {
     var proxy: NodeProxy
     var routes: RouteConfirmation
     var urls: URLCheck
+    var hostPaths: HostPathRecords
     /// Names the process that is listening on a port of this host.
     var portHolder: @Sendable (PublishedPort) -> String?
 
@@ -66,7 +66,7 @@ struct ClusterEnvironment: OrchestratorEnvironment {
 
     func findHostPaths(_ paths: [String]) async -> [String: HostPathContents] {
         let results = await cluster.everywhere {
-            try await BindSources.find(paths)
+            try await hostPaths.find(paths)
         } there: {
             try await $0.findHostPaths(.with { $0.paths = paths }).contents
         }

@@ -52,16 +52,30 @@ struct RouteConfirmation: Sendable {
             throw StellarError(.invalidArgument, "invalid request: the first record must be an app version")
         }
         let missing = (records.entries + statuses).filter { cache.store.entry($0.key.bucket, $0.key.key) != $0 }
-        if !missing.isEmpty { try await cache.store.take(missing) }
+        if !missing.isEmpty { try await receive(missing) }
         cache.refresh(records.app)
         for key in statuses.compactMap(Tables.replicas.key) { directory.reload(key.child, on: key.parent) }
         await ports.update()
         try await addresses.update()
         try await addresses.members.update()
-        guard let app = cache.current.apps[records.app]?.app else { return }
+        guard let app = cache.received.apps[records.app]?.app else { return }
         if app.services.contains(where: { !$0.ports.isEmpty }), let failure = await ports.failure {
             throw StellarError(.failedPrecondition, failure)
         }
         if app.hasHost { try await proxy.confirmRoutes() }
+    }
+
+    /// Saves entries if possible. For routing, it is enough that the store keeps them in memory.
+    private func receive(_ entries: [StoreEntry]) async throws {
+        do {
+            try await cache.store.take(entries)
+        } catch {
+            let received = cache.store.received
+            for entry in entries {
+                guard let held = received.entry(entry.key.bucket, entry.key.key), !entry.supersedes(held) else {
+                    throw error
+                }
+            }
+        }
     }
 }

@@ -143,6 +143,7 @@ extension DaemonParts {
                 tunnels: tunnels,
                 meter: meter,
                 history: monitor.meter,
+                hostPaths: network.files.hostPaths,
                 volumes: volumes,
                 admissions: control.access?.admissions,
                 rotation: control.access?.rotation

@@ -14,10 +14,11 @@ final class NodeGossip: GossipBackend {
 
     private let node: GossipNode
     private let own: ClusterMember
-    private let announced: NodeAnnouncement
+    private let announced: Mutex<NodeAnnouncement>
+    /// Keeps announcements in order.
+    private let announcing = AsyncLock()
     private let metadata: @Sendable (NodeAnnouncement) throws -> [UInt8]
     private let isJoining: @Sendable () -> Bool
-    private let isUnfit = Mutex(false)
     private let logger: Logger
     private let hasLeft = Mutex(false)
     private let leaving: AsyncStream<Void>
@@ -39,7 +40,7 @@ final class NodeGossip: GossipBackend {
     ) throws {
         (leaving, leave) = AsyncStream.makeStream()
         self.logger = logger
-        announced = announcement
+        announced = Mutex(announcement)
         self.isJoining = isJoining
         var gossip = try configuration.gossip(keyring: keyring)
         metadata = { [host = (gossip.advertise ?? gossip.bind).address] in try encode($0, host) }
@@ -143,12 +144,16 @@ final class NodeGossip: GossipBackend {
         }
     }
 
-    /// See ``NodeAnnouncement/isUnfit``.
-    func announce(isUnfit new: Bool) async {
-        guard isUnfit.withLock({ exchange(&$0, with: new) }) != new else { return }
-        var announcement = announced
-        announcement.isUnfit = new
-        try? await node.updateMetadata(metadata(announcement))
+    /// Changes this node's metadata, and tells the cluster if that makes a difference.
+    func announce(_ change: @Sendable (inout NodeAnnouncement) -> Void) async {
+        try? await announcing.withLock {
+            let old = announced.withLock { $0 }
+            var new = old
+            change(&new)
+            guard new != old else { return }
+            try await node.updateMetadata(metadata(new))
+            announced.withLock { [new] in $0 = new }
+        }
     }
 
     /// Tries once to join through a `host:port`.

@@ -76,7 +76,7 @@ struct RuntimeArea: Sendable {
         context.problems.register(.node) { await reconciler.volumes.problems + plane.orchestrator.problems }
         context.problems.register(.node) { [helpers = context.helperPrograms] in [helpers.problem].compactMap { $0 } }
         context.problems.register(.node) {
-            await [reconciler.problem].compactMap { $0 } + reconciler.unhealthy
+            await [reconciler.problem].compactMap { $0 } + reconciler.unhealthy + reconciler.hostPathProblems
         }
     }
 
@@ -182,6 +182,7 @@ struct RuntimeArea: Sendable {
                 proxy: traffic.proxy,
                 routes: traffic.routeConfirmation,
                 urls: URLCheck(proxy: traffic.proxy, cluster: traffic.cluster),
+                hostPaths: network.files.hostPaths,
                 portHolder: network.portHolder
             ),
             events: EventLog(HostFiles(dataDirectory: context.configuration.dataDirectory).events),
@@ -205,5 +206,6 @@ private struct AgentCluster: ClusterBackend {
     }
 
     func drain(_ id: ContainerID, replica: Replica) async { await replicaDrain.drain(id, replica: replica) }
-    func announce(isUnfit: Bool) async { await gossip.announce(isUnfit: isUnfit) }
+    func announce(isUnfit: Bool) async { await gossip.announce { $0.isUnfit = isUnfit } }
+    func announce(statusFault: StatusFault?) async { await gossip.announce { $0.statusFault = statusFault } }
 }

@@ -1,5 +1,5 @@
 import Glibc
-import StellarAgent
+package import StellarAgent
 package import StellarCore
 import StellarLogs
 import StellarNet
@@ -69,7 +69,7 @@ package struct HostFiles: FilesBackend {
         }
     }
 
-    func removeOldLogs() async {
+    package func removeOldLogs() async {
         let ended = ended
         try? await blocking { RetainedLogs(directory: ended).removeOld() }
     }
@@ -104,7 +104,20 @@ package struct HostFiles: FilesBackend {
         return try await blocking { try Disk.names(in: containers) }
     }
 
-    func shortage() async -> String? {
+    package var hostPaths: HostPathRecords { HostPathRecords(directory: "\(dataDirectory)/host-paths") }
+
+    package func checkHostPaths(_ paths: [String], for user: HostPathUser) async throws {
+        try await blocking { try HostMounts.run { for path in paths { try hostPaths.check(path, for: user) } } }
+    }
+
+    package func recordHostPaths(_ paths: [String], for user: HostPathUser, evidence: HostPathEvidence) async throws {
+        try await blocking {
+            try HostMounts.run { for path in paths { try hostPaths.record(path, for: user, evidence: evidence) } }
+        }
+    }
+
+    package func shortage() async -> String? {
+        if access(dataDirectory, W_OK) != 0, errno == EROFS { return "the disk of \(dataDirectory) is read-only" }
         guard let space = DiskRoom(at: dataDirectory), space.isFull else { return nil }
         let left =
             space.isOutOfInodes ? "too many files: \(space.freeInodes) inodes" : HumanSize.format(space.freeBytes)

@@ -126,7 +126,7 @@ package actor ServiceAddresses {
 
     /// The service of each of this node's containers, by the container's address.
     private func localContainers() -> [IPv4Address: Service] {
-        let apps = cache.current.apps
+        let apps = cache.received.apps
         let owners = allocator.owners.all
         var former: [String: [ContainerID: Service]] = [:]
         for app in Set(owners.values.map(\.app)) { former[app] = apps[app]?.placed.former }
@@ -150,7 +150,7 @@ package actor ServiceAddresses {
     /// The services that can have an address. Apps that have a container on this node are listed first.
     private func allServices() -> [(name: String, isStopped: Bool)] {
         let local = Set(allocator.owners.all.values.map(\.app))
-        let apps = cache.current.apps.sorted { $0.key < $1.key }
+        let apps = cache.received.apps.sorted { $0.key < $1.key }
         var seen: Set<String> = []
         var services: [(name: String, isStopped: Bool)] = []
         for (app, desired) in apps.filter({ local.contains($0.key) }) + apps.filter({ !local.contains($0.key) }) {

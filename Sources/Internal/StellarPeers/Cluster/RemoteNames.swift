@@ -12,6 +12,9 @@ package import StellarSystem
 /// - If the machine does not respond, its replicas are removed and connections to them are rejected.
 /// - If it responds, its replicas stay for a grace period. After that their status is too old to trust, and a replica stays
 ///   only while its service has no replica on a working node and it still accepts connections.
+///
+/// A node that is up may be unable to report or remove its replicas. Each of those stays while it passes the same test, or its
+/// service has no replica on a working node.
 package struct RemoteNames: Sendable {
     /// The grace period for a crashed daemon whose machine still responds. A supervisor restarts it within seconds.
     static let crashGrace = Duration.seconds(10)
@@ -49,7 +52,7 @@ package struct RemoteNames: Sendable {
     }
 
     package func run(clock: HostClock, logger: Logger) async {
-        let news = store.changes(in: Tables.replicas)
+        let news = store.received.changes(in: Tables.replicas)
         directory.reloadAll()
         await withDiscardingTaskGroup { group in
             group.addTask {
@@ -99,11 +102,29 @@ package struct RemoteNames: Sendable {
             let member = stillDown.first { $0.name == location.node }
             return await canServe(location, delay: member?.distance.delay ?? .zero)
         }
+        let outdated = await outdatedReplicas(among: members, unavailable: unavailable)
         // Cancelled probes look like a node that does not respond.
         guard !Task.isCancelled else { return false }
-        directory.setUnavailable(unavailable, keeping: Set(kept))
+        directory.setUnavailable(unavailable, keeping: Set(kept), excluding: Set(outdated))
         await setUnreachable(claims.filter { unreachable.contains($0.node) }.map(\.subnet))
         return !down.isEmpty
+    }
+
+    /// The replicas on faulty nodes, including this one, that have exited or been removed since their last status.
+    private func outdatedReplicas(
+        among members: [ClusterMember],
+        unavailable: Set<String>
+    ) async -> [ServiceDirectory.Location] {
+        let faulty = members.filter { member in
+            let announced = NodeAnnouncement(metadata: member.metadata)
+            return (announced.isUnfit || announced.statusFault != nil) && !unavailable.contains(member.name)
+        }.map(\.name)
+        guard !faulty.isEmpty else { return [] }
+        let last = Set(directory.lastReplicas(on: unavailable.union(faulty)))
+        let candidates = faulty.flatMap(directory.reportedReplicas).filter { !last.contains($0) }
+        return await Self.select(from: candidates) { location in
+            await !canServe(location, delay: members.first { $0.name == location.node }?.distance.delay ?? .zero)
+        }
     }
 
     private static func downMembers(among members: [ClusterMember]) -> [ClusterMember] {
@@ -119,7 +140,7 @@ package struct RemoteNames: Sendable {
 
     /// Whether the replica should still run on its node and accepts connections. One without a TCP port cannot be tested.
     private func canServe(_ location: ServiceDirectory.Location, delay: Duration) async -> Bool {
-        let slots = cache.current.apps[location.id.app]?.slots(on: location.node) ?? []
+        let slots = cache.received.apps[location.id.app]?.slots(on: location.node) ?? []
         guard let service = slots.first(where: { $0.id == location.id })?.service,
             let replica = directory.replica(location.id, on: location.node)
         else { return false }

@@ -34,12 +34,22 @@ package struct AppCache: Sendable {
         }
         return true
     }
+
+    /// Takes an app from another cache, without decoding it again. Returns whether the app changed.
+    fileprivate mutating func copy(_ name: String, from other: AppCache) -> Bool {
+        guard versions[name] != other.versions[name] else { return false }
+        versions[name] = other.versions[name]
+        apps[name] = other.apps[name]
+        undecodable[name] = other.undecodable[name]
+        return true
+    }
 }
 
 /// Keeps an ``AppCache`` in step with the store, and publishes the names of the apps that change.
 package final class LiveAppCache: Sendable {
     package let store: any StoreBackend
     let state = Mutex(AppCache())
+    private let receivedState = Mutex(AppCache())
     private let feeds: [TableFeed]
     private let readers = FeedReaders<AppFeed.Backlog>()
     private let clock: HostClock
@@ -49,6 +59,7 @@ package final class LiveAppCache: Sendable {
         self.store = store
         self.clock = clock
         self.logger = logger
+        let store = store.received
         feeds = [
             store.changes(in: Tables.apps), store.changes(in: Tables.rollouts), store.changes(in: Tables.placements),
             store.changes(in: Tables.confirmed), store.changes(in: Tables.volumeClaims),
@@ -58,7 +69,10 @@ package final class LiveAppCache: Sendable {
 
     package var current: AppCache { state.withLock { $0 } }
 
-    /// The names of the apps that change from now on.
+    /// The apps to route traffic to. It is ahead of ``current`` while the disk cannot be written; see ``StoreBackend/received``.
+    package var received: AppCache { receivedState.withLock { $0 } }
+
+    /// The names of the apps that change from now on, in ``current`` or in ``received``.
     package func changes() -> AppFeed { AppFeed(reader: readers.reader(AppFeed.Backlog())) }
 
     /// Reads all apps when the daemon starts.
@@ -87,7 +101,8 @@ package final class LiveAppCache: Sendable {
         case .entries(let entries):
             // The keys of all app tables begin with the app's name, which ends at the first slash or dot.
             Set(entries.map { String($0.key.key.prefix { $0 != "/" && $0 != "." }) })
-        case .everything: Set(store.keys(in: Tables.apps)).union(current.versions.keys)
+        case .everything:
+            Set(store.received.keys(in: Tables.apps)).union(current.versions.keys).union(received.versions.keys)
         }
     }
 
@@ -95,8 +110,14 @@ package final class LiveAppCache: Sendable {
     private func update(_ name: String, arrival: Int64?) -> Bool {
         // Read the store while holding the cache's mutex, so that a slow caller cannot overwrite newer records with older
         // ones.
-        let (hasChanged, error) = state.withLock {
-            ($0.update(name, from: store.records(of: name), arrival: arrival), $0.undecodable[name])
+        let (hasChanged, error) = state.withLock { saved -> (Bool, String?) in
+            let isBehind = store.hasUnsavedEntries
+            let hasSavedChange = saved.update(name, from: store.records(of: name), arrival: arrival)
+            let hasReceivedChange = receivedState.withLock { [saved] in
+                isBehind
+                    ? $0.update(name, from: store.received.records(of: name), arrival: nil) : $0.copy(name, from: saved)
+            }
+            return (hasSavedChange || hasReceivedChange, saved.undecodable[name])
         }
         if hasChanged, let error {
             logger.error(

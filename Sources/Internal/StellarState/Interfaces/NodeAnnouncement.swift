@@ -3,6 +3,22 @@ package import StellarCore
 import StellarGossip
 import SwiftProtobuf
 
+/// Why a node that is up cannot keep the statuses of its replicas up to date.
+package enum StatusFault: UInt32, Sendable {
+    /// containerd is down or hangs.
+    case runtime = 1
+    /// A status has changed, but the disk is full or read-only.
+    case disk = 2
+
+    /// Completes a sentence that starts with the node's name.
+    package var explanation: String {
+        switch self {
+        case .runtime: "cannot list its containers"
+        case .disk: "cannot write to its disk"
+        }
+    }
+}
+
 /// A node's gossip metadata: a protobuf `io.stellar.element.v1.Peer`, which memberlist limits to 512 bytes.
 package struct NodeAnnouncement: Sendable, Hashable {
     /// The API address as `host:port`; empty for a member without an API, such as a Serf agent.
@@ -11,6 +27,8 @@ package struct NodeAnnouncement: Sendable, Hashable {
     /// Whether the node cannot run containers and its disk is too full to record that in the store, so gossip must announce
     /// it.
     package var isUnfit = false
+    /// Version 0.4.0 does not announce it.
+    package var statusFault: StatusFault?
     package var featureLevel = FeatureLevel.current
 
     package init(address: String, labels: Labels = Labels()) {
@@ -26,6 +44,7 @@ package struct NodeAnnouncement: Sendable, Hashable {
         }
         self.init(address: address.description, labels: Labels(peer.labels))
         isUnfit = peer.unfit
+        statusFault = StatusFault(rawValue: peer.statusFault)
         featureLevel = peer.featureLevel
     }
 
@@ -35,6 +54,7 @@ package struct NodeAnnouncement: Sendable, Hashable {
         options.useDeterministicOrdering = true
         var peer = ElementPeer()
         (peer.address, peer.unfit, peer.featureLevel) = (address, isUnfit, featureLevel)
+        peer.statusFault = statusFault?.rawValue ?? 0
         var bytes: [UInt8] = try peer.serializedBytes(options: options)
         guard bytes.count <= limit else {
             throw StellarError(.invalidArgument, "GRPCAddress: \"\(address)\" is too long to advertise")

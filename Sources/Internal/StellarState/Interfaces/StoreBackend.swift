@@ -37,6 +37,14 @@ package protocol StoreBackend: Sendable {
     /// The changes to a bucket from now on, including deletes and this node's own writes.
     func changes(in bucket: String) -> StoreFeed
 
+    /// A view that also has the entries that this node has received but cannot save, because its disk is full or read-only.
+    ///
+    /// Use it only to route traffic. A restart loses those entries, so nothing lasting may depend on them.
+    var received: any StoreBackend { get }
+
+    /// Whether ``received`` differs from the store.
+    var hasUnsavedEntries: Bool { get }
+
     /// Whether this node has completed a full sync with a live node since startup, or is the only live node.
     var hasSynced: Bool { get }
 

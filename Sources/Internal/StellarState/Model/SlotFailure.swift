@@ -15,6 +15,8 @@ package struct SlotFailure: DaemonError, Sendable, Hashable {
     package var hasRun = false
     /// Whether the replica is only waiting for a volume that is not available, and has no fault of its own.
     package var isWaiting = false
+    /// Whether the container could not be inspected, so that a running process may be unaffected.
+    package var isInconclusive = false
     /// The process's exit status, if known.
     package var exitStatus: UInt32?
 

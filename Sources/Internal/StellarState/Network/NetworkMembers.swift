@@ -56,7 +56,7 @@ package actor NetworkMembers {
 
     package nonisolated var problems: [String] { controller.problems }
 
-    private var store: any StoreBackend { cache.store }
+    private var store: any StoreBackend { cache.store.received }
 
     /// Follows apps and containers until cancelled. The addresses of this node's running containers must be known.
     package func run() async {
@@ -83,7 +83,7 @@ package actor NetworkMembers {
     package func update() async throws {
         try await lock.withLock {
             guard let subnet = owners.subnet, subnet == network.subnet else { return }
-            let topology = NetworkTopology(cache.current)
+            let topology = NetworkTopology(cache.received)
             readRows()
             refreshLocal(from: topology)
             updateZone(from: topology)
@@ -96,7 +96,7 @@ package actor NetworkMembers {
 
     /// The services, as `app.service`, that a container on this node can connect to.
     package func reachableServices() -> Set<String> {
-        let topology = NetworkTopology(cache.current)
+        let topology = NetworkTopology(cache.received)
         let clients = Set(owners.all.map { member($1, at: $0, topology: topology).access })
         var names: Set<String> = []
         for (app, services) in topology.apps {

@@ -66,6 +66,8 @@ package final class ServiceDirectory: Sendable {
         var unavailable: Set<String> = []
         /// Replicas that stay in DNS and keep receiving requests although their node is considered down.
         var kept: Set<Location> = []
+        /// Replicas that are left out although their node is up, because their status has turned out to be wrong.
+        var excluded: Set<Location> = []
         /// Replica processes that are shutting down, by node. An entry is removed when the node reports that the process has
         /// exited.
         var ending: [String: [ContainerID: Ending]] = [:]
@@ -80,7 +82,8 @@ package final class ServiceDirectory: Sendable {
         var changed: [Reader: Set<String>] = [:]
 
         func counts(_ id: ContainerID, on node: String) -> Bool {
-            !unavailable.contains(node) || kept.contains(Location(id: id, node: node))
+            let location = Location(id: id, node: node)
+            return unavailable.contains(node) ? kept.contains(location) : !excluded.contains(location)
         }
 
         func isEnding(_ replica: Replica, _ id: ContainerID, on node: String) -> Bool {
@@ -111,7 +114,7 @@ package final class ServiceDirectory: Sendable {
     }
 
     /// How long to wait for a node to report the exit of a replica that is shutting down. If no report arrives, for example
-    /// because this node's disk is full, the replica has probably restarted at the same address and gets requests again.
+    /// because its disk is full, the replica has probably restarted at the same address and gets requests again.
     package static let reportLimit = Duration.seconds(30)
 
     /// The DNS zone that the nameserver serves.
@@ -123,6 +126,7 @@ package final class ServiceDirectory: Sendable {
     private let listeners = Mutex<[AsyncStream<Void>.Continuation]>([])
 
     package init(store: any StoreBackend) {
+        let store = store.received
         self.store = store
         zone = LiveZone()
         changes = store.changes(in: Tables.dnsRecords)
@@ -212,10 +216,18 @@ package final class ServiceDirectory: Sendable {
     }
 
     /// Sets the nodes that are down. Their replicas are removed from DNS and routing, except for the replicas in `kept`.
-    package func setUnavailable(_ nodes: Set<String>, keeping kept: Set<Location> = []) {
+    ///
+    /// - Parameter excluded: Replicas on other nodes to leave out too.
+    package func setUnavailable(
+        _ nodes: Set<String>,
+        keeping kept: Set<Location> = [],
+        excluding excluded: Set<Location> = []
+    ) {
         state.withLock { state in
             let changed = state.unavailable.symmetricDifference(nodes)
                 .union(state.kept.symmetricDifference(kept).map(\.node))
+                .union(state.excluded.symmetricDifference(excluded).map(\.node))
+            state.excluded = excluded
             state.unavailable = nodes
             state.kept = kept
             for node in changed {
@@ -237,6 +249,11 @@ package final class ServiceDirectory: Sendable {
                 serve(id, on: node, replica, &state)
             }
         }
+    }
+
+    /// The replicas that a node has reported as serving.
+    package func reportedReplicas(on node: String) -> [Location] {
+        state.withLock { $0.replicas[node] ?? [:] }.filter(\.value.isServing).keys.map { Location(id: $0, node: node) }
     }
 
     /// The serving replicas on `nodes` that belong to a service with no serving replica outside of `nodes`.

@@ -50,7 +50,8 @@ package struct NodeView: Sendable, Hashable {
     /// Always false for this node, which still attempts the commands that it receives.
     package var isUnfit = false
     /// Like ``isUnfit``, but also set for this node, so that all nodes agree on the leaders.
-    fileprivate var declinesToLead = false
+    package private(set) var declinesToLead = false
+    package var statusFault: StatusFault?
     /// See ``FeatureLevel``; nil if the node is not in the member list.
     var featureLevel: UInt32?
     package var distance = NodeDistance()
@@ -100,7 +101,9 @@ package struct NodeView: Sendable, Hashable {
         (address, labels, isUnfit) = (announced.address, announced.labels, announced.isUnfit)
         (lastSeen, conflict, gossipAddress) = (member.lastSeen, member.conflict, member.address)
         isSelf = member.isSelf
-        declinesToLead = member.isSelf ? NodeAnnouncement(metadata: member.metadata).isUnfit : announced.isUnfit
+        let gossiped = member.isSelf ? NodeAnnouncement(metadata: member.metadata) : announced
+        declinesToLead = gossiped.isUnfit
+        statusFault = gossiped.statusFault
         featureLevel = announced.featureLevel
         distance = member.distance
         hasJustJoined = member.state == .alive && member.stateAge < Self.syncTime
@@ -146,6 +149,9 @@ package struct NodeView: Sendable, Hashable {
         case .alive, .suspect, .unreachable, .unknown: return "\(id) is \(status.rawValue)\(detail)"
         }
     }
+
+    /// Why the last reported states of the node's replicas must be shown as unknown; nil if they are up to date.
+    package var whyStateIsUnknown: String? { isAvailable ? statusFault.map { "\(id) \($0.explanation)" } : standing }
 
     /// The status message for a replica on this node while the node is down.
     package var waitingMessage: String { "waiting for its node: \(standing)" }

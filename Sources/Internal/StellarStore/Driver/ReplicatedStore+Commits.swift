@@ -36,7 +36,10 @@ extension ReplicatedStore {
                 for effect in state.machine.takeEffects() {
                     switch effect {
                     // Push under the lock, so that every reader sees the changes in order.
-                    case .changed(let entries): readers.push(entries)
+                    case .changed(let entries):
+                        state.unsaved.remove(savedAs: entries)
+                        readers.push(entries)
+                        receivedReaders.push(entries)
                     case .store(let input):
                         let job = StoreJob(
                             input,
@@ -113,10 +116,14 @@ extension ReplicatedStore {
                 continue
             } catch {
                 note(problem: "\(error)")
+                keepUnsaved(transaction)
                 for job in jobs { job.finish(.failure(error)) }
                 return
             }
             update { $0.machine.commit(transaction, now: StoreTime(clock)) }
+            if !transaction.isEmpty, inputs.contains(where: { if case .caughtUp = $0 { true } else { false } }) {
+                dropUnsaved()
+            }
             for (job, outcome) in zip(jobs, outcomes) { job.finish(outcome) }
             return
         }

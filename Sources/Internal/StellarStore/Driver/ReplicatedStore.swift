@@ -26,6 +26,7 @@ package final class ReplicatedStore: Sendable {
         var peers: (any StoreTransport)?
         /// The error of the last transaction, if it failed.
         var problem: String?
+        var unsaved = UnsavedEntries()
         /// The error of the last outgoing exchange, if it failed.
         var exchangeError: String?
         /// The number of open incoming exchanges per remote host.
@@ -54,6 +55,8 @@ package final class ReplicatedStore: Sendable {
     private let opened: ContinuousClock.Instant
     let state: Mutex<State>
     let readers = FeedReaders<StoreFeed.Backlog>()
+    /// The readers of ``receivedChanges(in:)``.
+    let receivedReaders = FeedReaders<StoreFeed.Backlog>()
     /// Wakes ``run()`` to commit.
     let commits: Alarm
     /// Wakes ``run()`` at the machine's deadline.

@@ -21,6 +21,8 @@ actor StoreExchangeDriver {
     private let clock: HostClock
     private var lastProgress: ContinuousClock.Instant
     private var isFinished = false
+    /// Why some of the peer's entries could not be saved.
+    private var storageError: StorageError?
 
     init(_ exchange: StoreExchange, on channel: StoreChannel, store: ReplicatedStore) {
         self.exchange = exchange
@@ -94,13 +96,25 @@ actor StoreExchangeDriver {
             case .send(let bytes): plan.yield(.send(bytes))
             case .more: plan.yield(.more)
             case .store(let input):
-                try await store.submit(input)
+                try await save(input)
                 lastProgress = clock.now
                 try await perform(exchange.stored())
             case .finished:
                 isFinished = true
                 plan.yield(.finish)
             }
+        }
+    }
+
+    /// If entries cannot be saved, the exchange still receives the rest as ``UnsavedEntries``. It then fails, before this
+    /// node would claim to have them.
+    private func save(_ input: StoreInput) async throws {
+        if case .exchanged = input {
+            do { try await store.submit(input) } catch let error as StorageError { storageError = error }
+        } else if let storageError {
+            throw storageError
+        } else {
+            try await store.submit(input)
         }
     }
 

@@ -1,0 +1,65 @@
+import Logging
+import StellarCore
+import StellarState
+
+/// Keeps containers from starting on an empty directory while the disk with their host path is not mounted.
+extension Reconciler {
+    /// One line for each replica that cannot start without a host path.
+    package var hostPathProblems: [String] {
+        hostPathErrors.filter { machines[$0.key]?.status.state == .failed }.map {
+            "\($0.key) cannot start: \($0.value)"
+        }.sorted()
+    }
+
+    /// Throws if one of the container's host paths has gone missing. Each resync then tries to start a replica again.
+    func checkHostPaths(of slot: Slot) async throws {
+        let paths = slot.service.hostDataPaths
+        do {
+            if !paths.isEmpty { try await runner.files.checkHostPaths(paths, for: user(slot.id.app)) }
+            hostPathErrors[slot.id] = nil
+        } catch {
+            if !slot.id.isTemporary { hostPathErrors[slot.id] = StellarError(of: error).message }
+            throw error
+        }
+    }
+
+    /// Call this after the container has been created, and before its process starts.
+    func recordHostPaths(of slot: Slot) async {
+        await record(slot.service.hostDataPaths, of: slot.id.app, evidence: .start)
+    }
+
+    /// Records the host paths that were used without a record, as they were by version 0.4.0.
+    func adoptHostPaths(of observed: [ObservedContainer]) async {
+        for container in observed {
+            guard let desired = ContainerID(container.id).flatMap({ machines[$0]?.desired }),
+                container.specification == desired.specification
+            else { continue }
+            await record(desired.slot.service.hostDataPaths, of: desired.slot.id.app, evidence: .container)
+        }
+        // Jobs and stopped services have no containers.
+        for (app, desired) in cache.current.apps.sorted(by: { $0.key < $1.key }) {
+            for service in desired.services where !service.hostDataPaths.isEmpty {
+                let nodes = desired.nodes(of: service.name)
+                if nodes.isEmpty || nodes.contains(node.id) {
+                    await record(service.hostDataPaths, of: app, evidence: .service)
+                }
+            }
+        }
+    }
+
+    private func record(_ paths: [String], of app: String, evidence: HostPathEvidence) async {
+        guard !paths.isEmpty else { return }
+        do {
+            try await runner.files.recordHostPaths(paths, for: user(app), evidence: evidence)
+        } catch {
+            logger.warning(
+                "cannot record the use of a host path",
+                metadata: ["app": "\(app)", "reason": "\(StellarError(of: error).message)"]
+            )
+        }
+    }
+
+    private func user(_ app: String) -> HostPathUser {
+        HostPathUser(app: app, createdAt: cache.current.apps[app]?.createdAt)
+    }
+}
