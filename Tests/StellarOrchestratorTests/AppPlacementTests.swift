@@ -94,6 +94,11 @@ import Testing
         try expectEqual(place(gigabytes: [2, 2]), ["a", "a", "b"])
     }
 
+    @Test func startsAStoppedAppTogether() throws {
+        let stopped = try apply(.stop("shop"), to: apply(.deploy(app(Self.plain, #""node": "c""#))))
+        try expectEqual(nodes(apply(.start("shop"), to: stopped)), ["c", "c"])
+    }
+
     @Test func updatesAServiceOnItsNode() throws {
         var spec = try app(Self.plain)
         let old = try apply(.deploy(spec))

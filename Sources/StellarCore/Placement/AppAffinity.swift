@@ -9,11 +9,12 @@ struct AppAffinity {
         var load = input.load ?? [:]
         for service in app.services {
             let placing = ServicePlacement(service, of: app, input: input, load: [:])
+            // Stopped services count too, because `start` places them one at a time.
             guard placing.isOnOneNode || service.replicas == 0 else { continue }
             let current = placing.currentNodes
             if !current.isEmpty, service.hasDataOnNodes || input.nodes.contains(where: { current.contains($0.id) }) {
                 settled[service.name] = current
-            } else if service.replicas > 0 {
+            } else {
                 let fewest = placing.candidates.map(placing.missingPaths).min()
                 for node in placing.candidates where placing.missingPaths(on: node) == fewest {
                     guard placing.fits(on: node, with: load[node.id] ?? NodeLoad()) else { continue }

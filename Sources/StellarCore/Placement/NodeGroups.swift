@@ -73,7 +73,8 @@ extension PlacementInput {
     func including(_ assignment: Assignment) -> PlacementInput {
         var input = self
         input.occupied.merge(assignment.nodesByService) { $0.union($1) }
-        input.usedGroups = group.map { [$0] } ?? groups(of: Set(input.occupied.values.joined()))
+        input.usedGroups = group.map { [$0] } ?? groups(of: Set(input.occupied.values.joined()).union(homes.values))
+        if input.usedGroups.isEmpty, supportsGroups { input.usedGroups = [NodeGroups.main] }
         return input
     }
 

@@ -195,7 +195,7 @@ public struct PlacementInput: Sendable, Hashable {
     package var wholeApp: App?
     /// The current nodes of each of the app's services.
     package var occupied: [String: Set<String>] = [:]
-    /// The groups that new replicas prefer: ``group``, or else those of the ``occupied`` nodes.
+    /// The groups that new replicas prefer: ``group``, or else those that have the app's replicas or volumes.
     var usedGroups: Set<String> = []
     /// The paths that each image declares as volumes, for the images that have been pulled.
     package var imageVolumes: [String: [String]] = [:]
