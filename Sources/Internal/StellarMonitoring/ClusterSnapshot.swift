@@ -116,7 +116,7 @@ extension ClusterSnapshot {
                 isDraining: store.schedule(of: $0.id) == .draining,
                 freeDiskPercent: store.get($0.id, from: Tables.lowDiskSpace),
                 group: store.group(of: $0.id),
-                cannotWrite: $0.declinesToLead || $0.statusFault == .disk,
+                cannotWrite: $0.announcesUnfit || $0.statusFault == .disk,
                 cannotListContainers: $0.statusFault == .runtime
             )
         }

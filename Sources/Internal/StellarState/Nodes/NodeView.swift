@@ -50,7 +50,7 @@ package struct NodeView: Sendable, Hashable {
     /// Always false for this node, which still attempts the commands that it receives.
     package var isUnfit = false
     /// Like ``isUnfit``, but also set for this node, so that all nodes agree on the leaders.
-    package private(set) var declinesToLead = false
+    package private(set) var announcesUnfit = false
     package var statusFault: StatusFault?
     /// See ``FeatureLevel``; nil if the node is not in the member list.
     var featureLevel: UInt32?
@@ -102,7 +102,7 @@ package struct NodeView: Sendable, Hashable {
         (lastSeen, conflict, gossipAddress) = (member.lastSeen, member.conflict, member.address)
         isSelf = member.isSelf
         let gossiped = member.isSelf ? NodeAnnouncement(metadata: member.metadata) : announced
-        declinesToLead = gossiped.isUnfit
+        announcesUnfit = gossiped.isUnfit
         statusFault = gossiped.statusFault
         featureLevel = announced.featureLevel
         distance = member.distance
@@ -199,7 +199,7 @@ extension [NodeView] {
     /// The candidates to lead or store `key`, in their rendezvous order. Nodes that cannot write to their disks are
     /// candidates only if no other node is available.
     package func ranked(for key: String) -> [NodeView] {
-        let fit = filter { $0.isAvailable && !$0.declinesToLead }
+        let fit = filter { $0.isAvailable && !$0.announcesUnfit }
         let candidates: [NodeView] = fit.isEmpty ? filter(\.isAvailable) : fit
         return candidates.ranked(for: key, by: \.id)
     }
