@@ -52,6 +52,7 @@ struct AppRestore: Sendable {
     /// Makes the checks that need no download.
     mutating func check(mayDiscard: Bool) async throws {
         try await checkTarget()
+        if let warning = await apps.context.minorityWarning() { plan.warnings.append(warning) }
         if current != nil, current?.restore == nil, plan.possiblyEmpty.contains(where: catalog.exists) {
             throw StellarError(
                 .failedPrecondition,
