@@ -430,9 +430,10 @@ struct ReconcilerTests {
                 try await withThrowingTaskGroup { group in
                     for replicas in 1...5 {
                         group.addTask {
-                            try await daemon.apps.create(.sample("demo", [.sample("web", replicas: replicas)])) {
-                                _ in
-                            }
+                            let app = App.sample("demo", [.sample("web", replicas: replicas)])
+do { try await daemon.apps.create(app) { _ in } } catch let error as AppError {
+#expect(error.message == "superseded by a newer deploy of demo")
+}
                         }
                     }
                     try await group.waitForAll()
@@ -450,7 +451,7 @@ struct ReconcilerTests {
             try await node.run { daemon in
                 async let created = failure { try await daemon.apps.create(big) { _ in } }
                 try await eventually("the create waits for its images") {
-                    daemon.apps.commands.pending.pulls.isRunning("demo")
+                    daemon.apps.commands.pending.queue.slowSteps.isRunning("demo")
                 }
                 try await daemon.apps.delete("demo") { _ in }
                 let error = await created as? AppError

@@ -29,6 +29,16 @@ struct RetirementTests {
         return BackupCatalog(tags.enumerated().map { RepositorySnapshot(id: "s\($0)", time: 0, paths: [], tags: $1) })
     }
 
+    /// This exceeds its time limit if the records are searched once for each pair of backups.
+    @Test(.timeLimit(.minutes(5))) func manyForgedRecordsDoNotStallMaintenance() {
+        let numbers: ClosedRange<Int64> = 1...1500
+        let unrelated = numbers.map { Retirement(.node(key: "\($0)"), sequence: 0, time: 0) }
+        let records = unrelated + [Retirement(.node(key: "bb"), sequence: 0, time: 0)]
+        let catalog = catalog(numbers.map { backup($0, series: $0, by: "bb") } + [records.map(\.tag)])
+        #expect(catalog.backups.count == numbers.count && catalog.retirements.count == records.count)
+        #expect(catalog.expired(for: .max, now: day(2000)).manifests.isEmpty)
+    }
+
     @Test func aReplacedClusterDoesNotTakeTheLocationBack() throws {
         let successor = day(3) - 1
         let record = Retirement(.clusters(before: successor), sequence: 2, time: successor)

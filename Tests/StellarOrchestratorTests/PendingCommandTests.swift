@@ -77,12 +77,26 @@ import Testing
             try await eventually("it is pending") {
                 !one.store.pendingCommands(on: ["n1"], one.apps.context.cache.current).isEmpty
             }
-            let check = one.apps.commands.pending.cancellationCheck(for: .deploy(app))
-            try check()
+            let isWaiting = Mutex(false)
+            async let second = failure {
+                try await one.apps.commands.run(.deploy(app), backsUp: true) { _ in isWaiting.withLock { $0 = true } }
+            }
+            try await eventually("the same deploy waits behind it") { isWaiting.withLock { $0 } }
             try await one.apps.commands.run(.deploy(app), backsUp: false) { _ in }
-            let error = await first
-            #expect((error as? AppError)?.code == .aborted)
-            #expect(throws: AppError.self, "a deploy that was waiting behind it") { try check() }
+            for error in await [first, second] { #expect((error as? AppError)?.code == .aborted) }
+        }
+    }
+
+    @Test func aDeployCancelsOnlyDifferentDeploysThatHaveJustArrived() async throws {
+        try await FakeNodes.with { nodes in
+            let one = try nodes["n1"]
+            let queue = one.apps.commands.pending.queue
+            let commands: [AppCommand] = [.deploy(.sample("demo", [.sample("other")])), .deploy(app), .stop("demo")]
+            let tickets = commands.map { queue.add(PendingCommand.Record(command: $0)) }
+            try await one.apps.commands.run(.deploy(app)) { _ in }
+            #expect(throws: AppError.self) { try queue.checkNotCancelled(tickets[0]) }
+            let next = queue.add(PendingCommand.Record(command: .stop("demo")))
+            #expect(queue.commands(before: next).map(\.ticket) == [tickets[1], tickets[2]])
         }
     }
 

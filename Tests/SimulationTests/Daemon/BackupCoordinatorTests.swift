@@ -26,6 +26,19 @@ import Testing
         #expect(outcome.contains(isReleased ? "saved after 2 notes" : "locked by another operation"))
     }
 
+    @Test func aRecordWithTheHighestSequenceNumberFailsTheBackup() async throws {
+        let outcome = try await afterFirstBackup { cluster in
+            let forged = Retirement(.node(key: "ff"), sequence: .max, time: 0)
+            cluster.storage?.snapshots.append(RepositorySnapshot(id: "forged", time: 0, paths: [], tags: [forged.tag]))
+            let result = try? OperatorTerminal(cluster).run(nil) { daemon, _ in
+                try await daemon.apps.context.backUp("shop", reason: "as requested") { _ in }
+            }
+            if case .failure(let error)? = result { return error.message }
+            return "no error"
+        }
+        #expect(outcome.contains("has a forged record"))
+    }
+
     @Test func onlyAnAdminCanRequestABackupThatNothingWouldDelete() async throws {
         let outcome = try await afterFirstBackup { cluster in
             let result = try? OperatorTerminal(cluster).run(nil) { daemon, _ -> [String?] in

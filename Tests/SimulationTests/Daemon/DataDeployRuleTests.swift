@@ -162,6 +162,17 @@ struct DataDeployRuleTests {
         }
     }
 
+    @Test func anOldVersionThatFailsIsNotReportedAsRunning() async throws {
+        var service = Self.service("db", 1, volume: true)
+        service.process.env = ["OLD=1"]
+        let old = Self.shop(service)
+        try await Self.with(old) { test in
+            test.deploy(Self.shop(Self.service("db", 2, .crashes, volume: true)), refusal: "may have migrated")
+            for host in test.cluster.hosts { host.badVariables = ["OLD=1"] }
+            test.deploy(old, refusal: "but shop.db.0 fails with that version too")
+        }
+    }
+
     @Test(arguments: [0, 6] as [Int64]) func aFullDiskKeepsTheWorkingContainer(afterSeconds: Int64) async throws {
         try await Self.with(Self.shop(Self.service("db", 1, volume: true))) { test in
             var next = Self.service("db", 1, volume: true)

@@ -11,7 +11,7 @@ final class SimulatedStorage: @unchecked Sendable {  // why: one thread runs a s
     var isDown = false
     /// Whether another process has the exclusive lock.
     var isLocked = false
-    fileprivate var snapshots: [RepositorySnapshot] = []
+    var snapshots: [RepositorySnapshot] = []
     fileprivate var files: [String: [UInt8]] = [:]
     fileprivate var lastID = 0x1000_0000
 }

@@ -78,8 +78,9 @@ private struct ClusterRestore {
 
         let needsIdentity = status.cluster != nil && status.cluster != context.access?.identity.own.cluster
         let latest = try await latestState(after: backup, in: catalog, of: status.cluster) ?? manifest.state
-        // The old cluster may have come back since the last run.
-        if earlier != nil, !request.rehearsal {
+        if earlier == nil { try checkCanAdoptIdentity(of: latest) }
+        // Every run checks this, because the old cluster may have come back since the last one.
+        if !request.rehearsal {
             try await checkIsGone(latest)
             if begun != nil { try checkNoBackup(since: sequence, in: catalog, continuing: candidates.first ?? backup) }
         }
@@ -203,6 +204,17 @@ private struct ClusterRestore {
         for (name, entries) in contents where !entries.isEmpty { throw occupied("is already a cluster with \(name)") }
     }
 
+    private func checkCanAdoptIdentity(of state: ClusterState) throws {
+        guard let cluster = state.cluster else { return }
+        guard let identity = context.access?.identity else {
+            throw StellarError(
+                .failedPrecondition,
+                "the backup is of a secured cluster; start this node without --insecure and --tls-cert"
+            )
+        }
+        guard identity.own.cluster != cluster else { throw occupied("is a node of the original cluster") }
+    }
+
     /// Refuses to make a second cluster that would run the same jobs and write to the same backups.
     private func checkIsGone(_ state: ClusterState) async throws {
         session.step("Checking that the old nodes are gone")
@@ -288,16 +300,6 @@ private struct ClusterRestore {
         latest: ClusterState,
         catalog: BackupCatalog
     ) async throws {
-        if let cluster = latest.cluster {
-            guard let identity = context.access?.identity else {
-                throw StellarError(
-                    .failedPrecondition,
-                    "the backup is of a secured cluster; start this node without --insecure and --tls-cert"
-                )
-            }
-            guard identity.own.cluster != cluster else { throw occupied("is a node of the original cluster") }
-        }
-        if !request.rehearsal { try await checkIsGone(latest) }
         session.step("Restoring logins, secrets and certificates")
         var changes = Tables.changes(rebuildingFrom: chosen.entries.filter(suitsThisNetwork), latest: latest.entries)
         // The table of secrets lags behind the versions that the apps use, and an app may be deployed instead of restored.

@@ -103,6 +103,7 @@ extension BackupSession {
         let (app, subject) = (names.app, names.volume?.description ?? names.app)
         var skipped: [String] = []
         var failing: ChosenBackup?
+let abandoned = catalog.backups.last { at.isEmpty && $0.apps.contains(app) && catalog.isAbandoned($0) && !candidates.contains($0) }
         for backup in candidates.reversed() {
             guard backup.apps.contains(app) || !backup.isComplete && backup.scope ?? app == app else { continue }
             let manifest = try await repository.manifest(of: backup)
@@ -115,8 +116,7 @@ extension BackupSession {
                 continue
             }
             try catalog.checkNoneIsHidden(after: backup, at: at)
-            let newer = catalog.backups.filter { at.isEmpty && $0.time > backup.time && $0.apps.contains(app) }
-            if let other = newer.last(where: { catalog.isAbandoned($0) }), !candidates.contains(other), failing == nil {
+            if let other = abandoned, other.time > backup.time, failing == nil {
                 skipped.append(
                     "\(other.title) is of a server that was replaced or removed; to use it, add --at \(other.id)"
                 )

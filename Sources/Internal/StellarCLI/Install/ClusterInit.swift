@@ -112,7 +112,7 @@ struct ClusterInit: Verb {
             result = try await restore(from: storage, on: installer.host, context: context)
         } catch {
             var failure = Failure(error, endpoint: try? .context(context))
-            if (error as? StellarError)?.code == .unavailable || (error as? RPCError)?.code == .unavailable {
+            if failure.status == .unavailable {
                 failure.notes.append("To continue the restore, run this command again.")
             }
             failure.notes.append(Self.destination(restored: context))

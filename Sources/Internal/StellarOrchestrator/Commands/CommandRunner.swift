@@ -68,8 +68,9 @@ package struct CommandRunner: Sendable {
             expectedVersion: expectedVersion,
             backsUp: backsUp
         )
-        let isCancelled = try await cancelOrAnnounceEarlierCommand(before: record, progress)
-        let checkNotCancelled = pending.cancellationCheck(for: command)
+        let ticket = pending.queue.add(record)
+        defer { pending.queue.remove(ticket) }
+        let hasCancelled = try await cancelSupersededCommands(by: record, ticket: ticket, progress)
         return try await context.witnesses.publishing(command.app) {
             var started: Started?
             let write = try await ImageUpdateCheck(context: context).reportingWarnings(
@@ -79,7 +80,8 @@ package struct CommandRunner: Sendable {
             ) {
                 try await rollouts.watching(command, progress) {
                     let result: (write: AppVersion.Write?, started: Started?) = try await context.withApp(command.app) {
-                        try checkNotCancelled()
+                        defer { pending.queue.remove(ticket) }
+try pending.queue.checkNotCancelled(ticket)
                         try await checks.check(command, expecting: expectedVersion, at: .run)
                         if let spec = command.newSpec {
                             try await AppFiles(app: spec.name, store: context.store)
@@ -88,11 +90,11 @@ package struct CommandRunner: Sendable {
                         var record = record
                         record.command = try await SecretCommands(context: context).prepare(command, input: secrets)
                         switch command {
-                        case .delete where isCancelled && cache.apps[command.app] == nil: return (nil, nil)
+                        case .delete where hasCancelled && cache.apps[command.app] == nil: return (nil, nil)
                         case .delete: return (try await delete(command, progress), nil)
                         case .rollout:
                             return (try await commitWithoutScheduling(command, progress).records.version.command, nil)
-                        default: return try await execute(record, progress)
+                        default: return try await execute(record, ticket: ticket, progress)
                         }
                     }
                     started = result.started
@@ -242,7 +244,7 @@ package struct CommandRunner: Sendable {
             try await Requester.$current.withValue(Requester(name: interrupted.record.requester)) {
                 try await context.withApp(name) {
                     guard pending.interrupted()[name] == interrupted else { return }
-                    _ = try await execute(interrupted.record) { _ in }
+                    _ = try await execute(interrupted.record, ticket: pending.queue.add(interrupted.record)) { _ in }
                 }
             }
         } catch {
@@ -253,52 +255,45 @@ package struct CommandRunner: Sendable {
         }
     }
 
-    /// Returns whether an earlier command was cancelled. If one is still pending, tells the user about the wait.
-    private func cancelOrAnnounceEarlierCommand(
-        before record: PendingCommand.Record,
+    /// Cancels the earlier commands whose result a new one would discard, so that it need not wait for their pulls or backups.
+    /// Tells the user if it must wait for others.
+    ///
+    /// - Returns: whether a command was cancelled.
+    private func cancelSupersededCommands(
+        by record: PendingCommand.Record,
+        ticket: CommandQueue.Ticket,
         _ progress: @escaping ProgressHandler
     ) async throws -> Bool {
-        if record.expectedVersion == nil, try await cancelEarlierCommand(before: record, progress) { return true }
-        let name = record.command.app
-        if context.store.pendingCommands(on: [context.node.id], cache)[name] != nil {
+        let (command, name) = (record.command, record.command.app)
+        let current = cache.apps[name]
+        let earlier = pending.queue.commands(before: ticket)
+        let superseded = earlier.filter { $0.isSuperseded(by: record, given: current) }
+        if !superseded.isEmpty, command.isDeploy, let spec = command.spec(given: current) {
+            // An invalid deploy must not abort a valid one.
+            do {
+                try await checks.checkCanRun(spec)
+                _ = try await images.digests(for: command, given: current, pulls: record.pulls ?? ImagePulls(), progress)
+            } catch {
+                throw AppError(of: error)
+            }
+        }
+        let reason =
+            command.isDeploy ? "superseded by a newer deploy of \(name)" : "app \(name) was deleted during this command"
+        for entry in superseded { pending.queue.cancel(entry.ticket, because: reason) }
+        if superseded.count < earlier.count {
             progress(SlotProgress(.note("Waiting for an earlier command (see: sctl why \(name))."), app: name))
         }
-        return false
-    }
-
-    /// Cancels the pulls or the backup of an earlier command for the same app, if the new one (a delete or a different deploy) would
-    /// discard the result anyway. It then need not wait for the per-app lock.
-    ///
-    /// - Returns: whether an earlier command was cancelled.
-    private func cancelEarlierCommand(
-        before record: PendingCommand.Record,
-        _ progress: @escaping ProgressHandler
-    ) async throws -> Bool {
-        let (command, pulls) = (record.command, record.pulls ?? ImagePulls())
-        let name = command.app
-        if command == .delete(name) { return pending.cancel(name) }
-        guard command.isDeploy, let spec = command.spec(given: cache.apps[name]),
-            let earlier = context.store.pendingCommands(on: [context.node.id], cache)[name],
-            earlier.command.spec(given: cache.apps[name])?.withoutSecretVersions != spec.withoutSecretVersions
-                || record.backsUp == false && earlier.record.backsUp != false
-        else { return false }
-        // Validate the new deploy before cancelling the pending one, so that an invalid deploy does not abort a valid one.
-        do {
-            try await checks.checkCanRun(spec)
-            _ = try await images.digests(for: command, given: cache.apps[name], pulls: pulls, progress)
-        } catch {
-            throw AppError(of: error)
-        }
-        return pending.cancel(name, as: "superseded by a newer deploy of \(name)")
+        return !superseded.isEmpty
     }
 
     // MARK: Commands that start replicas
 
     private func execute(
         _ record: PendingCommand.Record,
+        ticket: CommandQueue.Ticket,
         _ progress: @escaping ProgressHandler
     ) async throws -> (write: AppVersion.Write?, started: Started?) {
-        try await pending.publishing(record) {
+        try await pending.publishing(record, ticket: ticket) {
             let (previous, desired, records) = try await scheduleAndCommit(record, progress)
             let overcommit = desired.rolledOut.overcommitWarnings(since: previous, among: Array(cache.apps.values)) {
                 context.store.capacity(of: $0)

@@ -60,12 +60,9 @@ final class PendingCommands: Sendable {
     private static let publishDelay = Duration.milliseconds(200)
 
     let context: OrchestratorContext
-    /// The running image lookups and pulls, by app, so that a later delete or deploy on this node can cancel them.
-    let pulls = CancellableTasks<String>()
+    let queue = CommandQueue()
     /// The records of finished commands that could not be deleted yet, for example on a full disk. They must not be resumed.
     private let finished = Mutex<[String: AppVersion.Write]>([:])
-    /// How often a command was cancelled, by app.
-    private let cancellations = Mutex<[String: Int]>([:])
     private let controller: Controller
 
     private var store: any StoreBackend { context.store }
@@ -79,18 +76,20 @@ final class PendingCommands: Sendable {
     /// is stored as pending until `body` ends, so that other nodes can see it and a crash does not lose it.
     func publishing<Result: Sendable>(
         _ record: PendingCommand.Record,
+        ticket: CommandQueue.Ticket,
         _ body: @escaping @Sendable () async throws -> Result
     ) async throws -> Result {
         let name = record.command.app
         let key = NestedKey(context.node.id, name)
         let basis = context.cache.current.versions[name]?.command
-        return try await pulls.during(name) {
+        return try await queue.run(ticket) {
             let result = await withTaskGroup(of: Void.self) { group in
-                group.addTask { [context, store] in
+                group.addTask { [context, store, queue] in
                     guard (try? await context.clock.sleep(for: Self.publishDelay)) != nil,
                         context.cache.current.versions[name]?.command == basis
                     else { return }
-                    _ = try? await store.write([PendingCommand.table.put(record, at: key)])
+                    queue.markSlow(ticket)
+_ = try? await store.write([PendingCommand.table.put(record, at: key)])
                 }
                 defer { group.cancelAll() }
                 do { return Swift.Result<Result, any Error>.success(try await body()) } catch { return .failure(error) }
@@ -105,29 +104,10 @@ final class PendingCommands: Sendable {
         }
     }
 
-    /// Cancels an app's running command, and returns whether there was one.
-    func cancel(_ app: String, as reason: String? = nil) -> Bool {
-        cancellations.withLock { counts in
-            guard pulls.end(app, as: reason) else { return false }
-            counts[app, default: 0] += 1
-            return true
-        }
-    }
-
-    /// Returns a check that throws if ``cancel(_:as:)`` has ended a command since this call. A deploy that was waiting behind that
-    /// command is then unwanted too.
-    func cancellationCheck(for command: AppCommand) -> @Sendable () throws -> Void {
-        let count = cancellations.withLock { $0[command.app] }
-        return { [self] in
-            guard command.isDeploy, cancellations.withLock({ $0[command.app] }) != count else { return }
-            throw AppError(.aborted, "superseded by a newer command for \(command.app)")
-        }
-    }
-
     /// This node's pending commands that no task is running, because the daemon crashed or lost its disk. Keyed by app.
     func interrupted() -> [String: PendingCommand] {
         store.pendingCommands(on: [context.node.id], context.cache.current).filter {
-            !pulls.isRunning($0.key) && !hasFinished($0.value)
+            !queue.slowSteps.isRunning($0.key) && !hasFinished($0.value)
         }
     }
 
@@ -176,7 +156,7 @@ final class PendingCommands: Sendable {
         _ body: @escaping @Sendable () async throws -> Result
     ) async throws -> Result {
         let changes = context.cache.changes()
-        return try await pulls.run(name, isEndedAs: "app \(name) was deleted during this command") {
+        return try await queue.slowSteps.run(name, isEndedAs: "superseded by a newer command for \(name)") {
             try await race(body) {
                 for await names in changes where names.contains(name) {
                     try self.checkNotSuperseded(name, since: start)
@@ -196,7 +176,7 @@ final class PendingCommands: Sendable {
         let cache = context.cache.current
         let keys = store.rows(in: PendingCommand.table, under: context.node.id).filter { row in
             let pending = PendingCommand(row)
-            return hasFinished(pending) || pending.isObsolete(in: cache) && !pulls.isRunning(row.key.child)
+            return hasFinished(pending) || pending.isObsolete(in: cache) && !queue.slowSteps.isRunning(row.key.child)
         }.map(\.key)
         guard !keys.isEmpty else { return }
         try await store.write(keys.map(PendingCommand.table.delete), durability: .lazy)

@@ -314,10 +314,10 @@ extension DesiredApp {
                 + (deployBackup == nil ? "" : ". To give it its old data: sctl rollback \(app.name) --with-data")
         }
         if rollout?.hasFallenBack == true { return "Fix the new version and deploy again" }
-        guard rollout?.migrated != nil else {
-            let undo = rollout?.isFirstDeploy == true ? "To remove the app: sctl rm" : "To roll back: sctl rollback"
-            return "To continue: \(resume). \(undo) \(app.name)"
+        if rollout?.isFirstDeploy == true {
+            return "Fix the cause and deploy again. To continue without a change: \(resume). To remove the app: sctl rm \(app.name)"
         }
+        guard rollout?.migrated != nil else { return "To continue: \(resume). To roll back: sctl rollback \(app.name)" }
         let withData =
             deployBackup == nil ? ", going back needs a backup" : ": sctl rollback \(app.name) --with-data"
         return "The new containers stay in place. Fix the cause and deploy again, or keep waiting: \(resume). "

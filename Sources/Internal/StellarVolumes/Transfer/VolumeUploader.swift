@@ -198,9 +198,7 @@ package final class VolumeUploader: Sendable {
             self.progress = progress
         }
 
-        var sentBytes: UInt64 { sent.withLock { $0.bytes } }
-
-        func reportProgress() { progress(sentBytes) }
+        func reportProgress() { progress(sent.withLock { $0.bytes }) }
 
         private func count(_ bytes: Int) {
             let isDue = sent.withLock { sent in

@@ -1,0 +1,96 @@
+import StellarCore
+import StellarState
+import Synchronization
+
+/// The commands that hold or wait for an app's lock on this node, in order of arrival. A command can cancel earlier ones.
+final class CommandQueue: Sendable {
+    /// Identifies a command in the queue.
+    struct Ticket: Hashable {
+        let app: String
+        fileprivate let number: UInt64
+    }
+
+    enum Stage {
+        case waiting, running
+        /// The command has run long enough to be stored as a ``PendingCommand``.
+        case slow
+    }
+
+    struct Entry {
+        let ticket: Ticket
+        let record: PendingCommand.Record
+        var stage = Stage.waiting
+        fileprivate(set) var cancellationReason: String?
+    }
+
+    /// The image lookups, pulls and backups of the running commands, by app.
+    let slowSteps = CancellableTasks<String>()
+    private let entries = Mutex<[String: [Entry]]>([:])
+    private let lastNumber = Atomic<UInt64>(0)
+
+    /// Adds a command. The caller must ``remove(_:)`` it.
+    func add(_ record: PendingCommand.Record) -> Ticket {
+        let ticket = Ticket(app: record.command.app, number: lastNumber.wrappingAdd(1, ordering: .relaxed).newValue)
+        entries.withLock { $0[ticket.app, default: []].append(Entry(ticket: ticket, record: record)) }
+        return ticket
+    }
+
+    /// Removes a command, if it is still in the queue.
+    func remove(_ ticket: Ticket) {
+        entries.withLock { entries in
+            entries[ticket.app]?.removeAll { $0.ticket == ticket }
+            if entries[ticket.app]?.isEmpty == true { entries[ticket.app] = nil }
+        }
+    }
+
+    /// The earlier commands for the same app that have not been cancelled.
+    func commands(before ticket: Ticket) -> [Entry] {
+        entries.withLock { $0[ticket.app] ?? [] }.prefix { $0.ticket != ticket }.filter { $0.cancellationReason == nil }
+    }
+
+    /// Keeps a waiting command from running, or ends the ``slowSteps`` of a running one. A command that is past those finishes.
+    func cancel(_ ticket: Ticket, because reason: String) {
+        withEntry(ticket) { entry in
+            entry.cancellationReason = reason
+            if entry.stage != .waiting { slowSteps.end(ticket.app, as: reason) }
+        }
+    }
+
+    func checkNotCancelled(_ ticket: Ticket) throws {
+        let entry = entries.withLock { $0[ticket.app]?.first { $0.ticket == ticket } }
+        if let reason = entry?.cancellationReason { throw AppError(.aborted, reason) }
+    }
+
+    func markSlow(_ ticket: Ticket) { withEntry(ticket) { $0.stage = .slow } }
+
+    /// Runs a command unless it was cancelled, and then removes it. The caller must hold the app's lock.
+    func run<Result: Sendable>(_ ticket: Ticket, _ body: () async throws -> Result) async throws -> Result {
+        try await slowSteps.during(ticket.app) {
+            defer { remove(ticket) }
+            withEntry(ticket) { $0.stage = .running }
+            try checkNotCancelled(ticket)
+            return try await body()
+        }
+    }
+
+    private func withEntry(_ ticket: Ticket, _ body: (inout Entry) -> Void) {
+        entries.withLock { entries in
+            guard let index = entries[ticket.app]?.firstIndex(where: { $0.ticket == ticket }) else { return }
+            body(&entries[ticket.app, default: []][index])
+        }
+    }
+}
+
+extension CommandQueue.Entry {
+    /// Whether a later command of the current requester cancels this one. Only a delete of the app or a different deploy does.
+    func isSuperseded(by later: PendingCommand.Record, given current: DesiredApp?) -> Bool {
+        guard later.expectedVersion == nil else { return false }
+        let spec = record.command.spec(given: current)
+        if let spec, (try? Requester.current.checkAccess(to: spec)) == nil { return false }
+        if later.command == .delete(ticket.app) { return record.command.isDeploy || stage != .waiting }
+        // A deploy keeps the effect of other commands, such as a stop, so it cancels one only if that holds it up.
+        guard later.command.isDeploy, record.command.isDeploy || stage == .slow else { return false }
+        return spec?.withoutSecretVersions != later.command.spec(given: current)?.withoutSecretVersions
+            || later.backsUp == false && record.backsUp != false
+    }
+}
