@@ -113,6 +113,7 @@ struct CNIFaultTests {
             try await missing(host, plugins, file, before)
             try await failingAtDeleteAndCheck(host, plugins, file, before)
             try await namespaceDeletedByHand(host, file, before)
+try await daemonRestart(host, plugins, file, before)
         }
     }
 
@@ -212,6 +213,23 @@ struct CNIFaultTests {
         host.flags = patient
         try await host.start()
         try await expectSuccess(host, file, before: before)
+    }
+
+    /// The plugin asks for an address when the API has already stopped. That must not fail the deploy.
+    private func daemonRestart(_ host: TestHost, _ plugins: Plugins, _ file: String, _ before: String) async throws {
+        let marker = "\(host.directory)/attaching"
+        try plugins.spoil("touch \(marker); while [ -e \(host.stateDirectory)/stellar.sock ]; do sleep 0.1; done")
+        let arguments = ["--addr", host.address, "apps", "create", "-f", file]
+        async let created = ChildProcess.run(BuiltProduct.path("sctl"), arguments)
+        try await eventually("the plugin runs") { access(marker, F_OK) == 0 }
+        await expectEqual(host.stop(), 0)
+        try plugins.restore("bridge")
+        try await host.start()
+        let result = try await created
+        try #require(!result.errors.contains("CNI"), "\(result)")
+        try await eventually("the replica runs") { try await host.sctl("nameserver", "list").contains("net.main.0.stellar") }
+        try await host.sctl("apps", "delete", "net")
+        try await nothingIsLeft(host, before: before)
     }
 
     /// If DEL fails, the daemon detaches the container itself. If CHECK fails after a restart, the daemon reattaches

@@ -132,7 +132,7 @@ package struct Daemon: Sendable {
         configuration.maximumGracefulShutdownDuration = Self.stopLimit
         configuration.maximumCancellationDuration = Self.stopLimit
         let group = ServiceGroup(configuration: configuration)
-        let causes = StopCauses()
+        let causes = context.stopCauses
         async let _: Void = {
             guard (try? await AddressChange.wait(context, reload: reload)) != nil
             else { return }
@@ -152,10 +152,5 @@ package struct Daemon: Sendable {
         }()
         try await group.run()
         return causes.address.load(ordering: .relaxed) && !causes.signal.load(ordering: .relaxed)
-    }
-
-    private final class StopCauses: Sendable {
-        let address = Atomic(false)
-        let signal = Atomic(false)
     }
 }

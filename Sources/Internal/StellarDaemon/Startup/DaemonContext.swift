@@ -1,3 +1,4 @@
+import Synchronization
 import Logging
 import StellarCore
 import StellarHost
@@ -17,6 +18,7 @@ struct DaemonContext: Sendable {
     var warnings = Problems()
     var resources = OpenResources()
     let clock = HostClock.system
+    let stopCauses = StopCauses()
     let reserve: DiskReserve
     let freezer: ContainerFreezer
     /// This node's identity; nil unless the cluster is secured.
@@ -69,4 +71,12 @@ struct DaemonContext: Sendable {
 extension DaemonConfiguration {
     /// nil if the HTTP gateway is off.
     var gatewayPort: UInt16? { HostPort(self.gatewayAddress).map { UInt16(clamping: $0.port) } }
+}
+
+/// Why the daemon is shutting down, if it is.
+final class StopCauses: Sendable {
+    let address = Atomic(false)
+    let signal = Atomic(false)
+
+    var isStopping: Bool { address.load(ordering: .relaxed) || signal.load(ordering: .relaxed) }
 }

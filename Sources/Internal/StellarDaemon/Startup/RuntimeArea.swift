@@ -36,7 +36,7 @@ struct RuntimeArea: Sendable {
         let images = images(context, runtime: runtime, traffic: traffic)
         let port = port(context, images: images, store: disk.store)
         let guards = ContainerGuards(context, disk, network.network, traffic: traffic)
-        let runner = runner(configuration, port, network, guards, services: traffic.services, freezer: context.freezer)
+        let runner = runner(configuration, port, network, guards, services: traffic.services, freezer: context.freezer, stopCauses: context.stopCauses)
         let plane = controlPlane(
             context,
             disk,
@@ -118,11 +118,12 @@ struct RuntimeArea: Sendable {
         _ network: NetworkArea,
         _ guards: ContainerGuards,
         services: ServiceAddresses,
-        freezer: ContainerFreezer
+        freezer: ContainerFreezer,
+stopCauses: StopCauses
     ) -> SlotRunner {
         SlotRunner(
             runtime: port,
-            network: HostNetwork(network: network.network, nodeNetwork: network.nodeNetwork, services: services),
+            network: HostNetwork(network: network.network, nodeNetwork: network.nodeNetwork, services: services, isDaemonStopping: { stopCauses.isStopping }),
             files: network.files,
             processes: HostProcesses(namespace: configuration.namespace),
             probes: HostProbes(
