@@ -431,9 +431,9 @@ struct ReconcilerTests {
                     for replicas in 1...5 {
                         group.addTask {
                             let app = App.sample("demo", [.sample("web", replicas: replicas)])
-do { try await daemon.apps.create(app) { _ in } } catch let error as AppError {
-#expect(error.message == "superseded by a newer deploy of demo")
-}
+                            do { try await daemon.apps.create(app) { _ in } } catch let error as AppError {
+                                #expect(error.message == "superseded by a newer deploy of demo")
+                            }
                         }
                     }
                     try await group.waitForAll()

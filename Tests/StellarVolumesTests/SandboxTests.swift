@@ -50,7 +50,7 @@ struct SandboxTests {
                 try await shell("echo row >> table; ln linked second; mv renamed d")
                 // Zeros become a hole, which must not keep the old bytes.
                 try await shell("dd if=/dev/zero of=later bs=1M seek=1 count=1 conv=notrunc")
-try await shell("truncate -s 2500K later; truncate -s 1M '*'")
+                try await shell("truncate -s 2500K later; truncate -s 1M '*'")
                 try await capture.complete()
                 _ = try await uploader.send(Self.id, to: "b", receiver: receiver, token: "1", isFinal: true) { _ in }
             }

@@ -14,10 +14,12 @@ extension BackupContext {
     /// The nodes that a restore can use, with their volumes of an app.
     func placementInput(restoring app: App) async throws -> PlacementInput {
         let cache = apps.context.cache
-let assigned = cache.current.apps[app.name]?.assignment.entries.map(\.node) ?? []
-let used = Set(assigned).union(cache.volumeCatalog(of: app.name).homes.values)
-// An app that is on no node yet may need any of them.
-try await waitWhileInDoubt { node in used.isEmpty || used.contains(node.id) || app.services.contains { $0.node == node.id } }
+        let assigned = cache.current.apps[app.name]?.assignment.entries.map(\.node) ?? []
+        let used = Set(assigned).union(cache.volumeCatalog(of: app.name).homes.values)
+        // An app that is on no node yet may need any of them.
+        try await waitWhileInDoubt { node in
+            used.isEmpty || used.contains(node.id) || app.services.contains { $0.node == node.id }
+        }
         return await apps.placementInput(restoring: app)
     }
 

@@ -119,6 +119,7 @@ extension AppDecoder {
         let copies = reader.integer(inner, "copies", "a number of copies", in: 1...UInt64(StandbyPolicy.maximumCopies))
         policy.copies = copies.map { Int($0) } ?? policy.copies
         policy.every = reader.duration(inner, "every", in: Self.standbyIntervals) ?? policy.every
+        policy.startAloneAfter = reader.duration(inner, "start_alone_after", in: Self.standbyIntervals)
         return policy
     }
 

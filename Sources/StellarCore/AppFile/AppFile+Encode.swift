@@ -93,6 +93,7 @@ extension AppFile {
         var members = ObjectBuilder()
         members.add("copies", .number("\(policy.copies)"))
         members.add("every", duration: policy.every)
+        if let wait = policy.startAloneAfter { members.add("start_alone_after", duration: wait) }
         return members.node
     }
 

@@ -115,6 +115,15 @@ extension AppSchema {
                 """
             )
         ),
+        (
+            "start_alone_after",
+            .duration.described(
+                """
+                How long the volume's node waits for another node after a reboot, \(text(AppDecoder.standbyIntervals)). \
+                The service then starts, even though a copy may have been promoted. By default, it keeps waiting.
+                """
+            )
+        ),
     ])
 
     static let file = JSONSchema.object(

@@ -82,14 +82,18 @@ public struct StandbyPolicy: Sendable, Hashable {
     public var copies: Int
     /// The interval between updates of a copy, from 10 seconds to 7 days.
     public var every: Duration
+    /// How long the primary's node waits for another node after a reboot, from 10 seconds to 7 days. It then uses the volume
+    /// without knowing whether a copy was promoted. If `nil`, it keeps waiting.
+    public var startAloneAfter: Duration?
 
     /// The maximum value of ``copies``.
     public static let maximumCopies = 10
 
     /// Creates a standby policy. The default is one copy, updated every 5 minutes.
-    public init(copies: Int = 1, every: Duration = .seconds(300)) {
+    public init(copies: Int = 1, every: Duration = .seconds(300), startAloneAfter: Duration? = nil) {
         self.copies = copies
         self.every = every
+        self.startAloneAfter = startAloneAfter
     }
 }
 

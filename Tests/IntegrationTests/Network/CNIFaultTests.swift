@@ -113,7 +113,7 @@ struct CNIFaultTests {
             try await missing(host, plugins, file, before)
             try await failingAtDeleteAndCheck(host, plugins, file, before)
             try await namespaceDeletedByHand(host, file, before)
-try await daemonRestart(host, plugins, file, before)
+            try await daemonRestart(host, plugins, file, before)
         }
     }
 
@@ -227,7 +227,9 @@ try await daemonRestart(host, plugins, file, before)
         try await host.start()
         let result = try await created
         try #require(!result.errors.contains("CNI"), "\(result)")
-        try await eventually("the replica runs") { try await host.sctl("nameserver", "list").contains("net.main.0.stellar") }
+        try await eventually("the replica runs") {
+            try await host.sctl("nameserver", "list").contains("net.main.0.stellar")
+        }
         try await host.sctl("apps", "delete", "net")
         try await nothingIsLeft(host, before: before)
     }

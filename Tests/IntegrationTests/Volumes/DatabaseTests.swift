@@ -150,12 +150,26 @@ struct DatabaseTests {
         try await spare.refuses("volumes", "copy", "shop.db", "--to", spare.name, saying: "missing from the disk")
         try await ChildProcess.check("mount", ["--bind", "\(volumes).disk", volumes])
         try await lab.verify("after mounting the disk", on: home)
+        try await home.sctl("apps", "create", "-f", lab.file(volume, #""standby": {"start_alone_after": "20s"}"#))
         // The mount does not survive the next loss of power.
         try await home.losePower()
         try await ChildProcess.check("sh", ["-ec", "rm -r $0; mv $0.disk $0", volumes])
-        try await home.boot()
+        try await bootWithoutTheOthers(lab, home: home)
         try await lab.cluster.seeEachOther()
-        try await lab.verify("after a reboot", on: home)
+        try await lab.verify("after the other nodes came back", on: home)
+    }
+
+    /// The database waits, because it has a copy, but only for as long as its file says.
+    private func bootWithoutTheOthers(_ lab: DatabaseLab, home: Node) async throws {
+        try await lab.cluster.split([lab.cluster.nodes.filter { $0 !== home }])
+        try await home.boot()
+        try await eventually("why names the setting", every: .milliseconds(300)) {
+            try await home.run("why", "shop.db").output.contains("standby.start_alone_after")
+        }
+        try await lab.verify("after a reboot without the other nodes", on: home)
+        // Otherwise the node that happens to return first would get a copy.
+        try await home.sctl("apps", "create", "-f", lab.file(volume))
+        try await lab.cluster.heal()
     }
 
     private func promoteAStandbyCopy(_ lab: DatabaseLab, home: Node) async throws {

@@ -38,6 +38,7 @@ struct StandbyTests {
             test.cluster.restart(0)
             test.wait(90)
             test.expect(test.reason(on: 0), contains: "sctl volumes promote shop.data --node n0")
+            test.expect(test.reason(on: 0), contains: "set standby.start_alone_after")
             test.cluster.reconnect()
             test.wait(90)
             test.expect(test.running, ["shop.db.0 on n1"])
@@ -62,6 +63,36 @@ struct StandbyTests {
             test.wait(90)
             test.expect(test.running, ["shop.db.0 on n0"])
             test.expect(test.roles, ["primary", "copy", "none"])
+        }
+    }
+
+    @Test(arguments: [true, false]) func anUnattendedSiteStartsAloneAndKeepsItsWrites(isPromoted: Bool) async throws {
+        let app = DatabaseCluster.shop {
+            $0.standby = StandbyPolicy(copies: 2, every: .seconds(10), startAloneAfter: .seconds(60))
+        }
+        try await DatabaseCluster.with(app) { test in
+            test.wait(30)
+            test.cluster.powerOff(0)
+            test.wait(60)
+            if isPromoted { test.run(.promote("shop.data", node: "n1")) }
+            let before = test.writes(on: 0)
+            test.cluster.restart(0)
+            test.wait(50)
+            test.expect(test.reason(on: 0), contains: "It waits for up to 1m")
+            test.expect(test.writes(on: 0), before)
+            test.wait(40)
+            let written = [0, 1].map { test.writes(on: $0) }
+            test.expect(written[0] > before, true)
+            test.cluster.reconnect()
+            test.wait(120)
+            test.expect(test.running, ["shop.db.0 on n\(isPromoted ? 1 : 0)"])
+            test.expect(test.roles, isPromoted ? ["diverged", "primary", "copy"] : ["primary", "copy", "copy"])
+            for node in [0, 1] { test.expect(test.writes(on: node) >= written[node], true) }
+            guard isPromoted else { return }
+            test.run(.promote("shop.data", node: "n0"))
+            test.wait(60)
+            test.expect(test.running, ["shop.db.0 on n0"])
+            test.expect(test.roles[1], "diverged")
         }
     }
 

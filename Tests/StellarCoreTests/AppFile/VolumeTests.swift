@@ -33,6 +33,7 @@ struct VolumeTests {
         (#""a:/d""#, #", "mode": "global""#, "its own volume"),
         (#"{"name": "_d", "destination": "/d"}"#, "", "name"), (#""a:/d""#, #", "standby": {"every": "1s"}"#, "every"),
         (#""a:/d""#, #", "standby": {"copies": 0}"#, "copies"),
+        (#""a:/d""#, #", "standby": {"start_alone_after": "1s"}"#, "start_alone_after"),
     ])
     func reportsInvalidVolumes(text: String, more: String, part: String) {
         #expect { try volumes(text, more) } throws: { error in

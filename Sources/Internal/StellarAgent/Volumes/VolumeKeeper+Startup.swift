@@ -6,6 +6,9 @@ import StellarSystem
 ///
 /// An operator may have promoted a copy while this node was down. So a primary that has copies is not used until this node has
 /// synced its store, and with it the claims, with another node. Seeing that node in gossip is not enough.
+///
+/// An operator can end the wait, or limit it with `start_alone_after`. Neither changes a claim, so a promotion still wins once
+/// this node learns of it, and the data here is then kept as diverged.
 extension VolumeKeeper {
     /// How long a container's start waits for a sync with a node that is already reachable.
     private static let syncLimit = Duration.seconds(6)
@@ -26,10 +29,13 @@ extension VolumeKeeper {
         try await confirmIfInUse(status)
         guard needsConfirmation(status.claim) else { return }
         let volume = status.volume
+        let outlook =
+            waitLimit(of: volume).map { "It waits for up to \(GoDuration.format($0)) (standby.start_alone_after). " }
+            ?? "Wait for another node. To limit this wait at an unattended site, set standby.start_alone_after. "
         throw VolumeUnavailable(
             message: "\(node) has not synced with another node since it started, so it cannot tell whether the copy of "
                 + "volume \(volume) on \(nodesWithCopies(of: volume).joined(separator: " or ")) was promoted. "
-                + "Wait for another node. Or, if no copy was promoted, run this on \(node): "
+                + outlook + "To start now, if no copy was promoted, run this on \(node): "
                 + "sctl volumes promote \(volume) --node \(node)"
         )
     }
@@ -51,7 +57,12 @@ extension VolumeKeeper {
     }
 
     private func needsConfirmation(_ claim: VolumeClaim) -> Bool {
-        !confirmed.contains(claim.id) && !nodesWithCopies(of: claim.volume).isEmpty
+        if let limit = waitLimit(of: claim.volume), clock.now - startTime >= limit { return false }
+        return !confirmed.contains(claim.id) && !nodesWithCopies(of: claim.volume).isEmpty
+    }
+
+    private func waitLimit(of volume: VolumeID) -> Duration? {
+        cache.current.apps[volume.app]?.standby(of: volume)?.startAloneAfter
     }
 
     private func nodesWithCopies(of volume: VolumeID) -> [String] {

@@ -32,6 +32,8 @@ package actor VolumeKeeper {
     var incoming: [VolumeID: (token: String, time: ContinuousClock.Instant)] = [:]
     /// The ``VolumeClaim/id`` of each primary that containers may use before this node has synced with another one.
     var confirmed: Set<String> = []
+    /// When the daemon started, and with it the wait for that sync.
+    let startTime: ContinuousClock.Instant
     /// Until when each app's replaced data is reserved for an undo.
     var undoDeadlines: [String: ContinuousClock.Instant] = [:]
 
@@ -54,6 +56,7 @@ package actor VolumeKeeper {
         self.events = events
         self.random = random
         self.clock = clock
+        startTime = clock.now
         controller = Controller(
             failure: "cannot update the volumes",
             interval: Reconciler.period,

@@ -103,7 +103,9 @@ extension BackupSession {
         let (app, subject) = (names.app, names.volume?.description ?? names.app)
         var skipped: [String] = []
         var failing: ChosenBackup?
-let abandoned = catalog.backups.last { at.isEmpty && $0.apps.contains(app) && catalog.isAbandoned($0) && !candidates.contains($0) }
+        let abandoned = catalog.backups.last {
+            at.isEmpty && $0.apps.contains(app) && catalog.isAbandoned($0) && !candidates.contains($0)
+        }
         for backup in candidates.reversed() {
             guard backup.apps.contains(app) || !backup.isComplete && backup.scope ?? app == app else { continue }
             let manifest = try await repository.manifest(of: backup)

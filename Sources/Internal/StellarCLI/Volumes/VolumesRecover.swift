@@ -19,7 +19,7 @@ struct VolumesPromote: Verb {
             promoted one, until a new copy replaces it and moves it to the trash.
 
             After a reboot, a primary that has standby copies waits until it reaches another node. To start it \
-            without waiting, promote it on its own node.
+            without waiting, promote it on its own node. To limit the wait, set standby.start_alone_after.
 
             EXAMPLES:
               sctl volumes promote shop.data        # Show what would be lost

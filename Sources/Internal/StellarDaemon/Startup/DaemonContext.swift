@@ -1,4 +1,3 @@
-import Synchronization
 import Logging
 import StellarCore
 import StellarHost
@@ -6,6 +5,7 @@ import StellarPeers
 import StellarState
 import StellarSystem
 import StellarVolumes
+import Synchronization
 
 /// The configuration and shared dependencies of all daemon components.
 struct DaemonContext: Sendable {

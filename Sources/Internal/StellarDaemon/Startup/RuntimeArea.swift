@@ -36,7 +36,15 @@ struct RuntimeArea: Sendable {
         let images = images(context, runtime: runtime, traffic: traffic)
         let port = port(context, images: images, store: disk.store)
         let guards = ContainerGuards(context, disk, network.network, traffic: traffic)
-        let runner = runner(configuration, port, network, guards, services: traffic.services, freezer: context.freezer, stopCauses: context.stopCauses)
+        let runner = runner(
+            configuration,
+            port,
+            network,
+            guards,
+            services: traffic.services,
+            freezer: context.freezer,
+            stopCauses: context.stopCauses
+        )
         let plane = controlPlane(
             context,
             disk,
@@ -119,11 +127,16 @@ struct RuntimeArea: Sendable {
         _ guards: ContainerGuards,
         services: ServiceAddresses,
         freezer: ContainerFreezer,
-stopCauses: StopCauses
+        stopCauses: StopCauses
     ) -> SlotRunner {
         SlotRunner(
             runtime: port,
-            network: HostNetwork(network: network.network, nodeNetwork: network.nodeNetwork, services: services, isDaemonStopping: { stopCauses.isStopping }),
+            network: HostNetwork(
+                network: network.network,
+                nodeNetwork: network.nodeNetwork,
+                services: services,
+                isDaemonStopping: { stopCauses.isStopping }
+            ),
             files: network.files,
             processes: HostProcesses(namespace: configuration.namespace),
             probes: HostProbes(

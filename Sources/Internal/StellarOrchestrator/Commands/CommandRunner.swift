@@ -81,7 +81,7 @@ package struct CommandRunner: Sendable {
                 try await rollouts.watching(command, progress) {
                     let result: (write: AppVersion.Write?, started: Started?) = try await context.withApp(command.app) {
                         defer { pending.queue.remove(ticket) }
-try pending.queue.checkNotCancelled(ticket)
+                        try pending.queue.checkNotCancelled(ticket)
                         try await checks.check(command, expecting: expectedVersion, at: .run)
                         if let spec = command.newSpec {
                             try await AppFiles(app: spec.name, store: context.store)
@@ -272,7 +272,12 @@ try pending.queue.checkNotCancelled(ticket)
             // An invalid deploy must not abort a valid one.
             do {
                 try await checks.checkCanRun(spec)
-                _ = try await images.digests(for: command, given: current, pulls: record.pulls ?? ImagePulls(), progress)
+                _ = try await images.digests(
+                    for: command,
+                    given: current,
+                    pulls: record.pulls ?? ImagePulls(),
+                    progress
+                )
             } catch {
                 throw AppError(of: error)
             }

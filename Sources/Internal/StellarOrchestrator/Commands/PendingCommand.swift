@@ -89,7 +89,7 @@ final class PendingCommands: Sendable {
                         context.cache.current.versions[name]?.command == basis
                     else { return }
                     queue.markSlow(ticket)
-_ = try? await store.write([PendingCommand.table.put(record, at: key)])
+                    _ = try? await store.write([PendingCommand.table.put(record, at: key)])
                 }
                 defer { group.cancelAll() }
                 do { return Swift.Result<Result, any Error>.success(try await body()) } catch { return .failure(error) }

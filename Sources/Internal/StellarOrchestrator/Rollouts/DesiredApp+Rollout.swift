@@ -315,7 +315,8 @@ extension DesiredApp {
         }
         if rollout?.hasFallenBack == true { return "Fix the new version and deploy again" }
         if rollout?.isFirstDeploy == true {
-            return "Fix the cause and deploy again. To continue without a change: \(resume). To remove the app: sctl rm \(app.name)"
+            return
+                "Fix the cause and deploy again. To continue without a change: \(resume). To remove the app: sctl rm \(app.name)"
         }
         guard rollout?.migrated != nil else { return "To continue: \(resume). To roll back: sctl rollback \(app.name)" }
         let withData =

@@ -31,6 +31,7 @@ package enum FeatureLevel {
         let hasVolume = service.volumes.contains { !$0.isOfImage }
         return [
             ("backup.replaces", 1, service.backup.commands?.replaces != nil),
+            ("standby.start_alone_after", 1, service.standby?.startAloneAfter != nil),
             ("backup_exclude", 1, !service.backupExclusions.isEmpty),
             ("start_first with a volume", 1, hasVolume && service.update.order == .startFirst),
         ]

@@ -20,12 +20,16 @@ extension DesiredApp {
         volumeUsers.filter { $0.volumes.contains(volume) }.map(\.replica)
     }
 
-    /// The combined standby policy of the services that mount `volume`: the most copies and the shortest interval. nil if no
+    /// The combined standby policy of the services that mount `volume`: the most copies and the shortest times. nil if no
     /// service has a policy.
     package func standby(of volume: VolumeID) -> StandbyPolicy? {
         let policies = app.services(using: volume).compactMap(\.standby)
         guard let copies = policies.map(\.copies).max(), let every = policies.map(\.every).min() else { return nil }
-        return StandbyPolicy(copies: copies, every: every)
+        return StandbyPolicy(
+            copies: copies,
+            every: every,
+            startAloneAfter: policies.compactMap(\.startAloneAfter).min()
+        )
     }
 
     /// The shortest `max_freeze` of the services that mount any of `volumes`, because they are frozen together.
