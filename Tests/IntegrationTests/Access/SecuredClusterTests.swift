@@ -106,7 +106,7 @@ struct SecuredClusterTests {
             // Any node can create a token, and each token admits one node.
             let token = String(try await second.sctl("cluster", "token", "create").dropLast())
             try await eventually("the first node has the token") {
-                try await first.sctl("cluster", "access", "list").contains(token.dropFirst(5).prefix(8))
+                try await first.sctl("cluster", "access", "list", "--tokens").contains(token.dropFirst(5).prefix(8))
             }
             // The first node must learn of the use without gossip, which can be slower than the next join.
             let dropGossip = ["INPUT", "-p", "udp", "--dport", "7946", "-j", "DROP"]
