@@ -8,8 +8,10 @@ package struct PathMTUSearch: Sendable {
     package static let minimum: UInt32 = 576
     /// Common link MTUs, and then multiples of 16, to which WireGuard pads its packets.
     private static let sizes: [UInt32] = [1480, 1460, 1450, 1400, 1392, 1360, 1328, 1280, 1200, 1024, 768, minimum]
-    /// A size counts as too large after this many losses (`MAX_PROBES` of RFC 8899).
+    /// The rounds of a search (`MAX_PROBES` of RFC 8899). Smaller packets must get through in each of them.
     private static let attempts = 3
+    /// Extra probes of the size in use in each round, so that random loss does not lower the limit.
+    private static let extraCopies = 3
     private static let firstRetry = Duration.seconds(1)
 
     /// The path's MTU; nil if it is not known to be below the interface's.
@@ -18,7 +20,7 @@ package struct PathMTUSearch: Sendable {
     package private(set) var isBlocked = false
     /// The time of the next probes.
     package private(set) var due = Duration.zero
-    /// The largest answer in each round of the current search, or 0; nil between searches.
+    /// The largest answer in each round of the current search; nil between searches.
     private var rounds: [UInt32]?
     private var retry = Self.firstRetry
 
@@ -36,8 +38,10 @@ package struct PathMTUSearch: Sendable {
     /// - Parameter ceiling: The interface's MTU.
     package func probes(upTo ceiling: UInt32) -> [UInt32] {
         let all = [ceiling] + Self.sizes.filter { $0 < ceiling }
-        let check = all.filter { $0 >= min(limit ?? ceiling, ceiling) }.suffix(2)
-        return (rounds == nil ? Array(check) : all) + [TunnelPinger.emptyBytes]
+        let current = min(limit ?? ceiling, ceiling)
+        let check = Array(all.filter { $0 >= current }.suffix(2))
+        let search = all + [UInt32](repeating: current, count: Self.extraCopies)
+        return (rounds == nil ? check : search.sorted(by: >)) + [TunnelPinger.emptyBytes]
     }
 
     /// - Parameter interval: The time between checks of a path that has not changed.
@@ -48,6 +52,7 @@ package struct PathMTUSearch: Sendable {
             rounds = []
             return
         }
+        if largest == 0 { rounds = nil }
         rounds?.append(largest)
         if let rounds, rounds.count < Self.attempts, largest < ceiling { return }
         let results = rounds.take() ?? [largest]

@@ -22,11 +22,11 @@ struct PathMTUSearchTests {
     }
 
     @Test mutating func lostPacketsDoNotLowerTheLimit() {
-        for mtu: UInt32 in [28, 1200, 0, 1420] {
+        for mtu: UInt32 in [28, 1200, 0, 1200, 28, 1420] {
             probe(mtu: mtu)
             #expect(search.limit == nil && !search.isBlocked)
         }
-        #expect(search.due == .seconds(20))
+        #expect(search.due == .seconds(21))
     }
 
     @Test mutating func anOutageKeepsTheLimitAndBacksOff() {

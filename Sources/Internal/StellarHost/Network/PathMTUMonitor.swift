@@ -18,7 +18,7 @@ package actor PathMTUMonitor {
 
     private static let replyTime = Duration.seconds(1)
     /// Keeps a round's packets within the default socket buffers.
-    private static let nodesPerRound = 6
+    private static let nodesPerRound = 5
     /// Each node is checked in turn, so the traffic does not grow with the cluster.
     private static let intervalPerNode = Duration.seconds(20)
 
