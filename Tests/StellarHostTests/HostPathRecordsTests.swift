@@ -64,7 +64,11 @@ final class HostPathRecordsTests {
         )
         #expect(allows("\(disk)/new"))
         try mount(as: nil)
-        #expect(!allows("\(disk)/new") && !allows(disk) && allows("\(disk)2"))
+        try records.record("\(disk)/db", for: shop, evidence: .container)
+        #expect(!allows("\(disk)/new") && !allows("\(disk)/db") && allows("\(disk)2"))
+        // An outdated line does not stop an app that has files there, or has run without the disk.
+        try records.record("\(disk)/db", for: HostPathUser(app: "other", createdAt: 2), evidence: .process)
+        #expect(allows(disk) && allows("\(disk)/db"))
     }
 
     @Test func aMissingDiskKeepsItsServiceOnTheNode() async throws {

@@ -470,6 +470,10 @@ final class SimulatedHost: RuntimeBackend, NetworkBackend, FilesBackend, Process
 
     func imageDiskShortage() -> String? { self.isImageDiskFull ? "the disk with the images is full" : nil }
 
+    // A simulated host has no host paths.
+    func checkHostPaths(_ paths: [String], for user: HostPathUser) {}
+    func recordHostPaths(_ paths: [String], for user: HostPathUser, evidence: HostPathEvidence) {}
+
     func shortage() async -> String? {
         self.disk.isFull && self.simulation?.cluster.storage != nil ? "the disk is full" : nil
     }

@@ -34,7 +34,8 @@ extension Reconciler {
             guard let desired = ContainerID(container.id).flatMap({ machines[$0]?.desired }),
                 container.specification == desired.specification
             else { continue }
-            await record(desired.slot.service.hostDataPaths, of: desired.slot.id.app, evidence: .container)
+            let evidence: HostPathEvidence = container.task?.isAlive == true ? .process : .container
+            await record(desired.slot.service.hostDataPaths, of: desired.slot.id.app, evidence: evidence)
         }
         // Jobs and stopped services have no containers.
         for (app, desired) in cache.current.apps.sorted(by: { $0.key < $1.key }) {

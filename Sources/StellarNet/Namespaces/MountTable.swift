@@ -12,7 +12,9 @@ package enum MountTable {
     package static func points(inFstab text: String) -> [String] {
         text.split(separator: "\n").compactMap { line in
             let fields = line.split(whereSeparator: \.isWhitespace)
-            guard fields.count > 2, !fields[0].hasPrefix("#"), fields[1].hasPrefix("/"), fields[2] != "autofs" else {
+            guard fields.count > 2, !fields[0].hasPrefix("#"), fields[1].hasPrefix("/"),
+                !["autofs", "swap"].contains(fields[2])
+            else {
                 return nil
             }
             return fields.count > 3 && fields[3].split(separator: ",").contains("noauto") ? nil : unescaped(fields[1])

@@ -40,7 +40,7 @@ package enum BindSources {
     }
 
     /// Returns false for an empty directory, and nil if the path does not exist.
-    private static func hasContent(_ path: String) -> Bool? {
+    package static func hasContent(_ path: String) -> Bool? {
         guard let directory = opendir(path) else { return access(path, F_OK) == 0 ? true : nil }
         defer { closedir(directory) }
         // Two of the entries are "." and "..".

@@ -28,8 +28,6 @@ package protocol FilesBackend: Sendable {
 }
 
 extension FilesBackend {
-    package func checkHostPaths(_ paths: [String], for user: HostPathUser) async throws {}
-    package func recordHostPaths(_ paths: [String], for user: HostPathUser, evidence: HostPathEvidence) async throws {}
     package func removeOldLogs() async {}
     package func shortage() async -> String? { nil }
 }
@@ -49,6 +47,8 @@ package struct HostPathUser: Sendable, Hashable, Codable {
 package enum HostPathEvidence: Sendable {
     /// A container with the path is starting now.
     case start
+    /// A container with the path is running.
+    case process
     /// A container with the path exists, so the path has been used even if it is missing now.
     case container
     /// A service with the path is stopped or placed on this node, but may never have run here.
