@@ -59,6 +59,17 @@ import Testing
         }
     }
 
+    @Test func aRemovedGlobalServiceLeavesTheSpec() async throws {
+        try await FakeNodes.with { nodes in
+            let apps = try nodes["n1"].apps
+            var global = App.sample("demo", [.sample("agent"), .sample("web")])
+            global.services[0].isGlobal = true
+            try await apps.create(global) { _ in }
+            try await apps.delete("demo.agent") { _ in }
+            try expectEqual(apps.context.cache.current.desired("demo").app.services.map(\.name), ["web"])
+        }
+    }
+
     /// An app file without a number says nothing about how many replicas there are.
     @Test func stoppedAppKeepsItsScaleThroughADeploy() async throws {
         try await FakeNodes.with { nodes in

@@ -28,48 +28,20 @@ struct AppWriter {
         let (cache, records) = (context.cache.current, context.store.records(of: name))
         guard cache.versions[name] == basis else { return nil }
         let previous = cache.apps[name]
-        var amendment: AmendmentKey?
-        if amends, let previous, let records {
-            amendment = AmendmentKey(
-                after: records,
-                scope: command.scope,
-                hasRollout: previous.rollout != nil,
-                node: context.node.id,
-                stamp: records.nextStamp(at: context.clock.unixMilliseconds)
-            )
-        }
+        let amendment = amends ? records.flatMap { amendmentKey(for: command, after: $0, previous: previous) } : nil
         var desired = desired
-        var changes: [StoreChange] = []
+        var changes: [StoreChange]
         if var next = desired {
-            next.requester = Requester.current.name
-            next.placementVersions = placementVersions(of: name, replicas: next.assignment)
-            next.confirmed = context.store.entry(name, in: Tables.confirmed).map { AppVersion.Write($0) }
-            changes += claimNewVolumes(of: &next, isCommand: true)
+            var related = recordPlacement(in: &next) + recordHistory(of: command, in: &next, after: previous)
             next.choices = previous?.choices ?? storedChoices(of: name)
-            if allowsChoices, let previous {
-                let secrets = next.hasSucceeded ? next.app.secretChanges(since: previous.rollbackTarget.app) : []
-                changes += record(try command.choices(in: previous) + secrets, in: &next)
-            }
-            let history = AppHistory(of: name, in: context.store)
-            changes += history.inheritLineage(
-                &next,
-                from: previous,
-                choosesVersion: command.scope == .app || command.isRollback
-            )
-            changes += history.record(
-                &next,
-                replacing: previous,
-                node: context.node.id,
-                time: context.clock.unixSeconds
-            )
+            if allowsChoices, let previous { related += try recordChoices(of: command, in: &next, after: previous) }
+            next.confirmed = context.store.entry(name, in: Tables.confirmed).map { AppVersion.Write($0) }
+            let state = amendment.map { Tables.amendments.put(next, at: $0) } ?? Tables.apps.put(next, at: name)
+            changes = [state] + related
             desired = next
         } else {
-            changes += AppHistory.removal(of: name, in: context.store)
+            changes = [Tables.apps.delete(name)] + AppHistory.removal(of: name, in: context.store)
         }
-        changes.insert(
-            amendment.map { Tables.amendments.put(desired, at: $0) } ?? Tables.apps.put(desired, at: name),
-            at: 0
-        )
         if desired == nil, let previous, !previous.volumes.claims.isEmpty {
             changes.append(Tables.imageUpdates.put(ImageUpdates(removing: previous), at: name))
         }
@@ -86,6 +58,51 @@ struct AppWriter {
         // Return the revision just written. The cache may already hold a later command that arrived during the write.
         guard amendment != nil, let records else { return AppRecords(revision: written[0], others: []) }
         return AppRecords(revision: records.revision, others: [written[0]])
+    }
+
+    /// Returns nil if the app does not exist.
+    private func amendmentKey(
+        for command: AppCommand,
+        after records: AppRecords,
+        previous: DesiredApp?
+    ) -> AmendmentKey? {
+        guard let previous else { return nil }
+        return AmendmentKey(
+            after: records,
+            scope: command.scope,
+            hasRollout: previous.rollout != nil,
+            node: context.node.id,
+            stamp: records.nextStamp(at: context.clock.unixMilliseconds)
+        )
+    }
+
+    // The `record` methods complete a command's new state, and return the writes that go with it.
+
+    private func recordPlacement(in next: inout DesiredApp) -> [StoreChange] {
+        next.placementVersions = placementVersions(of: next.app.name, replicas: next.assignment)
+        return claimNewVolumes(of: &next, isCommand: true)
+    }
+
+    private func recordHistory(
+        of command: AppCommand,
+        in next: inout DesiredApp,
+        after previous: DesiredApp?
+    ) -> [StoreChange] {
+        next.requester = Requester.current.name
+        let history = AppHistory(of: command.app, in: context.store)
+        let choosesVersion = command.scope == .app || command.isRollback
+        let marks = history.inheritLineage(&next, from: previous, choosesVersion: choosesVersion)
+        return marks
+            + history.record(&next, replacing: previous, node: context.node.id, time: context.clock.unixSeconds)
+    }
+
+    private func recordChoices(
+        of command: AppCommand,
+        in next: inout DesiredApp,
+        after previous: DesiredApp
+    ) throws -> [StoreChange] {
+        let secrets = next.hasSucceeded ? next.app.secretChanges(since: previous.rollbackTarget.app) : []
+        return record(try command.choices(in: previous) + secrets, in: &next)
     }
 
     private func logCommand(of name: String, leadingTo desired: DesiredApp?) {

@@ -27,9 +27,10 @@ struct Witnesses {
 
     /// Fetches an app's latest records into the local store.
     ///
+    /// - Parameter limit: when to give up on the witnesses, instead of waiting for their calls to fail and asking all nodes.
     /// - Returns: whether every node that it asked has responded.
     @discardableResult
-    func catchUp(_ app: String) async -> Bool {
+    func catchUp(_ app: String, within limit: Duration? = nil) async -> Bool {
         await context.agent.waitForInitialSync()
         context.cache.refresh(app)
         let known = context.cache.current.versions[app]
@@ -41,9 +42,9 @@ struct Witnesses {
         // A node that was cut off may have confirmed commands that the witnesses do not have yet.
         let returned = nodes.filter(\.hasJustJoined)
         let majority = witnesses.count / 2 + 1
-        var (found, hasQuorum) = await call(witnesses, needing: majority, andAllOf: returned, read)
+        var (found, hasQuorum) = await call(witnesses, needing: majority, andAllOf: returned, within: limit, read)
         let isComplete = found.count == Set((witnesses + returned).filter(\.isReachable).map(\.id)).count
-        if !hasQuorum {
+        if !hasQuorum, limit == nil {
             context.logger.warning(
                 "witnesses did not respond; the app's records may be outdated",
                 metadata: ["app": "\(app)"]
@@ -69,7 +70,7 @@ struct Witnesses {
     /// Fetches an app's latest records, and returns false if a node may have confirmed a command that they lack.
     func confirmUpToDate(_ app: String) async -> Bool {
         guard await context.members().allSatisfy(\.isAlive) else { return false }
-        return await catchUp(app)
+        return await catchUp(app, within: Self.optionalLimit)
     }
 
     /// Runs a command, and then sends the app's records to its witnesses if they have changed, even if the command failed.
@@ -99,6 +100,7 @@ struct Witnesses {
         _ witnesses: [NodeView],
         needing quorum: Int,
         andAllOf others: [NodeView] = [],
+        within deadline: Duration? = nil,
         _ body: @escaping @Sendable (any AppNode) async throws -> Result
     ) async -> (results: [Result], hasQuorum: Bool) {
         let witnessIDs = Set(witnesses.map(\.id))
@@ -120,6 +122,7 @@ struct Witnesses {
             if let limit = others.filter(\.isReachable).map({ $0.distance.timeout(Self.optionalLimit) }).max() {
                 schedule(.optionalLimitReached, after: limit)
             }
+            if let deadline { schedule(.graceEnded, after: deadline) }
             var pending = Set(peers.map(\.id))
             var isInGrace = false
             while !pending.isEmpty {

@@ -97,6 +97,13 @@ extension DesiredApp {
         for id in replicas { next.assignment[id] = nil }
         next.underplaced = underplaced?.filter { $0 != selection.service }
         next.app.services.removeAll { idle.contains($0.name) }
+        if selection.replica == nil,
+            let index = next.app.services.firstIndex(where: { $0.isGlobal && $0.name == selection.service })
+        {
+            // The rescheduler would give a global service new replicas.
+            next.app.services.remove(at: index)
+            if !next.services.isEmpty { next.app = try next.app.validated() }
+        }
         if selection.replica != nil, let service = selection.service {
             // Lower the service's replica count to the number of replicas left. If none is left, keep the count: a count of
             // 0 would mean "stopped", while a service with a positive count and no replicas is treated as deleted.

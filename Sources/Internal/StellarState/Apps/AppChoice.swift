@@ -87,8 +87,9 @@ extension DesiredApp {
     }
 
     private mutating func apply(_ choice: AppChoice, isAfterRevision: Bool) {
-        if let name = choice.change.service, app.service(named: name)?.isGlobal != false { return }
+        let hasCount = choice.change.service.flatMap { app.service(named: $0) }?.isGlobal == false
         switch choice.change {
+        case .scale where !hasCount, .stop where !hasCount, .start where !hasCount: return
         case .scale(let service, let count, let declared):
             guard isAfterRevision || declaredReplicas?[service] ?? declared == declared else { return }
             scaled.insert(service)
@@ -104,6 +105,7 @@ extension DesiredApp {
             guard isAfterRevision else { return }
             unassign(placedReplicas(of: service).filter { replica ?? $0.replica == $0.replica })
             underplaced?.remove(service)
+            if replica == nil { app.services.removeAll { $0.name == service && ($0.isGlobal || $0.replicas == 0) } }
             if case let count = placedReplicas(of: service).count, count > 0 { setReplicas(of: service, to: count) }
         case .secret(let name, let version):
             // A user without the admin role must not choose a value for an app that has become privileged meanwhile.
