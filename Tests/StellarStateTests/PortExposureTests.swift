@@ -37,7 +37,10 @@ struct PortExposureTests {
         #expect(opened(plain, byAdding: server).isEmpty)
         #expect(PortTable([mesh], nodes: all).entries[0].isOpen(on: "vps"))
         #expect(opened(mesh, byAdding: server).map(\.message) == ["Port 8123 of home.web becomes public on vps."])
-        #expect(opened(mesh, byAdding: server).map(\.wasPrivate) == [false])
+        #expect(opened(mesh, byAdding: server).map(\.wasPrivate) == [true])
+        let more = all + [PortNode(Node(id: "vps-2", address: ""), isPublic: true)]
+        let again = PortExposure([mesh], nodes: more).opened(since: PortExposure([mesh], nodes: all))
+        #expect(again.map(\.nodes) == [["vps-2"]] && again.map(\.wasPrivate) == [false])
     }
 
     @Test func olderAppKeepsItsPortsUntilADeployListsTheChange() throws {

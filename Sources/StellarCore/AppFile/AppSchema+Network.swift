@@ -242,7 +242,7 @@ extension AppSchema {
                 .words(of: PublishedPort.Mode.self).described(
                     """
                     With `mesh`, every node opens the port and forwards to all replicas. With `host`, each node that \
-                    runs a replica forwards to its own replicas, which see the client's IP address. Default: `host` if \
+                    runs a replica forwards to its own replicas. Default: `host` if \
                     the service is global or sets `node`. Otherwise the port works as with `mesh`, but only on the \
                     nodes where the service may run.
                     """

@@ -12,11 +12,9 @@ public struct PublishedPort: Sendable, Hashable {
 
     /// Selects the nodes that publish a port. The raw values are those used in app files.
     public enum Mode: String, Sendable, Hashable, CaseIterable {
-        /// Only nodes that run a replica publish the port. Each forwards to its own replicas, which see the client's IP
-        /// address.
+        /// Only nodes that run a replica publish the port. Each forwards to its own replicas.
         case host
-        /// Every node publishes the port and forwards to all replicas. A replica on another node sees the forwarding
-        /// node's IP address instead of the client's.
+        /// Every node publishes the port and forwards to all replicas.
         case mesh
     }
 

@@ -397,7 +397,7 @@ public nonisolated struct NetworkPortPreview: Sendable {
   /// A sentence for each port or host name that becomes public, and for each port that closes.
   public var messages: [String] = []
 
-  /// The services, as `app.service`, with a port that becomes public for the first time without the mode `mesh`.
+  /// The services, as `app.service`, with a port that becomes public for the first time.
   public var exposedServices: [String] = []
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()

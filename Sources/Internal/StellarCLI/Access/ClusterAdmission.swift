@@ -53,6 +53,7 @@ struct ClusterAdmission: Verb {
 
     func run() async throws {
         let length = try length
+        if let length, length > .zero { try await notePorts(ofJoining: "a new node") }
         let status = try await withClient { client in
             if let length { try await client.access.changeWindow(length: length) }
             return try await client.access.status()

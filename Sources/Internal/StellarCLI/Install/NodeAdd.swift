@@ -15,7 +15,7 @@ struct NodeAdd: Verb {
             node is up, the nodes must reach the server on these ports instead.
 
             The command lists each port that becomes public on the server. It asks first if a port has been private \
-            so far, unless its file asks for every node.
+            so far.
 
             It is safe to run this command again. If the server is already in the cluster, it saves the SSH address. \
             If the server has lost contact with a WireGuard cluster, it also gives it a current peer.
@@ -192,7 +192,7 @@ private struct Enrollment {
             "\(problem); the cluster was not changed",
             status: .conflict,
             notes: [
-                "To keep them private, name their nodes with x-machines, and deploy them again.",
+                "To keep them private, name their nodes with x-machines, remove any \"mode: ingress\", and deploy again.",
                 "To make them public, add --yes.",
             ]
         )

@@ -21,7 +21,7 @@ package struct PortChange: Sendable, Hashable {
     package var nodes: [String]
     /// The change, as a sentence for the user.
     package var message: String
-    /// Whether the port was public on no node, and its file does not ask for every node.
+    /// Whether this is a port that was public on no node. Always false for a host name.
     package var wasPrivate = false
 }
 
@@ -39,7 +39,7 @@ package struct PortExposure: Sendable {
         var publicNodes: Set<String> = []
         var openNodes: Set<String> = []
         var followsReplicas = false
-        var asksForEveryNode = false
+        var isProxied = false
     }
 
     private var reaches: [Key: Reach] = [:]
@@ -62,7 +62,6 @@ package struct PortExposure: Sendable {
             reach.openNodes.formUnion(open)
             reach.publicNodes.formUnion(possible.intersection(nodes.filter { $0.exposes(port.place) }.map(\.id)))
             reach.followsReplicas = service.mode(of: port) == .host
-            reach.asksForEveryNode = port.mode == .mesh
             reaches[key] = reach
         }
         if service.networkMode == .host, service.job == nil {
@@ -79,7 +78,7 @@ package struct PortExposure: Sendable {
             reaches[Key(service: name, subject: isPrivate ? .privateHost(host) : .host(host))] = Reach(
                 publicNodes: publicNodes,
                 openNodes: publicNodes,
-                asksForEveryNode: true
+                isProxied: true
             )
         }
     }
@@ -106,7 +105,7 @@ package struct PortExposure: Sendable {
                 subject: key.subject,
                 nodes: nodes,
                 message: message,
-                wasPrivate: known.isEmpty && !reach.asksForEveryNode
+                wasPrivate: known.isEmpty && !reach.isProxied
             )
         }.sorted { ($0.service, $0.message) < ($1.service, $1.message) }
     }

@@ -1,13 +1,12 @@
-import StellarAPI
+package import StellarAPI
 import StellarCore
-import StellarState
 
 extension NetworkNodeChange {
     /// The longest node name. Each message of the response repeats the name.
     private static let maximumNameBytes = 255
 
     /// Describes the ports that this change would make public or close.
-    func preview(among nodes: [PortNode], cache: LiveAppCache) throws -> NetworkPortPreview {
+    package func preview(among nodes: [PortNode], cache: LiveAppCache) throws -> NetworkPortPreview {
         guard node.utf8.count <= Self.maximumNameBytes else {
             throw StellarError(.invalidArgument, "a node's name can have at most \(Self.maximumNameBytes) bytes")
         }
