@@ -5,7 +5,10 @@ services:
   collector:
     build: .
     command: sh /collect.sh
-    deploy: {mode: global}
+    deploy:
+      mode: global
+      # Include the nodes behind NAT.
+      placement: {preferences: [{spread: node.labels.stellar.group}]}
     environment:
       LOG_HOST: ${LOG_HOST:?the syslog server}
       LOG_PORT: ${LOG_PORT:-514}

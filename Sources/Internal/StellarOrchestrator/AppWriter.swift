@@ -22,7 +22,7 @@ struct AppWriter {
     /// - Returns: the written revision; nil if the app has changed since `basis`.
     func write(_ desired: DesiredApp?, for command: AppCommand, after basis: AppVersion?) async throws -> AppRecords? {
         let name = command.app
-        let allowsChoices = FeatureLevel.allowsChoices(among: await context.members())
+        let allowsChoices = FeatureLevel.hasLevelOne(among: await context.members())
         var amends = allowsChoices && command.scope != .app && desired != nil
         if amends { amends = await !context.witnesses.confirmUpToDate(name) }
         let (cache, records) = (context.cache.current, context.store.records(of: name))
@@ -138,7 +138,7 @@ struct AppWriter {
     /// - Parameter isWatched: whether a user is waiting for the rollout. An outcome shown to a user is recorded as final.
     func writeStatus(_ desired: DesiredApp, after basis: AppVersion, isWatched: Bool) async throws {
         let name = desired.app.name
-        let allowsChoices = FeatureLevel.allowsChoices(among: await context.members())
+        let allowsChoices = FeatureLevel.hasLevelOne(among: await context.members())
         let previous = context.cache.current.apps[name]
         var rank: RolloutStatusKey.Rank = desired.hasSucceeded ? .succeeded : .provisional
         if isWatched, desired.rollout?.state != .running { rank = .reported }

@@ -61,7 +61,10 @@ extension NodeAdd {
         let start = "New apps run in the group \(first) (\(members))."
         let label = "sctl node label \(node) \(NodeGroups.label)"
         guard own != first else {
-            return ["\(start) Running replicas stay where they are.", "To keep apps off \(node): \(label)=\(node)"]
+            return [
+                "\(start) Running replicas stay where they are, and global services get one more.",
+                "To keep apps off \(node): \(label)=\(node)",
+            ]
         }
         return [
             "\(start) \(node) is in the group \(own), so it gets only services that ask for it.",
@@ -174,6 +177,19 @@ private struct Enrollment {
             try await Task.sleep(for: .seconds(1))
         }
         for line in NodeAdd.placementNotes(for: installer.name, groups: groups) { console.note(line.singleLine) }
+        let apps = try await command.withClient(context.endpoint()) { try await $0.application.list() }
+        let copied = apps.filter { app in
+            app.services.contains { service in
+                guard let group = groups[service.node], group != groups[installer.name] else { return false }
+                return (service.decodedSpec?.standby?.copies ?? 0) >= groups.values.count(where: { $0 == group })
+            }
+        }
+        for app in copied {
+            console.note(
+                "\(installer.name) may get standby copies of \(app.name), whose group has too few nodes for them."
+                    .singleLine
+            )
+        }
     }
 
     // MARK: Ports that become public

@@ -123,9 +123,7 @@ struct Scheduler {
         input.cordoned = Set(
             nodes.filter { $0.isAvailable && excluded[$0.id] == nil && store.schedule(of: $0.id) != nil }.map(\.id)
         )
-        input.supportsGroups = FeatureLevel.supportsGroups(
-            nodes.filter { !$0.address.isEmpty && !store.isForgotten($0.id) }
-        )
+        input.supportsGroups = FeatureLevel.hasLevelOne(among: context.members(among: nodes))
         // A removed node can linger in gossip, but must not keep its group alive.
         for (index, node) in input.unavailable.enumerated() where store.isForgotten(node.id) {
             input.unavailable[index].labels[NodeGroups.label] = NodeGroups.pending

@@ -6,8 +6,8 @@ package import StellarCore
 package enum FeatureLevel {
     package static let current: UInt32 = 1
 
-    /// Whether all of these nodes merge amendments and choices into an app's state.
-    package static func allowsChoices(among nodes: [NodeView]) -> Bool {
+    /// Whether all of these nodes have level 1: they merge amendments and choices, and keep apps in their groups.
+    package static func hasLevelOne(among nodes: [NodeView]) -> Bool {
         nodes.allSatisfy { $0.featureLevel ?? current >= 1 }
     }
 
@@ -23,9 +23,6 @@ package enum FeatureLevel {
         }
         return nil
     }
-
-    /// Whether all nodes choose a group, and keep apps in theirs.
-    package static func supportsGroups(_ nodes: [NodeView]) -> Bool { nodes.allSatisfy { $0.featureLevel != 0 } }
 
     private static func settings(of service: Service) -> [(name: String, level: UInt32, isUsed: Bool)] {
         let hasVolume = service.volumes.contains { !$0.isOfImage }
