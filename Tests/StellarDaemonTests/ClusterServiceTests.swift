@@ -124,6 +124,12 @@ struct ClusterServiceTests {
         }
     }
 
+    @Test func aLabelChangeIsLimitedInSize() {
+        var overrides = LabelOverrides()
+        let result = Result { try overrides.update(setting: [:], removing: Array(repeating: "a", count: 65)) }
+        if case .success = result { Issue.record("65 keys were accepted") }
+    }
+
     @Test func labelsOverrideTheConfigurationAndAreForgottenWithTheNode() async throws {
         let others = [try FakeClusterNode.member("dead", api: "127.0.0.1:1", state: .dead)]
         try await FakeClusterNode.with(["a"], others: others) { nodes in

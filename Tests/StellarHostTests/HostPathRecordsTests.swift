@@ -34,6 +34,10 @@ final class HostPathRecordsTests {
 
     private func allows(_ path: String) -> Bool { (try? records.check(path, for: shop)) != nil }
 
+    @Test func recordsAreNamedBySHA256() {
+        #expect(records.file(of: "/a").hasSuffix("/6a50dc8584134c7de537c0052ff6d236bf874355e050c90523e0c5ff2a543a28"))
+    }
+
     @Test(arguments: ["disk", "disk/db", "link/db"]) func aUsedPathNeedsItsDisk(name: String) throws {
         symlink(disk, "\(root)/link")
         let path = "\(root)/\(name)"

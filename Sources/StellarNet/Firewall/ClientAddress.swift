@@ -10,11 +10,14 @@ import StellarCore
 ///
 /// | between the nodes | used for | the replica sees |
 /// |---|---|---|
-/// | ``carrying(from:)`` | TCP | the client's address |
+/// | ``carrying(from:)`` | public TCP clients | the client's address |
 /// | ``anonymous(from:)`` | other public clients | ``placeholder`` |
 ///
 /// The client's address travels in the acknowledgment number of the SYN, which has no meaning without the ACK flag (RFC 9293,
 /// section 3.1). So it needs no second tunnel and no extra bytes. UDP has no such field.
+///
+/// Private addresses are never carried. A forged SYN and RST can leave a half-open connection on the replica's node that the
+/// forwarding node has forgotten. The next client with that source port takes it over, along with the forged address.
 ///
 /// iptables applies the placeholder, and nftables, which runs first, the real address. If either node lacks the nftables
 /// rules, the replica therefore sees the placeholder.
@@ -62,14 +65,15 @@ extension NodeFirewall {
 }
 
 extension NetworkPolicy {
-    /// Adds the rules that carry the addresses of TCP clients between nodes.
+    /// Adds the rules that carry the addresses of public TCP clients between nodes.
     ///
     /// The rule that writes the address and the rule that announces it must have the same match, and be in the same table.
     /// Otherwise a client could choose its own address.
     func addingClientAddresses(to table: NFTable) -> NFTable {
         guard carriesClientAddresses else { return table }
         let syn = "tcp flags & (syn | ack) == syn"
-        let client = "ip saddr != \(subnet) ip saddr != 127.0.0.0/8 ip saddr != \(IPv4Subnet.tunnels)"
+        let local = ["\(subnet)", "127.0.0.0/8", "169.254.0.0/16", "\(IPv4Subnet.tunnels)"]
+        let client = (local + ClientAddress.privateRanges).map { "ip saddr != \($0)" }.joined(separator: " ")
         var table = table
         var writes: [String] = []
         var translations: [String] = []

@@ -76,7 +76,7 @@ struct ForwardedClientTests {
             let cases = [
                 ("203.0.113.9", back.address, "203.0.113.9 203.0.113.9"),
                 ("203.0.113.9", front.address, "203.0.113.9 192.88.99.1"),
-                (client.address, front.address, "\(client.address) 172."),
+                (client.address, front.address, "172."),
                 ("2001:db8::9", "2001:db8::1", "192.88.99.1 192.88.99.1"),
                 ("2001:db8::9", "2001:db8::2", "192.88.99.1 192.88.99.1"),
                 ("fd00::9", "2001:db8::1", "172."),

@@ -24,6 +24,15 @@ import Testing
         )
     }
 
+    @Test(arguments: ClientAddress.privateRanges) func privateAddressesAreNotCarried(range: String) throws {
+        let table = try tables(withOtherSubnets: ["172.16.4.0/22"])[2]
+        let rules = table.chains.values.flatMap(\.rules)
+        for action in ["jump write-client", "snat ip to 172.16.3.255"] {
+            let rule = rules.first { $0.hasSuffix(action) } ?? ""
+            #expect(rule.contains("ip saddr != \(range) "))
+        }
+    }
+
     @Test func aSubnetOfAnotherSizeIsGuardedToo() throws {
         let table = try tables(withOtherSubnets: ["172.16.4.0/22", "10.0.1.0/24"])[1]
         #expect(table.sets["subnets-24"]?.elements == ["10.0.1.0"])

@@ -1,3 +1,4 @@
+import FoundationEssentials
 import Glibc
 import StellarAgent
 package import StellarCore
@@ -94,7 +95,8 @@ package struct HostPathRecords: Sendable {
         }
     }
 
-    func file(of path: String) -> String { "\(directory)/\(fingerprint(of: path))" }
+    /// Apps choose their paths, so a weak hash would let one change the record of another.
+    func file(of path: String) -> String { "\(directory)/\(ContentDigest.sha256(Array(path.utf8)).hexadecimal)" }
 
     private func read(_ path: String) -> Record? { ProcFile.bytes(file(of: path)).flatMap { Record($0) } }
 

@@ -14,6 +14,9 @@ package struct LabelOverrides: StoredValue {
 
     /// - Throws: `StellarError` if a label is invalid, or there are too many.
     package mutating func update(setting labels: [String: String], removing keys: [String]) throws {
+        guard max(labels.count, keys.count) <= Self.maximumCount else {
+            throw StellarError(.invalidArgument, "set or remove at most \(Self.maximumCount) labels at a time")
+        }
         for key in keys + labels.keys.sorted() {
             let text = key + labels[key, default: ""]
             guard !key.isEmpty, !key.contains(where: { $0 == "=" || $0.isWhitespace }),
