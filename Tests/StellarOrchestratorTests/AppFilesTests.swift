@@ -93,7 +93,9 @@ private struct Partitioned: StoreBackend {
     let absentMembers: [String]
     let hasSynced = true
     let hasExchanged = true
+    let hasUnsavedEntries = false
     var node: String { store.node }
+    var received: any StoreBackend { self }
 
     func entry(_ bucket: String, _ key: String) -> StoreEntry? { store.entry(bucket, key) }
     func entries(_ bucket: String, prefix: String) -> [StoreEntry] { store.entries(bucket, prefix: prefix) }
