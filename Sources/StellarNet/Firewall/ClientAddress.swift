@@ -16,8 +16,10 @@ import StellarCore
 /// The client's address travels in the acknowledgment number of the SYN, which has no meaning without the ACK flag (RFC 9293,
 /// section 3.1). So it needs no second tunnel and no extra bytes. UDP has no such field.
 ///
-/// Private addresses are never carried. A forged SYN and RST can leave a half-open connection on the replica's node that the
-/// forwarding node has forgotten. The next client with that source port takes it over, along with the forged address.
+/// A forged SYN and RST can leave a half-open connection on the replica's node that the forwarding node has forgotten. The next
+/// client with that source port would take it over, along with the forged address. So the SYN-ACK returns the address in its
+/// urgent pointer and IP ID, and the forwarding node resets the connection unless that is its client's. As a second defense,
+/// private addresses are never carried.
 ///
 /// iptables applies the placeholder, and nftables, which runs first, the real address. If either node lacks the nftables
 /// rules, the replica therefore sees the placeholder.
@@ -72,20 +74,27 @@ extension NetworkPolicy {
     func addingClientAddresses(to table: NFTable) -> NFTable {
         guard carriesClientAddresses else { return table }
         let syn = "tcp flags & (syn | ack) == syn"
-        let local = ["\(subnet)", "127.0.0.0/8", "169.254.0.0/16", "\(IPv4Subnet.tunnels)"]
+        let local = ["\(subnet)", "0.0.0.0/8", "127.0.0.0/8", "169.254.0.0/16", "\(IPv4Subnet.tunnels)"]
         let client = (local + ClientAddress.privateRanges).map { "ip saddr != \($0)" }.joined(separator: " ")
         var table = table
         var writes: [String] = []
+        var echoes: [String] = []
         var translations: [String] = []
         for (name, mask, set) in subnetSets {
             table.sets[name] = set
             let forwarded = "\(syn) ct status dnat \(client) ip daddr & \(mask) == @\(name)"
             let hostBits = IPv4Address(rawValue: ~mask.rawValue)
-            let carrying = "ip saddr & \(mask) == @\(name) ip saddr & \(hostBits) == \(hostBits)"
+            func carrying(_ source: String) -> String {
+                "\(source) & \(mask) == @\(name) \(source) & \(hostBits) == \(hostBits)"
+            }
+            echoes.append(
+                "\(Self.synAck) ct direction reply ip daddr != \(ClientAddress.placeholder) "
+                    + "\(carrying("ct original ip saddr")) jump echo-client"
+            )
             writes.append("\(forwarded) jump write-client")
             translations += [
                 "\(forwarded) snat ip to \(ClientAddress.carrying(from: subnet))",
-                "\(syn) ip daddr \(subnet) \(carrying) tcp ackseq != 0 snat ip to tcp ackseq",
+                "\(syn) ip daddr \(subnet) \(carrying("ip saddr")) tcp ackseq != 0 snat ip to tcp ackseq",
             ]
         }
         // The raw expression is the source address. In a rule that is known to be IPv4, `nft list ruleset` would print it in
@@ -94,6 +103,34 @@ extension NetworkPolicy {
         // The kernel translates sources at priority 100, which is also the priority of iptables.
         table.chains["forwarded-clients"] = .init(hook: "postrouting priority 90", rules: writes)
         table.chains["client-sources"] = .init(type: "nat", hook: "postrouting priority 90", rules: translations)
+        // The two halves of the destination address, before the translation is undone at priority -100.
+        table.chains["echo-client"] = .init(rules: ["tcp urgptr set @nh,128,16", "ip id set @nh,144,16"])
+        table.chains["client-echoes"] = .init(hook: "prerouting priority -150", rules: echoes)
+        table.chains["check-client"] = .init(rules: Self.echoComparison)
+        table.chains["client-replies"] = .init(hook: "forward priority 5", rules: replyChecks)
         return table
+    }
+
+    private static let synAck = "tcp flags & (syn | ack) == (syn | ack)"
+
+    /// Keeps a client from learning the sequence numbers of a connection that has another client's address.
+    private var replyChecks: [String] {
+        let early = "ct status & assured == 0 tcp flags & (syn | rst) == 0"
+        return [
+            // A node that has not restored an address returns none.
+            "\(Self.synAck) tcp urgptr != 0 jump check-client",
+            // An empty ACK comes from an old connection, which the client would reset too (RFC 9293, section 3.5.1).
+            "\(early) ip length <= 52 tcp flags == ack reject with tcp reset",
+            "\(early) drop",
+        ].map { "ct direction reply ct reply ip daddr \(ClientAddress.carrying(from: subnet)) \($0)" }
+    }
+
+    /// Compares the returned address with the destination bit by bit, because nftables cannot compare two fields.
+    private static let echoComparison: [String] = (0..<32).flatMap { (bit: Int) -> [String] in
+        let echoed = "\(bit < 16 ? "ip id" : "tcp urgptr") & \(1 << (bit % 16))"
+        let actual = "ip daddr & \(IPv4Address(rawValue: 1 << UInt32(bit)))"
+        return ["\(echoed) == 0 \(actual) != 0.0.0.0", "\(echoed) != 0 \(actual) == 0.0.0.0"].map {
+            "\($0) reject with tcp reset"
+        }
     }
 }

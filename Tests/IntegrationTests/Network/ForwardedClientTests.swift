@@ -24,12 +24,28 @@ struct ForwardedClientTests {
         print(answer.strip(), udp.recv(99).decode(), end='')
         """
 
+    /// Leaves a half-open connection from a forged address, which only the first node forgets, because the RST expires there.
+    /// Then connects from the same port, and prints the answer.
+    private static let impostor = """
+        import socket, struct, sys, time
+        host, forged = socket.inet_aton(sys.argv[1]), socket.inet_aton('203.0.113.8')
+        for flags, sequence, ttl in (2, 1, 64), (4, 2, 1):
+            tcp = struct.pack('!HHIIBBH', 4444, 8080, sequence, 0, 80, flags, 9999)
+            checksum = -(sum(struct.unpack('!12H', forged + host + tcp)) + 26) % 65535
+            packet = struct.pack('!BBHIBBH', 69, 0, 40, 0, ttl, 6, 0) + forged + host + tcp + struct.pack('!HH', checksum, 0)
+            socket.socket(type=socket.SOCK_RAW, proto=255).sendto(packet, (sys.argv[1], 0)); time.sleep(0.3)
+        s = socket.socket(); s.settimeout(30); s.bind(('203.0.113.9', 4444))
+        # TCP_REPAIR, to use the same sequence number.
+        for option, value in (19, 1), (20, 2), (21, 1), (19, 0): s.setsockopt(6, option, value)
+        s.connect((sys.argv[1], 8080)); print(s.recv(15).decode().strip())
+        """
+
     /// The link between the nodes silently drops large packets, and the client tries to pass for 10.0.0.1.
     private func prepare(_ nodes: [StellarCluster.Node], client: StellarCluster.Node) async throws {
         for (index, node) in nodes.enumerated() {
             let script = """
                 ip address add 2001:db8::\(index + 1)/64 dev eth0 nodad
-                ip route add 203.0.113.9 via \(client.address)
+                ip route add 203.0.113.0/24 via \(client.address)
                 ip route add fd00::9 dev eth0
                 nft 'add table ip narrow; add chain ip narrow in { type filter hook prerouting priority -450; }
                     add rule ip narrow in iifname eth0 meta l4proto { udp, icmp } ip length > 1460 drop'
@@ -41,7 +57,7 @@ struct ForwardedClientTests {
             ip address add 203.0.113.9/32 dev eth0
             for address in 2001:db8::9 fd00::9; do ip address add $address/64 dev eth0 nodad; done
             nft 'add table ip forge; add chain ip forge out { type filter hook output priority 0; }
-                add rule ip forge out tcp flags == syn tcp ackseq set 0x0a000001'
+                add rule ip forge out tcp sport != 4444 tcp flags == syn tcp ackseq set 0x0a000001'
             """
         try await expectStatus(client.inside("sh", "-ec", script), 0)
     }
@@ -89,6 +105,10 @@ struct ForwardedClientTests {
                 }
                 #expect(seen.hasPrefix(expected), "from \(source) to \(host)")
             }
+            // Otherwise the impostor would have to wait ten seconds.
+            try await expectStatus(front.inside("sysctl", "net.netfilter.nf_conntrack_tcp_timeout_close=0"), 0)
+            let stolen = try await client.inside("/usr/bin/python3", "-c", Self.impostor, front.address)
+            #expect(stolen.output == "203.0.113.9\n", "\(stolen)")
             // Users save their firewall this way.
             let reload = "nft list table inet stellar-\(front.bridge) > $0; unshare --net nft -f $0"
             try await expectStatus(front.inside("sh", "-ec", reload, "\(front.directory)/saved.nft"), 0)
