@@ -83,10 +83,7 @@ package struct CommandRunner: Sendable {
                         defer { pending.queue.remove(ticket) }
                         try pending.queue.checkNotCancelled(ticket)
                         try await checks.check(command, expecting: expectedVersion, at: .run)
-                        if let spec = command.newSpec {
-                            try await AppFiles(app: spec.name, store: context.store)
-                                .save(for: spec, uploads: files, clock: context.clock)
-                        }
+                        if let spec = command.newSpec { try await save(files, of: spec) }
                         var record = record
                         record.command = try await SecretCommands(context: context).prepare(command, input: secrets)
                         switch command {
@@ -115,6 +112,10 @@ package struct CommandRunner: Sendable {
             if started.goal == .serving { context.writer.logSuccess(of: command.app) }
             return write
         }
+    }
+
+    private func save(_ files: [String: [UInt8]], of spec: App) async throws {
+        try await AppFiles(app: spec.name, store: context.store).save(for: spec, uploads: files, clock: context.clock)
     }
 
     /// Computes the app's state before and after a command, without changing anything.
