@@ -289,7 +289,8 @@ struct ReconcilerTests {
         try await FakeNode.with { node in
             try await node.run { daemon in
                 try await daemon.apps.create(app) { _ in }
-                node.host.setFault(.before(0))
+                // The first call checks that containerd responds.
+                node.host.setFault(.before(1))
                 let error = await #expect(throws: AppError.self) {
                     try await daemon.apps.restarts.restart("demo.db") { _ in }
                 }
