@@ -22,7 +22,7 @@ import Testing
             AppSchema.healthCheck, AppSchema.capabilities, AppSchema.logging, AppSchema.standby, AppSchema.job,
             AppSchema.step, AppSchema.dependency, AppSchema.file, AppSchema.serviceNetwork, AppSchema.backup,
         ]
-        #expect(objects.map(\.names.count) == [8, 5, 9, 5, 19, 2, 5, 4, 5, 4, 13, 2, 2, 2, 5, 5, 1, 8, 4, 3])
+        #expect(objects.map(\.names.count) == [8, 5, 9, 5, 19, 2, 5, 4, 5, 4, 13, 2, 2, 3, 5, 5, 1, 8, 4, 3])
     }
 
     @Test func fieldRowControlsRoleAndRedaction() {
