@@ -168,7 +168,10 @@ final class GrowingCluster: @unchecked Sendable {  // why: one thread runs a sim
         let lost = model.merge(entries)
         try settle()
         try checks.checkUndisturbed(untouched)
-        for entry in lost { if case .deploy = entry.change { try checks.checkLostDeployIsReported(of: entry.app) } }
+        // A deploy needs no alert if its own side has replaced or deleted it since.
+        for (app, entries) in Dictionary(grouping: lost, by: \.app) {
+            if case .deploy? = entries.last?.change { try checks.checkLostDeployIsReported(of: app) }
+        }
     }
 
     // MARK: Commands
