@@ -132,7 +132,9 @@ import Testing
             }
             #expect((error as? AppError)?.code == .aborted, "\(String(describing: error))")
             try await nodes.exchangeAll()
-            #expect(one.reconciler.cache.current.apps["demo"]?.app == app)
+            var expected = app
+            if name == "n3" { expected.setReplicas(of: "web", to: 2) }
+            #expect(one.reconciler.cache.current.apps["demo"]?.app == expected)
         }
     }
 

@@ -10,7 +10,7 @@ import Testing
 @testable import StellarStore
 
 /// A command on a node that is cut off changes only what it names.
-struct ConcurrentCommandTests {
+@Suite(.tags(.full)) struct ConcurrentCommandTests {
     enum Step: Sendable {
         case deploy(String, replicas: Int = 2)
         case run(AppCommand)
@@ -53,6 +53,7 @@ struct ConcurrentCommandTests {
             """
             {"name": "shop", "services": [
              {"name": "web", "image": "shop", "replicas": \(replicas), "restart": true, "secrets": ["key"],
+              "update": {"progress_deadline": "20s"},
               "process": {"args": ["\(version)"]}, "health_check": {"command": ["check"], "interval": "1s"}},
              {"name": "kiosk", "image": "shop", "restart": true, "process": {"args": ["k"]}}]}
             """
