@@ -282,7 +282,8 @@ import Testing
 
     @Test func oldReplicaStaysIfItsReplacementsNodeDies() throws {
         let before = try desired(app(1, "v1"))
-        let first = try firstBatch(of: app(1, "v2"), from: before, PlacementInput(nodes: nodes))
+        let apart = app(1, "v2") { $0.placementPreference = PlacementPreference(maxReplicasPerNode: 1) }
+        let first = try firstBatch(of: apart, from: before, PlacementInput(nodes: nodes))
         let dead = try #require(first.assignment.entries.last?.node)
         let next = try first.nextBatch(
             PlacementInput(nodes: nodes.filter { $0.id != dead }, unavailable: [Node(id: dead)])

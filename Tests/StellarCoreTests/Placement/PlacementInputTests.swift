@@ -37,9 +37,9 @@ import Testing
         try expectEqual(Placement.assign(Self.app(2), to: input).entries.map(\.node), ["a3", "b1"])
         // Other services of the same app count towards the load.
         var two = Self.app(1)
-        two.services.append(Service(name: "t", image: "i"))
+        two.services.append(Service(name: "t", image: "i", replicas: 2))
         let even = PlacementInput(nodes: Self.zones)
-        try expectEqual(Placement.assign(two, to: even).entries.map(\.node), ["a1", "a2"])
+        try expectEqual(Placement.assign(two, to: even).entries.map(\.node), ["a1", "a2", "a3"])
     }
 
     @Test func spreadCountsLabelsBeforeNodes() throws {
