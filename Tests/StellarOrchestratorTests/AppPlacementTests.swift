@@ -148,6 +148,15 @@ import Testing
         try expectEqual(apply(.deploy(old.app), to: gathered).group, NodeGroups.main)
     }
 
+    @Test func staysWithItsDataWhenItsNodeChangesGroups() throws {
+        let desired = try apply(.deploy(app(Self.plain, Self.volume)))
+        var input = cluster
+        input.nodes[1].labels[NodeGroups.label] = "other"
+        let redeployed = try apply(.deploy(desired.app), to: desired, input)
+        #expect(redeployed.group == NodeGroups.main && redeployed.assignment == desired.assignment)
+        #expect(desired.rebalanced(input, now: 2) == desired)
+    }
+
     @Test func rebalancesWholeApps() throws {
         let desired = try apply(.deploy(app(Self.plain, Self.plain)))
         #expect(desired.rebalanced(cluster, now: 2) == desired)

@@ -41,16 +41,16 @@ extension Placement {
 
     /// Chooses the group of an app that an operator deploys or restores.
     ///
-    /// That is its current group, or else the main one, unless its replicas, data, devices and constraints all lead to another.
+    /// An app keeps its group as long as that has nodes. Otherwise it gets the main one, unless its replicas, data, devices
+    /// and constraints all lead to another.
     ///
     /// - Returns: nil for an app that has no group yet, and cannot get one without moving replicas.
     package static func group(of app: App, _ input: PlacementInput, keeping previous: Assignment) -> String? {
         guard input.supportsGroups else { return input.group }
         let input = input.including(previous)
         var groups = NodeGroups.ranked((input.nodes + input.unavailable).map(\.group))
-        if let current = input.group {
-            if groups.contains(current) { groups.insert(current, at: 0) }
-        } else {
+        if let current = input.group, groups.contains(current) { return current }
+        if input.group == nil {
             let nodes = app.services.filter(\.staysInGroup).flatMap { input.occupied[$0.name] ?? [] }
             let used = input.groups(of: Set(nodes))
             groups.removeAll { !used.isSubset(of: [$0]) }

@@ -108,10 +108,12 @@ public struct PlacementError: Error, Sendable, Hashable, CustomStringConvertible
         reason = .preferenceUnmet
         let paths = limits.isEmpty ? "" : " with " + Set(limits.map(\.path)).sorted().joined(separator: " and ")
         let problem = "the app runs in the group \(group), which has no available node\(paths)"
+        // A node that joins the group gets all of its apps, which is too much for an outage or a missing path.
+        let label = ", or move a node into the group: sctl node label NODE \(NodeGroups.label)=\(group)"
         description =
             "cannot place service \(app).\(service.name): " + ([problem] + reasons).joined(separator: "; ")
-            + ". To use another node, set \"node\" (x-stellar.node in a Compose file), or add the node to the group: "
-            + "sctl node label NODE \(NodeGroups.label)=\(group)"
+            + ". To use another node, set \"node\" (x-stellar.node in a Compose file)"
+            + (reasons.isEmpty && limits.isEmpty ? label : "")
     }
 
     /// Creates an error for the first replica that does not fit on any node.

@@ -62,8 +62,8 @@ extension NodeAdd {
         let label = "sctl node label \(node) \(NodeGroups.label)"
         guard own != first else {
             return [
-                "\(start) Running replicas stay where they are, and global services get one more.",
-                "To keep apps off \(node): \(label)=\(node)",
+                "\(start) Running replicas stay where they are, and global services also start on \(node).",
+                "To keep new replicas off \(node): \(label)=\(node)",
             ]
         }
         return [

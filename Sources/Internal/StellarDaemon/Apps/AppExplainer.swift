@@ -400,8 +400,8 @@ struct AppExplainer {
         if service.reasonToStay == nil, service.staysInGroup, let group = picture.cache.apps[selection.app]?.group,
             !picture.nodes.values.contains(where: { $0.isAvailable && $0.labels.group == group })
         {
-            return "It is not rescheduled, because no node of its group is up. To let another node take over: "
-                + "sctl node label NODE \(NodeGroups.label)=\(group)."
+            return "It is not rescheduled, because no node of its group (\(group)) is reachable. To run it elsewhere, "
+                + "deploy it with \"node\" (x-stellar.node in a Compose file)."
         }
         guard !picture.store.isForgotten(node.id) else {
             return service.node == node.id

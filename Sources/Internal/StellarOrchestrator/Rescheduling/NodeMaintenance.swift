@@ -124,7 +124,7 @@ extension DesiredApp {
             return "no other node has \(need)"
         }
         return
-            "no other node in the group \(group) has \(need); to add one: sctl node label NODE \(NodeGroups.label)=\(group)"
+            "no other node in the group \(group) has \(need); to use another group, deploy it with \"node\""
     }
 
     /// Starts the moves that bring the app together and improve the balance.
@@ -170,7 +170,7 @@ extension DesiredApp {
             let nodes = slots.compactMap { state.assignment[$0.id] }
             let needed = Set(state.singleServices.flatMap { state.nodes(of: $0.name) })
             let loads = nodes.map { state.assignment.slots(on: $0).count + (input.load?[$0]?.slots ?? 0) }
-            return (nodes.count(where: outside.contains), needed.count, loads.reduce(0, +))
+            return (needed.count, nodes.count(where: outside.contains), loads.reduce(0, +))
         }
         guard cost(trial) < cost(self) else { return }
         for slot in slots {

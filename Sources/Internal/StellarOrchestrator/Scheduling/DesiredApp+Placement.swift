@@ -19,7 +19,12 @@ extension DesiredApp {
         let members = nodes.filter { $0.labels.group == group }.map(\.id).sorted()
         let place = "the group \(group) (\(members.joined(separator: ", ")))"
         if let former = previous?.group { return ["\(app.name) leaves the group \(former) for \(place)"] }
-        guard members.count < nodes.count, previous != nil || group != NodeGroups.main else { return [] }
+        guard members.count < nodes.count,
+            previous != nil || group != NodeGroups.ranked(nodes.map(\.labels.group)).first
+        else { return [] }
+        guard previous != nil else {
+            return ["\(app.name) runs in \(place), because of its constraints, devices or data"]
+        }
         return ["\(app.name) stays in \(place) from now on, except for services that choose their nodes"]
     }
 
@@ -41,11 +46,25 @@ extension DesiredApp {
         return next
     }
 
+    /// Tells the user about the single-replica services that did not follow `moved` to a node.
+    func notesOnSplit(afterMoving moved: [Slot], to node: Node) -> [String] {
+        let names = Set(moved.map(\.id.service))
+        guard singleServices.contains(where: { names.contains($0.name) }) else { return [] }
+        let behind = singleServices.filter { !names.contains($0.name) && nodes(of: $0.name).contains { $0 != node.id } }
+        guard !behind.isEmpty else { return [] }
+        let places = behind.map { "\($0.name) is on \(nodes(of: $0.name).sorted().joined(separator: " and "))" }
+        let note = "\(app.name) depends on more than one node: \(places.joined(separator: ", "))"
+        if let group, group != node.group { return ["\(note). \(node.id) is outside the app's group, \(group)"] }
+        let canFollow = behind.contains { $0.reasonToStay == nil && $0.staysInGroup }
+        return [canFollow ? "\(note). To bring it together: sctl apps rebalance \(app.name)" : note]
+    }
+
     /// Says why a service runs where it does, for `sctl why`; nil if it has no replicas.
     package func explainPlacement(of service: Service) -> String? {
         let nodes = nodes(of: service.name).sorted()
         guard let first = nodes.first else { return nil }
         let start = "\(app.name).\(service.name) is placed on \(nodes.joined(separator: ", "))"
+        if !service.volumes.isEmpty, !service.isGlobal { return "\(start), because its volumes are there." }
         if let reason = service.reasonToStay { return "\(start), because \(reason)." }
         if let owner = service.networkOwner { return "\(start), because it shares the network of \(owner)." }
         if let device = service.devicePaths.first { return "\(start), and needs a node that has \(device)." }

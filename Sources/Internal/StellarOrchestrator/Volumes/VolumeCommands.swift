@@ -541,6 +541,7 @@ package struct VolumeCommands: Sendable {
                 "the app file does not allow \(app).\(service) on \(outcome.node); update the file to match"
             )
         }
+        outcome.notes += node.flatMap { desired.notesOnSplit(afterMoving: slots, to: $0) }
         return outcome
     }
 }
