@@ -251,6 +251,8 @@ struct ReconcilerTests {
                 node.host.setFault(.crash(0))
                 let failures = await daemon.reconciler.reconcile("demo", .requested) { _ in }
                 #expect(!failures.isEmpty)
+                let unaffected = await daemon.reconciler.reconcile("demo", .noticed) { _ in }
+                #expect(unaffected.isEmpty)
                 await expectNotNil(failure { try await daemon.apps.restarts.restart("demo.db") { _ in } })
                 await expectEqual(Set(daemon.reconciler.statuses.values.map(\.state)), [.running])
             }

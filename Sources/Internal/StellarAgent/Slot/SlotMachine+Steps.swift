@@ -130,7 +130,10 @@ extension SlotMachine {
         case .abandoningRestart(let first): return notUp(first, run, activity)
         case .observing where failure.isInconclusive && status.state == .running:
             // A failed status would take a working replica out of routing. The next resync inspects it again.
-            return end(.failed, run, activity, failure)
+            guard run.occasion == .noticed else { return end(.failed, run, activity, failure) }
+            // The command does not need anything from this replica, so it does not fail either.
+            let note = "left as it is, because its state is unknown: \(failure.reason)"
+            return report(activity.tokens, .waiting, note) + end(.failed, run, activity, nil)
         case .observing, .checkingImage, .pulling, .clearing, .beginning, .finishingEnded,
             .finishing(_, isAdopted: true, _):
             return notUp(failure, run, activity)
