@@ -101,7 +101,7 @@ struct AppsOnNodesFaultTests {
 
     /// Every pair of commands, on two nodes, with late calls.
     @Test(arguments: 0..<12)
-    func concurrentCommandsConvergeToOneOfThem(seed: UInt64) async throws {
+    func concurrentCommandsConverge(seed: UInt64) async throws {
         try await FakeNodes.with { nodes in
             try await nodes["n1"].apps.create(app) { _ in }
             try await nodes.exchangeAll()
@@ -129,15 +129,17 @@ struct AppsOnNodesFaultTests {
                 #expect(outcome == nil || code == .aborted || code == .notFound, "\(String(describing: outcome))")
             }
             try await nodes.exchangeAll()
-            let record = try #require(try nodes["n3"].store.entry(StoreBucket.apps, "demo"))
-            let winner = try record.value.map { try DesiredApp(decoding: $0) }
-            let wanted = Dictionary(grouping: winner?.assignment.entries ?? [], by: \.node).mapValues {
-                $0.map(\.slot.description)
-            }
-            try await eventually("the running containers match the newest record") {
-                guard nodes.running == wanted else { return false }
+            let wanted = try await eventually("the running containers match the merged records") {
+                () -> [String: [String]]? in
+                try await nodes.exchangeAll()
+                let merged = try nodes["n3"].store.records(of: "demo")?.merged()
+                let placed = Dictionary(grouping: merged?.assignment.entries ?? [], by: \.node).mapValues {
+                    $0.map(\.slot.description)
+                }
                 let forms = try environments(nodes)
-                return forms.isEmpty || forms == [winner?.app.services[0].process.env ?? []]
+                guard nodes.running == placed, forms.isEmpty || forms == [merged?.app.services[0].process.env ?? []]
+                else { return nil }
+                return placed
             }
             for name in ["n1", "n2", "n3"] where wanted[name] == nil { try expectEmpty(nodes[name].host.things) }
         }
@@ -181,7 +183,7 @@ struct AppsOnNodesFaultTests {
                 try await nodes["n1"].reconciler.recover()
                 try await nodes.exchangeAll()
                 let record = try nodes["n2"].store.value(StoreBucket.apps, "demo")
-                let desired = try record.map { try DesiredApp(decoding: $0.value ?? []) }
+                let desired = try nodes["n2"].store.records(of: "demo")?.merged()
                 let entries = desired?.assignment.entries ?? []
                 // An acknowledged command must not be lost.
                 if outcome == nil { #expect(entries.count == ["create": 3, "scale": 6][command] ?? 0) }

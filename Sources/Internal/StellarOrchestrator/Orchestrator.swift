@@ -154,8 +154,8 @@ package final class OrchestratorContext: Sendable {
         let reached = members.count(where: \.isAlive)
         guard reached * 2 <= members.count else { return nil }
         return
-            "\(node.id) can reach only \(reached) of \(members.count) nodes. The others do not have this command yet, "
-            + "and may have accepted one that conflicts with it (see: sctl cluster nodes)"
+            "\(node.id) can reach only \(reached) of \(members.count) nodes. The others get its changes later, "
+            + "and may have made changes of their own (see: sctl cluster nodes)"
     }
 
     func agent(of view: NodeView) -> any AppNode { view.id == node.id ? agent : environment.agent(of: view) }

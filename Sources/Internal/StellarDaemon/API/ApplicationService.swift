@@ -232,7 +232,12 @@ struct ApplicationService: Sendable {
             }
         } catch {
             // A command that was refused has no result.
-            guard (error as? AppError)?.outcome != nil || !outcome.result.failures.isEmpty else { throw error }
+            guard (error as? AppError)?.outcome != nil || !outcome.result.failures.isEmpty else {
+                if let warning = await apps.context.minorityWarning() {
+                    try? await writer.send(.with { $0.message = warning })
+                }
+                throw error
+            }
             outcome.fail(error)
         }
         let desired = app.flatMap { apps.context.cache.current.apps[$0] }

@@ -119,11 +119,12 @@ struct RolloutDriver {
             if desired.rollout?.state == .running { return (desired, version) }
             if let rollout = desired.rollout, !rollout.absentServices.isEmpty {
                 guard desired.needsDriver(available: await context.nodes().availableIDs) else {
-                    let next = "The deploy continues when the node is back, and rolls back if it fails then"
-                    throw AppError(
-                        outcome: .waitingForNode,
-                        "\(rollout.reason). \(next). If that node cannot have migrated any data, you can cancel it: sctl rollback \(name)"
-                    )
+                    let next =
+                        watcher?.command.isRollback == true
+                        ? "The rollback continues when the node is back. To keep the newer version instead, deploy it again"
+                        : "The deploy continues when the node is back, and rolls back if it fails then. "
+                            + "If that node cannot have migrated any data, you can cancel it: sctl rollback \(name)"
+                    throw AppError(outcome: .waitingForNode, "\(rollout.reason). \(next)")
                 }
                 var resumed = desired
                 resumed.rollout?.set(.running, because: "")
