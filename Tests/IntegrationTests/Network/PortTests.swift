@@ -169,7 +169,9 @@ struct PortTests {
         let token = try await home.run("cluster", "token", "create").errors
         #expect(token.contains("Port 83 of lan.page") && !token.contains("Port 82"), "\(token)")
 
-        let added = try await home.run("node", "label", server.name, "site=home").errors
+        let refused = try await home.run("node", "label", server.name, "site=home")
+        #expect(refused.status != 0 && refused.errors.contains("--yes"), "\(refused)")
+        let added = try await home.run("node", "label", "--yes", server.name, "site=home").errors
         #expect(added.contains("Port 82 of lan.page becomes public on \(server.name)."), "\(added)")
         try await home.reads("\(server.address):82", "lan.page.0")
         let removed = try await home.run("node", "label", server.name, "site-").errors

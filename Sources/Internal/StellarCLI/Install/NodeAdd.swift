@@ -200,18 +200,10 @@ private struct Enrollment {
         var change = NetworkNodeChange()
         change.isPublic = true
         change.needsTunnel = overlay == "wireguard"
-        let exposed = try await listPorts(after: change).exposedServices.joined(separator: ", ")
-        guard !exposed.isEmpty, !command.yes else { return }
-        let problem = "\(installer.name) would make private ports of \(exposed) public".singleLine
-        if console.isInteractive, console.confirm("\(problem). Continue?") { return }
-        throw Failure(
-            "\(problem); the cluster was not changed",
-            status: .conflict,
-            notes: [
-                "To keep them private, name their nodes with x-machines, remove any \"mode: ingress\", and deploy again.",
-                "To make them public, add --yes.",
-            ]
-        )
+        let preview = try await listPorts(after: change)
+        let advice =
+            "To keep them private, name their nodes with x-machines, remove any \"mode: ingress\", and deploy again."
+        if !command.yes { try command.confirmExposure(in: preview, on: installer.name, advice: [advice]) }
     }
 
     /// Lists the ports that could not be predicted, now that the cluster knows the node's addresses, labels and group.

@@ -17,6 +17,21 @@ extension APIClient {
 }
 
 extension Verb {
+    /// Asks before a change of a node makes a private port public. Without a terminal, it refuses the change.
+    ///
+    /// - Parameter advice: How to make the change and keep the ports private.
+    func confirmExposure(in preview: NetworkPortPreview, on node: String, advice: [String] = []) throws {
+        guard !preview.exposedServices.isEmpty else { return }
+        let services = preview.exposedServices.joined(separator: ", ")
+        let problem = "\(node) would make private ports of \(services) public".singleLine
+        if console.isInteractive, console.confirm("\(problem). Continue?") { return }
+        throw Failure(
+            "\(problem); the cluster was not changed",
+            status: .conflict,
+            notes: advice + ["To make them public, add --yes."]
+        )
+    }
+
     /// Lists the ports that a node would make public, before its addresses and labels are known.
     func notePorts(ofJoining name: String) async throws {
         var change = NetworkNodeChange()

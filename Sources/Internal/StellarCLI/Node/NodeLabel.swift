@@ -28,6 +28,8 @@ struct NodeLabel: Verb {
     @Argument(help: ArgumentHelp("KEY=VALUE sets a label, and KEY- removes it.", valueName: "label"))
     var changes: [String] = []
 
+    @Flag(name: .shortAndLong, help: "Do not ask before a private port becomes public on the node.") var yes = false
+
     func validate() throws { _ = try makeRequest() }
 
     func makeRequest() throws -> ClusterLabelRequest {
@@ -53,12 +55,10 @@ struct NodeLabel: Verb {
                 $0.labels = request.labels
                 $0.removedKeys = request.removedKeys
             }
-            let preview = try await withClient { client in
-                let preview = try await client.previewPorts(after: change)
-                try await client.cluster.label(request)
-                return preview
-            }
+            let preview = try await withClient { try await $0.previewPorts(after: change) }
             for message in preview.messages { console.note(message.singleLine) }
+            if !yes { try confirmExposure(in: preview, on: request.node) }
+            try await withClient { try await $0.cluster.label(request) }
             return report(request.node, "labeled")
         }
         let nodes: [ClusterNode] = try await withClient { try await $0.cluster.nodes() }

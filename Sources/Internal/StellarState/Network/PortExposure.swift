@@ -117,7 +117,7 @@ package struct PortExposure: Sendable {
             guard case .port(let port) = key.subject, !reach.followsReplicas, !nodes.isEmpty else { return nil }
             let message =
                 "Port \(port.nodePorts) of \(key.service) closes on \(nodes.joined(separator: ", ")), where the service "
-                + "cannot run. To open it on every node, set its mode to ingress (mesh in an app file)."
+                + "cannot run. To open it on every node, give it \"mode: ingress\" (\"mesh\" outside Compose)."
             return PortChange(service: key.service, subject: key.subject, nodes: nodes, message: message)
         }.sorted { ($0.service, $0.message) < ($1.service, $1.message) }
     }
