@@ -153,12 +153,15 @@ final class GrowingCluster: @unchecked Sendable {  // why: one thread runs a sim
             let command = nextCommand(for: random.oneIn(5) ? anyApp() : contested, in: views[side])
             untouched = untouched.filter { $0.id.app != command.app }
             let node = random.pick(sides[side])
+            let interrupts = checks.apps(on: node)[command.app]?.rollout != nil
             let succeeded = if case .success = try send(command, to: node) { true } else { false }
             cluster.run(for: .seconds(5))
             // A command that fails may still be recorded, for example if it only could not wait for a replica.
             if succeeded || checks.replicas(listedBy: node) != views[side].replicas {
-                views[side].apply(command.change, to: command.app)
-                entries.append(GrowthModel.Entry(app: command.app, change: command.change, side: side))
+                views[side].apply(command.change, to: command.app, interrupts: interrupts)
+                entries.append(
+                    GrowthModel.Entry(app: command.app, change: command.change, side: side, interrupts: interrupts)
+                )
             }
             try checks.check(checks.replicas(listedBy: node), match: views[side])
             try checks.checkPorts()

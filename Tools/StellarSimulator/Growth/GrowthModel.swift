@@ -61,11 +61,14 @@ struct GrowthModel {
         var app: String
         var change: Change
         var side: Int
+        /// Whether an earlier deploy was still waiting for a node.
+        var interrupts: Bool
     }
 
     private(set) var apps: [String: App] = [:]
 
-    mutating func apply(_ change: Change, to name: String) {
+    /// - Parameter interrupts: whether the current version is only partly deployed, so that no rollback returns to it.
+    mutating func apply(_ change: Change, to name: String, interrupts: Bool = false) {
         if case .deploy(let file, _) = change, apps[name] == nil {
             apps[name] = App(file: file)
             return
@@ -73,12 +76,12 @@ struct GrowthModel {
         guard var app = apps.removeValue(forKey: name) else { return }
         switch change {
         case .deploy(let file, let resized):
-            app.previous = app.file
+            if !interrupts { app.previous = app.file }
             app.file = file
             for service in resized { app.scaled[service] = nil }
         case .rollback(var file):
             for (name, service) in app.file { file[name]?.replicas = service.replicas }
-            app.previous = app.file
+            app.previous = interrupts ? nil : app.file
             app.file = file
         case .delete: return
         case .scale(let service, let replicas, let starts):
@@ -101,7 +104,7 @@ struct GrowthModel {
             winners[entry.app] = entry
         }
         func isLost(_ entry: Entry) -> Bool { entry.change.rank != nil && winners[entry.app]?.side != entry.side }
-        for entry in entries where !isLost(entry) { apply(entry.change, to: entry.app) }
+        for entry in entries where !isLost(entry) { apply(entry.change, to: entry.app, interrupts: entry.interrupts) }
         return entries.filter(isLost)
     }
 
