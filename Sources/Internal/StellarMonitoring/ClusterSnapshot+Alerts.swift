@@ -150,7 +150,8 @@ extension ClusterSnapshot {
             subject: app,
             severity: .warning,
             summary:
-                "Version \(revision.number) of \(app), deployed through \(revision.node), was lost to a command on another node. "
+                "Version \(revision.number) of \(app), from a deploy or rollback on \(revision.node), was lost. "
+                + "Another node changed the app without knowing about it. "
                 + "Deploy the version that you want.",
             hint: "sctl history \(app)",
             app: app

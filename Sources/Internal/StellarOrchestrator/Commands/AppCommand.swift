@@ -327,7 +327,7 @@ package indirect enum AppCommand: Sendable, Hashable, Codable {
             throw AppError(
                 .failedPrecondition,
                 "cannot stop \(app).\(global.name), which is a global service (one replica per node); "
-                    + "deploy the app without it, or remove the whole app: sctl rm \(app)"
+                    + "to remove it until the next deploy: sctl rm \(app).\(global.name)"
             )
         }
         guard !counts.isEmpty else {
