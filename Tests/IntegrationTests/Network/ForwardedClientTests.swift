@@ -79,9 +79,10 @@ struct ForwardedClientTests {
                 }
                 try await node.sees([(front, "alive"), (back, "alive")])
             }
-            let ports = #"{"port": "8080:80", "mode": "mesh"}, {"port": "8080:80/udp", "mode": "mesh"}"#
+            // The deploy waits for the first port, and the server on the others starts afterwards.
+            let ports = #""8081:81", {"port": "8080:80", "mode": "mesh"}, {"port": "8080:80/udp", "mode": "mesh"}"#
             let fields = #", "node": "\#(back.name)", "update": {"min_healthy_time": "0s"}, "ports": [\#(ports)]"#
-            try await back.sctl("deploy", "-f", back.file("app.json", shellApp("web", image, "sleep 600", fields)))
+            try await back.sctl("deploy", "-f", back.file("app.json", shellApp("web", image, "httpd -f -p 81", fields)))
             let server = try BackgroundProcess(
                 "nsenter",
                 ["--net=\(back.stateDirectory)/ns/web.main.0/net", "/usr/bin/python3", "-c", Self.server],
