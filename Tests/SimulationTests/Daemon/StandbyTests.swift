@@ -28,6 +28,25 @@ struct StandbyTests {
         }
     }
 
+    @Test func appFollowsACopyThatIsPromotedInAnotherGroup() async throws {
+        var app = DatabaseCluster.shop()
+        app.services.append(Service(name: "web", image: "docker.io/library/web:latest"))
+        try await DatabaseCluster.with(app) { test in
+            for node in ["n1", "n2"] {
+                test.run { try await $0.maintenance.label(node, setting: [NodeGroups.label: "public"], removing: []) }
+            }
+            test.run(.copy("shop.data", to: "n1"))
+            test.cluster.powerOff(0)
+            test.wait(60)
+            test.expect(test.running, [])
+            test.run(.promote("shop.data", node: "n1"))
+            test.cluster.reconnect()
+            test.cluster.restart(0)
+            test.wait(90)
+            test.expect(test.running, ["shop.db.0 on n1", "shop.web.0 on n1"])
+        }
+    }
+
     @Test func anOldPrimaryThatBootsAloneTakesNoWrites() async throws {
         try await DatabaseCluster.with { test in
             test.run(.copy("shop.data", to: "n1"))

@@ -61,7 +61,7 @@ struct VolumesMove: Verb {
     )
     var to: String?
 
-    @Flag(help: "Move even if that makes a port public.")
+    @Flag(help: "Move even if that makes a port public, or changes the app's group.")
     var yes = false
 
     func run() async throws {

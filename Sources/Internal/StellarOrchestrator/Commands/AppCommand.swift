@@ -25,6 +25,8 @@ package indirect enum AppCommand: Sendable, Hashable, Codable {
     case rollout(String, RolloutChange)
     /// One step of a restore from a backup.
     case restore(String, RestoreStep)
+    /// Takes an app to the group of nodes to which an operator has moved its data.
+    case changeGroup(String, group: String)
 
     package enum RolloutChange: String, Sendable, Hashable, Codable {
         case pause, resume, undo
@@ -46,7 +48,7 @@ package indirect enum AppCommand: Sendable, Hashable, Codable {
         switch self {
         case .deploy(let app, _), .update(let app, _), .rollback(let app, _, _): app.name
         case .scale(let name, _), .stop(let name), .start(let name), .delete(let name), .rollout(let name, _): name
-        case .changeSecret(let app, _, _), .restore(let app, _): app
+        case .changeSecret(let app, _, _), .restore(let app, _), .changeGroup(let app, _): app
         case .addReplica(let id, _, _): id.description
         }
     }
@@ -72,7 +74,7 @@ package indirect enum AppCommand: Sendable, Hashable, Codable {
         case .delete: service == nil ? .app : .choice
         case .restore(_, let step): step.definition != nil && step.attempt == nil ? .app : .version
         case .rollout(_, .pause): .pause
-        case .update, .rollback, .addReplica, .rollout: .version
+        case .update, .rollback, .addReplica, .rollout, .changeGroup: .version
         case .scale, .stop, .start, .changeSecret: .choice
         }
     }
@@ -92,7 +94,7 @@ package indirect enum AppCommand: Sendable, Hashable, Codable {
         case .stop: return try replicaCounts(in: current).keys.sorted().map { .stop(service: $0) }
         case .start: return try replicaCounts(in: current).keys.sorted().map { .start(service: $0) }
         case .delete: return service.map { [.remove(service: $0, replica: Selection(name)?.replica)] } ?? []
-        case .deploy, .update, .rollback, .changeSecret, .addReplica, .rollout, .restore: return []
+        case .deploy, .update, .rollback, .changeSecret, .addReplica, .rollout, .restore, .changeGroup: return []
         }
     }
 
@@ -100,7 +102,7 @@ package indirect enum AppCommand: Sendable, Hashable, Codable {
     var occasion: Occasion {
         switch self {
         case .deploy, .rollback, .addReplica: .requested
-        case .update, .changeSecret, .scale, .stop, .start, .delete, .rollout, .restore: .noticed
+        case .update, .changeSecret, .scale, .stop, .start, .delete, .rollout, .restore, .changeGroup: .noticed
         }
     }
 
@@ -114,6 +116,7 @@ package indirect enum AppCommand: Sendable, Hashable, Codable {
         case .rollback(_, _, let revision): "rollback to \(revision)"
         case .scale(_, let replicas):
             "scale \((try? current?.scalableService(name)).map { "\(app).\($0)" } ?? name) to \(replicas)"
+        case .changeGroup(_, let group): "move to the group \(group)"
         case .stop: "stop \(name)"
         case .start: "start \(name)"
         case .delete: "delete \(name)"
@@ -151,7 +154,7 @@ package indirect enum AppCommand: Sendable, Hashable, Codable {
             var app = current?.app
             app?.pinSecrets(to: [secret: version])
             return app
-        case .scale, .stop, .start, .delete, .addReplica, .rollout, .restore: return nil
+        case .scale, .stop, .start, .delete, .addReplica, .rollout, .restore, .changeGroup: return nil
         }
     }
 
@@ -190,7 +193,7 @@ package indirect enum AppCommand: Sendable, Hashable, Codable {
                 service.replicas = replicas
                 return service
             }
-        case .rollback, .changeSecret, .stop, .delete, .rollout, .restore: return []
+        case .rollback, .changeSecret, .stop, .delete, .rollout, .restore, .changeGroup: return []
         }
         return services.filter { current?.images[$0.image] == nil }
     }
@@ -209,7 +212,7 @@ package indirect enum AppCommand: Sendable, Hashable, Codable {
             throw AppError(.failedPrecondition, inputs.placement.explain(failure))
         }
         switch self {
-        case .restore, .rollout: break
+        case .restore, .rollout, .changeGroup: break
         default: try next?.checkReservations(since: current, inputs.placement)
         }
         next?.addImageVolumes(inputs.placement.imageVolumes)
@@ -281,6 +284,7 @@ package indirect enum AppCommand: Sendable, Hashable, Codable {
             next.addImages(inputs.digests)
             next.add(id, of: service, on: node)
             return next
+        case .changeGroup(_, let group): return try existing().changingGroup(to: group, inputs.placement)
         case .rollout(_, let change): return try existing().changingRollout(change, inputs.placement)
         }
     }

@@ -49,7 +49,7 @@ struct CommandChecks {
         switch command {
         case .scale, .stop, .start: return
         case .restore: return try requester.requireAdmin(because: "a restore replaces data")
-        case .rollout: return try requester.checkAccess(toExisting: current)
+        case .rollout, .changeGroup: return try requester.checkAccess(toExisting: current)
         case .addReplica(let id, let service, _):
             return try requester.checkAccess(to: App(name: id.app, services: [service]))
         case .deploy, .update, .rollback, .changeSecret, .delete: break

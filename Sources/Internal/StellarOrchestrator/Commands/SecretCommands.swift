@@ -66,7 +66,7 @@ package struct SecretCommands: Sendable {
             return .rollback(try pin(spec), images: images, revision: revision)
         case .addReplica(let id, let service, let node):
             return .addReplica(id, try pin(App(name: id.app, services: [service])).services[0], node: node)
-        case .changeSecret, .scale, .stop, .start, .delete, .rollout, .restore: return command
+        case .changeSecret, .scale, .stop, .start, .delete, .rollout, .restore, .changeGroup: return command
         }
     }
 

@@ -67,6 +67,13 @@ package struct NodeMaintenance: Sendable {
                     replica.status = context.store.status(of: id, on: target)?.summary ?? "waiting"
                 } else if replica.reasonToStay == nil, desired.nodes(for: [id], of: service, input).isEmpty {
                     replica.status = desired.obstacle(toMoving: service, input)
+                    // Waiting does not help the only node of a group.
+                    let others = (input.nodes + input.unavailable).filter { $0.id != node }
+                    if let group = desired.group, service.staysInGroup, !others.isEmpty,
+                        !others.contains(where: { $0.group == group })
+                    {
+                        replica.reasonToStay = "the group \(group) has no other node"
+                    }
                 } else if desired.rollout?.state == .running {
                     replica.status = "waiting for the rollout of \(app)"
                 }

@@ -2,15 +2,33 @@ package import StellarCore
 package import StellarState
 
 extension DesiredApp {
-    /// Sets the app's group. Only a deploy or a restore may do that.
+    /// Sets the app's group in a deploy or a restore.
     ///
-    /// - Parameter mayLeave: whether the app may change to a group in which it has no replica. The user must confirm that.
+    /// - Parameter mayLeave: whether the app may change to a group that lacks some of its replicas. The user must confirm that.
     package mutating func chooseGroup(_ input: PlacementInput, keeping previous: Assignment, mayLeave: Bool) {
         var input = input
         input.group = group
         let chosen = Placement.group(of: app, input, keeping: previous)
-        let isThere = input.nodes.contains { $0.group == chosen && !previous.slots(on: $0.id).isEmpty }
+        let isThere =
+            !previous.isEmpty
+            && previous.entries.allSatisfy { id, node in
+                app.service(named: id.service)?.staysInGroup != true
+                    || input.nodes.contains { $0.id == node && $0.group == chosen }
+            }
         if group == nil || mayLeave || isThere { group = chosen ?? group }
+    }
+
+    /// The app in another group, with new nodes for the replicas whose own are down. The rescheduler drains the others.
+    func changingGroup(to group: String, _ input: PlacementInput) -> DesiredApp {
+        var next = self
+        next.group = group
+        let up = input.responding.union(input.nodes.map(\.id))
+        for service in app.services where service.staysInGroup && service.reasonToStay == nil {
+            let lost = assignment.entries.filter { $0.slot.service == service.name && !up.contains($0.node) }
+            for (id, node) in next.nodes(for: lost.map(\.slot), of: service, input) { next.endMove(of: id, on: node) }
+        }
+        next.followVolumes()
+        return next
     }
 
     /// Tells the user that a command changes the app's group, if the cluster has several.

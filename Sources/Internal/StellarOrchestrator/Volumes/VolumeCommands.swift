@@ -58,7 +58,7 @@ package struct VolumeCommands: Sendable {
     /// Moves a group of volumes to another node, together with the replicas that use them.
     ///
     /// - Parameter requested: nil lets the scheduler choose. A node that the user names overrides the app file's constraints.
-    /// - Parameter isConfirmed: whether the move may make ports public.
+    /// - Parameter isConfirmed: whether the move may make ports public, or change the app's group.
     package func move(
         _ name: String,
         to requested: String?,
@@ -98,24 +98,19 @@ package struct VolumeCommands: Sendable {
         if group.allSatisfy({ $0.primary?.node == target.id }) {
             throw AppError(.alreadyExists, "volume \(volumes[0]) is already on \(target.id)")
         }
-        let ports = await portsOpened(moving: volumes, to: target.id)
-        guard isConfirmed || ports.isEmpty else {
+        let relocation = await relocation(of: volumes, to: target.id)
+        guard isConfirmed || relocation.notes.isEmpty else {
             throw AppError(
                 .failedPrecondition,
-                "nothing was moved. \(ports.joined(separator: " ")) To continue: sctl volumes move \(volumes[0]) --to \(target.id) --yes"
+                "nothing was moved. \(relocation.notes.joined(separator: " ")) To continue: sctl volumes move \(volumes[0]) --to \(target.id) --yes"
             )
         }
         progress(VolumeProgress(.pulling))
         let pulled = try await context.agent(of: target).prepare(slots.flatMap(\.imagePulls)) { _ in }
         if let error = SlotFailure.error(pulled.failures, withLog: false) { throw AppError(of: error) }
         try await send(.move(to: target.id), group, to: target.id, progress)
-        return try await start(Outcome(volumes: volumes, node: target.id, notes: ports), leaving: group)
-    }
-
-    /// A sentence for each port that becomes public when replicas follow their volumes to a node.
-    private func portsOpened(moving volumes: [VolumeID], to node: String) async -> [String] {
-        let desired = volumes.first.flatMap { context.cache.current.apps[$0.app] }
-        return await context.portsOpened(from: desired, to: desired?.moving(volumes, to: node)).map(\.message)
+        try await finish(relocation, of: app)
+        return try await start(Outcome(volumes: volumes, node: target.id, notes: relocation.notes), leaving: group)
     }
 
     private func send(
@@ -334,8 +329,8 @@ package struct VolumeCommands: Sendable {
             )
         }
         _ = try await availableNode(node)
-        let ports = await portsOpened(moving: reports.map(\.volume), to: node)
-        guard isConfirmed || losses.isEmpty && ports.isEmpty else {
+        let relocation = await relocation(of: reports.map(\.volume), to: node)
+        guard isConfirmed || losses.isEmpty && relocation.notes.isEmpty else {
             let risk = losses.isEmpty ? "" : ", because this can lose data: \(losses.joined(separator: "; "))"
             let diverged = reports.first { $0.others.contains { $0.status.role == .diverged } }
             let hint = diverged.map { ". \($0.sizeHint)" } ?? ""
@@ -343,7 +338,7 @@ package struct VolumeCommands: Sendable {
             let check = silent.map { "make sure that \($0) is really off, and " } ?? ""
             throw AppError(
                 .failedPrecondition,
-                (["nothing was changed\(risk)\(hint)."] + ports + ["To continue, \(check)add --yes"]).joined(
+                (["nothing was changed\(risk)\(hint)."] + relocation.notes + ["To continue, \(check)add --yes"]).joined(
                     separator: " "
                 )
             )
@@ -351,7 +346,11 @@ package struct VolumeCommands: Sendable {
         let volumes = reports.map(\.volume)
         try await perform(action, volumes, on: node) { _ in }
         for loss in losses { context.events.add(.volumeReplaced, of: volumes[0].app, loss) }
-        return try await start(Outcome(volumes: volumes, node: node, notes: losses + ports), leaving: reports)
+        try await finish(relocation, of: volumes[0].app)
+        return try await start(
+            Outcome(volumes: volumes, node: node, notes: losses + relocation.notes),
+            leaving: reports
+        )
     }
 
     // MARK: Create, rename, delete
