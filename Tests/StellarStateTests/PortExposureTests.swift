@@ -52,6 +52,13 @@ struct PortExposureTests {
         #expect(closed.map(\.nodes) == [["vps"]])
     }
 
+    @Test func noPortClosesOnARemovedNode() throws {
+        let new = try app()
+        var old = new
+        old.assignment[ContainerID(app: "home", service: "web", replica: 0)] = "gone"
+        #expect(PortExposure([new], nodes: all).closed(since: PortExposure([old], nodes: all)).isEmpty)
+    }
+
     @Test func olderNodeOpensEveryPort() throws {
         var view = NodeView.unknown("vps")
         view.labels = server.node.labels

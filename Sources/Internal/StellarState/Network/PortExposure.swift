@@ -59,7 +59,8 @@ package struct PortExposure: Sendable {
             let open = desired.nodes(opening: port, of: service, among: nodes)
             let possible = open.union(desired.possibleNodes(of: service, among: nodes))
             var reach = reaches[key] ?? Reach()
-            reach.openNodes.formUnion(open)
+            // A replica can still be assigned to a node that was removed.
+            reach.openNodes.formUnion(open.intersection(nodes.map(\.id)))
             reach.publicNodes.formUnion(possible.intersection(nodes.filter { $0.exposes(port.place) }.map(\.id)))
             reach.followsReplicas = service.mode(of: port) == .host
             reaches[key] = reach
