@@ -36,6 +36,13 @@ struct NodeConfiguration: Equatable {
     var tunnelPorts: [String] { ["\(apiPort)/tcp", "\(wireguardPort)/udp"] }
     private var addressBesideForward: String { "127.0.0.2:\(apiPort)" }
 
+    /// The daemon's ports and their purposes, for the user.
+    var portSummary: String {
+        let gateway =
+            (self["GatewayAddress"] ?? ":9001").split(separator: ":").last.map { "\($0)/tcp (HTTP API), " } ?? ""
+        return "\(apiPort)/tcp (API), \(gateway)and \(Self.gossipPort) or \(wireguardPort)/udp (between nodes)"
+    }
+
     /// Chooses the ports of a new cluster, unless the user has.
     mutating func useNewClusterPorts() {
         guard self["WireGuardPort"] == nil else { return }

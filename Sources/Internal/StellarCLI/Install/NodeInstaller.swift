@@ -161,6 +161,8 @@ struct NodeInstaller {
         let inner = PublicIP.contains(localAddress) ? "none" : localAddress
         let outer = publicAddresses.isEmpty ? "none" : publicAddresses.joined(separator: ", ")
         console.note("Addresses of \(name): private \(inner), public \(outer)".singleLine)
+        guard !publicAddresses.isEmpty else { return }
+        console.note("Stellar's own ports on \(name): \(configuration.portSummary)".singleLine)
     }
 
     /// Installs the dependencies, the binary and the service. It does not start the service.
