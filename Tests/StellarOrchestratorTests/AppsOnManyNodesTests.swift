@@ -383,6 +383,7 @@ struct AppsOnManyNodesTests {
             try nodes["n2"].host.state.withLock { $0.exitsAtOnce["job"] = 3 }
             let slow = RestartPolicy(delay: .seconds(3600), maxDelay: .seconds(3600))
             var two = App.sample("demo", [.sample("web"), .sample("job", restart: slow)])
+            two.services[0].node = "n1"
             two.services[1].node = "n2"
             _ = await failure { try await nodes["n1"].apps.create(two) { _ in } }
             let here = try await nodes["n1"].view.why("demo")
