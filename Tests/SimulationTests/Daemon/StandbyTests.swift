@@ -108,7 +108,9 @@ struct StandbyTests {
             test.expect(test.roles, isPromoted ? ["diverged", "primary", "copy"] : ["primary", "copy", "copy"])
             for node in [0, 1] { test.expect(test.writes(on: node) >= written[node], true) }
             guard isPromoted else { return }
+            test.run(.stop("shop"))
             test.run(.promote("shop.data", node: "n0"))
+            test.run(.start("shop"))
             test.wait(60)
             test.expect(test.running, ["shop.db.0 on n0"])
             test.expect(test.roles[1], "diverged")
