@@ -10,7 +10,7 @@ extension Scheduler {
         return await context.environment.findHostPaths(Array(paths.sorted().prefix(HostPaths.maximumCount)))
     }
 
-    /// The input for moving replicas. Those with host paths stay, so only an app with devices causes requests.
+    /// The placement input for moves. It queries the nodes only if the app has devices: replicas with host paths never move.
     func input(moving app: String, nodes: [NodeView]) async -> PlacementInput {
         let spec = context.cache.current.apps[app]?.app
         let hasDevices = spec?.services.contains { !$0.devicePaths.isEmpty } == true

@@ -3,7 +3,7 @@ import StellarState
 import StellarSystem
 
 extension VolumeCommands {
-    /// What happens to an app when its volumes go to another node.
+    /// The effects of a volume move or promotion on the app's group and public ports.
     struct Relocation {
         /// The app's new group; nil if it keeps its own.
         var group: String?

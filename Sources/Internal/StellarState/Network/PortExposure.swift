@@ -25,7 +25,7 @@ package struct PortChange: Sendable, Hashable {
     package var wasPrivate = false
 }
 
-/// Where the internet can reach apps. Every command that can make a port public compares two of these.
+/// The public ports and host names of apps, by node. Commands compare the values before and after a change.
 ///
 /// A port that follows its replicas counts on every node that could get one. An automatic move therefore never makes a
 /// port public that the user was not told about.

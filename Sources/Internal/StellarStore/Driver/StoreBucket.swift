@@ -5,7 +5,7 @@ package enum StoreBucket {
     package static let placements = "stellar.v1.placements"
     /// The states of apps after commands that may have missed a deploy.
     package static let amendments = "stellar.v1.amendments"
-    /// What operators have scaled, stopped and removed, and the secrets that they have changed.
+    /// Operator choices: replica counts, stopped and removed services, and secret versions.
     package static let choices = "stellar.v1.choices"
     /// The status of rollouts.
     package static let rollouts = "stellar.v1.rollouts"
