@@ -39,7 +39,7 @@ struct BackupPlan: Sendable {
             service.isGlobal = false
             let nodes = desired.assignment.entries.filter { $0.slot.service == service.name }.map(\.node)
             for path in service.dataMounts.map(\.normalSource) {
-                let saved = Set(hostPaths.filter { path.pathParts.starts(with: $0.path.pathParts) }.map(\.node))
+                let saved = Set(hostPaths.filter { path.isPath(atOrBelow: $0.path) }.map(\.node))
                 guard saved.isEmpty || !saved.isSuperset(of: nodes) else { continue }
                 notCovered.append("host path \(path) of \(desired.app.name).\(service.name) (a bind mount)")
             }

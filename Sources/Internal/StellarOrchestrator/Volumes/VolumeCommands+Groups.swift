@@ -36,7 +36,6 @@ extension VolumeCommands {
     func finish(_ relocation: Relocation, of app: String) async throws {
         guard let group = relocation.group else { return }
         let command = AppCommand.changeGroup(app, group: group)
-        let requester = Requester.current.name
         try await context.witnesses.publishing(app) {
             try await context.withApp(app) {
                 for _ in 0..<Self.maximumAttempts {
@@ -48,8 +47,7 @@ extension VolumeCommands {
                         now: context.clock.unixSeconds,
                         isRestricted: current.isRestricted
                     )
-                    var next = try command.apply(to: current, with: inputs)
-                    next?.requester = requester
+                    let next = try command.apply(to: current, with: inputs)
                     if try await context.writer.write(next, for: command, after: version) != nil { return }
                 }
                 throw AppError(
