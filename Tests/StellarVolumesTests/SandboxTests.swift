@@ -98,6 +98,21 @@ struct SandboxTests {
         }
     }
 
+    @Test func onlyListedSystemCallsWork() async throws {
+        let script = """
+            import ctypes, os
+            c, calls = ctypes.CDLL(None), ctypes.CDLL('libseccomp.so.2')
+            def clone(flags):
+                pid = c.syscall(calls.seccomp_syscall_resolve_name(b'clone'), ctypes.c_long(flags | 17), None, None, None, None)
+                return pid or os._exit(0)
+            results = dict(fork=clone(0), tcp=c.socket(2, 1, 0), unix=c.socket(1, 1, 0), netlink=c.socket(16, 3, 0),
+                           userns=clone(0x10000000), netns=clone(0x40000000), hostname=c.sethostname(b'x', 1))
+            print(*(name for name, result in results.items() if result >= 0))
+            """
+        let end = try await Sandbox().run("bash", ["-c", #"/usr/bin/python3 -c "$0""#, script])
+        #expect(end.output == "fork tcp\n", "\(end)")
+    }
+
     @Test func archiveKeepsExtendedAttributesAndModes() async throws {
         try await TemporaryDirectory.with { directory in
             func python(_ code: String) async throws -> String {

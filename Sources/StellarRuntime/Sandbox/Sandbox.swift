@@ -46,11 +46,6 @@ package struct Sandbox: Sendable {
     private static let systemPaths = ["/bin", "/lib", "/lib64", "/usr/bin", "/usr/lib", "/usr/lib64"]
     /// These preserve all attributes of files. SYS_ADMIN is for extended attributes such as overlayfs's `trusted.*`.
     private static let capabilities = ["CHOWN", "DAC_OVERRIDE", "FOWNER", "FSETID", "MKNOD", "SETFCAP", "SYS_ADMIN"]
-    /// The other uses of SYS_ADMIN, apart from those that the daemon has banned for all its subprocesses.
-    private static let bannedCalls = [
-        "fanotify_init", "fsconfig", "fsmount", "fsopen", "fspick", "ioctl", "mount", "mount_setattr", "move_mount",
-        "open_tree", "open_tree_attr", "pivot_root", "setns", "umount2", "unshare",
-    ]
 
     package init(
         writable: [String] = [],
@@ -80,7 +75,7 @@ package struct Sandbox: Sendable {
         defer { for pair in [pipes, channel] { pair?.processExited() } }
         let filter = CStellar_memory_file([UInt8](), 0)
         defer { close(filter) }
-        guard SystemCallBan.export(Self.bannedCalls, to: filter) == 0 else {
+        guard SystemCallFilter.sandbox.export(to: filter) == 0 else {
             throw StellarError(.failedPrecondition, "cannot create the system call filter for \(name)")
         }
         // Without /proc, rsync cannot correct the mode of a device or socket, so it must create them with the right one.

@@ -37,7 +37,7 @@ extension SeccompProfile {
         if !capabilities.contains("CAP_SYS_ADMIN") {
             // s390 swaps the first two arguments of clone(2).
             let flags: UInt32 = architectures.contains("SCMP_ARCH_S390X") ? 1 : 0
-            let noNamespace = Argument(index: flags, value: Constants.cloneNewMask, valueTwo: 0, op: .maskedEqual)
+            let noNamespace = Argument(index: flags, value: SeccompSyscalls.namespaceFlags, valueTwo: 0, op: .maskedEqual)
             rules.append(Rule(["clone"], args: [noNamespace]))
             // The flags of clone3 are in memory, where a filter cannot look. ENOSYS makes libc fall back to clone.
             if exists("clone3") {
@@ -62,8 +62,6 @@ extension SeccompProfile {
             (0xFFFF_FFE0, 0), (0xFFFF_FFFC, 32), (0xFFFF_FFFE, 36), (0xFFFF_FFFF, 39), (0xFFFF_FFFF, 41),
             (0xFFFF_FFFE, 42), (0xFFFF_FFFC, 44),
         ]
-        /// CLONE_NEWNS, NEWCGROUP, NEWUTS, NEWIPC, NEWUSER, NEWPID, NEWNET (sched.h).
-        static let cloneNewMask: UInt64 = 0x7E02_0000
         /// PER_LINUX, PER_LINUX32, UNAME26 with each of them, and the query of the present one (personality(2)).
         static let personalities: [UInt64] = [0x0, 0x8, 0x20000, 0x20008, 0xFFFF_FFFF]
     }

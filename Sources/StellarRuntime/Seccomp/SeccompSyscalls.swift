@@ -6,6 +6,9 @@ enum SeccompSyscalls {
     /// Allowed to every container.
     static let always: [String] = groups.flatMap { words($0) }
 
+    /// The flags of clone(2) that create namespaces: CLONE_NEWNS, NEWCGROUP, NEWUTS, NEWIPC, NEWUSER, NEWPID and NEWNET.
+    static let namespaceFlags: UInt64 = 0x7E02_0000
+
     /// Allowed to containers that have one of the capabilities on the left.
     static let byCapability: [(capability: String, names: [String])] = [
         ("CAP_BPF", words("bpf")),

@@ -50,7 +50,7 @@ enum Confinement {
         setgroups(0, nil)
         setenv(mark, "1", 1)
         var arguments = CommandLine.arguments.map { strdup($0) as UnsafeMutablePointer<CChar>? } + [nil]
-        let refused = SystemCallBan.install(bannedCalls)
+        let refused = SystemCallFilter.denying(bannedCalls).install()
         let kept = Capability.keep(capabilities + (HostMounts.areSeparate ? [.sysChroot] : []))
         for (what, number) in [("system calls", refused), ("capabilities", kept)] where number != 0 {
             let reason = Errno(rawValue: number).description
