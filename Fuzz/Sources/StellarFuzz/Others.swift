@@ -56,6 +56,10 @@ import FoundationEssentials
         require(endpoints.count == file.hosts.count + 1, "the endpoints are the mirrors and the registry itself")
     case 4:
         for challenge in AuthChallenge.parse(text) { require(!challenge.scheme.isEmpty, "a challenge has a scheme") }
+    case 6:
+        let file = Array(bytes)
+        guard let user = try? ImageUser.resolve(.init(user: "app"), passwd: file, group: file) else { return }
+        require(user.additionalGids.contains(user.gid), "a user is a member of its primary group")
     case 7:
         guard let token = RegistryAuthenticator.token(in: bytes) else { return }
         require(!token.utf8.contains { $0 < 33 || $0 > 126 }, "a token has only characters that a header may have")

@@ -7,6 +7,9 @@ package struct ImageUser: Hashable, Sendable {
     /// Supplementary groups; they include the primary one, so that its files stay readable (CVE-2022-36109).
     package var additionalGids: [UInt32]
 
+    /// NGROUPS_MAX (setgroups(2)). Further groups are left out, as by initgroups(3).
+    private static let maximumGroups = 65_536
+
     package init(uid: UInt32, gid: UInt32, additionalGids: [UInt32]? = nil) {
         self.uid = uid
         self.gid = gid
@@ -67,8 +70,8 @@ package struct ImageUser: Hashable, Sendable {
             return ImageUser(uid: uid, gid: gid)
         }
         let gid = entry?.gid ?? 0
-        let memberships = groups.filter { group in entry.map { group.members.contains($0.name) } ?? false }
-        let others = Set(memberships.map(\.gid)).subtracting([gid])
+        let memberships = groups.lazy.filter { group in entry.map { group.lists($0.name) } ?? false }
+        let others = Set(memberships.prefix(maximumGroups - 1).map(\.gid)).subtracting([gid])
         return ImageUser(uid: uid, gid: gid, additionalGids: [gid] + others.sorted())
     }
 
@@ -77,10 +80,9 @@ package struct ImageUser: Hashable, Sendable {
     /// - Parameter file: the contents of the image's /etc/group; nil if it has none.
     /// - Throws: `StellarError` for a name that is not in the file.
     package func adding(groups names: [String], file: [UInt8]? = nil) throws(StellarError) -> ImageUser {
-        let known = Self.groups(file)
         var user = self
         for name in names {
-            guard let gid = UInt32(name) ?? known.first(where: { $0.name == name })?.gid else {
+            guard let gid = UInt32(name) ?? Self.groups(file).first(where: { $0.name == name })?.gid else {
                 throw StellarError(
                     .failedPrecondition,
                     "group_add: there is no group \"\(name)\" in the image's /etc/group; "
@@ -93,41 +95,54 @@ package struct ImageUser: Hashable, Sendable {
     }
 
     private struct UserEntry {
-        var name: Substring
+        var name: String
         var uid: UInt32
         var gid: UInt32
     }
 
     private struct GroupEntry {
-        var name: Substring
+        var name: String
         var gid: UInt32
-        var members: [Substring]
+        /// Names, separated by commas.
+        var members: ArraySlice<UInt8>
+
+        func lists(_ user: String) -> Bool {
+            members.lazySplit(at: ",").contains { $0.elementsEqual(user.utf8) }
+        }
     }
 
     /// Skips malformed lines, as the C library does.
-    private static func users(_ bytes: [UInt8]?) -> [UserEntry] {
-        lines(bytes).compactMap { fields in
-            guard fields.count >= 4, !fields[0].isEmpty, let uid = UInt32(fields[2]), let gid = UInt32(fields[3]) else {
-                return nil
-            }
-            return UserEntry(name: fields[0], uid: uid, gid: gid)
+    private static func users(_ bytes: [UInt8]?) -> some Sequence<UserEntry> {
+        records(bytes).lazy.compactMap { fields in
+            guard fields.count >= 4, let uid = UInt32(fields[2].text), let gid = UInt32(fields[3].text) else { return nil }
+            return UserEntry(name: fields[0].text, uid: uid, gid: gid)
         }
     }
 
-    private static func groups(_ bytes: [UInt8]?) -> [GroupEntry] {
-        lines(bytes).compactMap { fields in
-            guard fields.count >= 3, !fields[0].isEmpty, let gid = UInt32(fields[2]) else { return nil }
-            return GroupEntry(
-                name: fields[0],
-                gid: gid,
-                members: fields.count > 3 ? fields[3].split(separator: ",") : []
-            )
+    private static func groups(_ bytes: [UInt8]?) -> some Sequence<GroupEntry> {
+        records(bytes).lazy.compactMap { fields in
+            guard fields.count >= 3, let gid = UInt32(fields[2].text) else { return nil }
+            return GroupEntry(name: fields[0].text, gid: gid, members: fields.count > 3 ? fields[3] : [])
         }
     }
 
-    private static func lines(_ bytes: [UInt8]?) -> [[Substring]] {
-        String(decoding: bytes ?? [], as: UTF8.self)
-            .split(whereSeparator: \.isNewline)
-            .map { $0.split(separator: ":", omittingEmptySubsequences: false) }
+    /// The first four fields of each line that has a name. The container controls the file, so only one line is kept at a time.
+    private static func records(_ bytes: [UInt8]?) -> some Sequence<[ArraySlice<UInt8>]> {
+        (bytes ?? [])[...].lazySplit(at: "\n").lazy.filter { !$0.isEmpty && $0.first != UInt8(ascii: ":") }.map { line in
+            Array(line.dropLast(line.last == UInt8(ascii: "\r") ? 1 : 0).lazySplit(at: ":").prefix(4))
+        }
+    }
+}
+
+extension ArraySlice<UInt8> {
+    fileprivate var text: String { String(decoding: self, as: UTF8.self) }
+
+    fileprivate func lazySplit(at separator: Unicode.Scalar) -> some Sequence<Self> {
+        sequence(state: startIndex) { start in
+            guard start <= endIndex else { return nil }
+            let end = self[start...].firstIndex(of: UInt8(ascii: separator)) ?? endIndex
+            defer { start = end + 1 }
+            return self[start..<end]
+        }
     }
 }

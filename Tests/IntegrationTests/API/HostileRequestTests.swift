@@ -100,6 +100,23 @@ struct HostileRequestTests {
         }
     }
 
+    @Test func paddedUserFilesUseLittleMemory() async throws {
+        try await TestHost.with { host in
+            let app = serverApp("blog", try await host.push("busybox", .busybox()), replicas: 1)
+            try await host.sctl("apps", "create", "-f", host.file("blog.json", app))
+            let pad = """
+                { yes : | head -c 4000000; echo app:x:7:8::/:; } > /etc/passwd
+                { printf staff:x:9:; yes a | head -c 4000000 | tr '\\n' ,; echo app; } > /etc/group
+                """
+            try await host.sctl("exec", "blog", "--", "sh", "-ec", pad)
+            let daemon = try #require(host.daemon)
+            let before = try daemon.kilobytes("VmHWM")
+            let result = try await host.run("exec", "--user", "app", "blog", "--", "grep", "Groups", "/proc/self/status")
+            #expect(result.output.contains("8 9"), "\(result)")
+            try expectOrder(daemon.kilobytes("VmHWM") - before, <, 50_000, "in kilobytes")
+        }
+    }
+
     /// containerd runs the runtime binary on the host as root.
     @Test func hostBinaryIsRejectedAsRuntime() async throws {
         try await TestHost.with { host in
