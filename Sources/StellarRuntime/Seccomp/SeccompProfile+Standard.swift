@@ -37,7 +37,12 @@ extension SeccompProfile {
         if !capabilities.contains("CAP_SYS_ADMIN") {
             // s390 swaps the first two arguments of clone(2).
             let flags: UInt32 = architectures.contains("SCMP_ARCH_S390X") ? 1 : 0
-            let noNamespace = Argument(index: flags, value: SeccompSyscalls.namespaceFlags, valueTwo: 0, op: .maskedEqual)
+            let noNamespace = Argument(
+                index: flags,
+                value: SeccompSyscalls.namespaceFlags,
+                valueTwo: 0,
+                op: .maskedEqual
+            )
             rules.append(Rule(["clone"], args: [noNamespace]))
             // The flags of clone3 are in memory, where a filter cannot look. ENOSYS makes libc fall back to clone.
             if exists("clone3") {

@@ -26,7 +26,12 @@ package struct SystemCallFilter: Sendable {
             "fanotify_mark", "ioctl", "ioprio_set", "listmount", "madvise", "ptrace", "socketcall", "statmount",
         ]
         let ordinary = SeccompSyscalls.always + SeccompSyscalls.byArchitecture.flatMap(\.names)
-        let noNamespace = scmp_arg_cmp(arg: 0, op: SCMP_CMP_MASKED_EQ, datum_a: SeccompSyscalls.namespaceFlags, datum_b: 0)
+        let noNamespace = scmp_arg_cmp(
+            arg: 0,
+            op: SCMP_CMP_MASKED_EQ,
+            datum_a: SeccompSyscalls.namespaceFlags,
+            datum_b: 0
+        )
         // MADV_HWPOISON (100) and MADV_SOFT_OFFLINE take memory out of service.
         let harmlessAdvice = scmp_arg_cmp(arg: 2, op: SCMP_CMP_LT, datum_a: 100, datum_b: 0)
         var rules = [
@@ -62,7 +67,13 @@ package struct SystemCallFilter: Sendable {
         for rule in rules {
             // A negative number means that the call exists only on other architectures.
             for number in rule.names.map({ seccomp_syscall_resolve_name($0) }) where number >= 0 && result == 0 {
-                result = seccomp_rule_add_array(filter, rule.action, number, UInt32(rule.conditions.count), rule.conditions)
+                result = seccomp_rule_add_array(
+                    filter,
+                    rule.action,
+                    number,
+                    UInt32(rule.conditions.count),
+                    rule.conditions
+                )
             }
         }
         return result == 0 ? -body(filter) : -result

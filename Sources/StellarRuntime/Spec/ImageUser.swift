@@ -114,7 +114,9 @@ package struct ImageUser: Hashable, Sendable {
     /// Skips malformed lines, as the C library does.
     private static func users(_ bytes: [UInt8]?) -> some Sequence<UserEntry> {
         records(bytes).lazy.compactMap { fields in
-            guard fields.count >= 4, let uid = UInt32(fields[2].text), let gid = UInt32(fields[3].text) else { return nil }
+            guard fields.count >= 4, let uid = UInt32(fields[2].text), let gid = UInt32(fields[3].text) else {
+                return nil
+            }
             return UserEntry(name: fields[0].text, uid: uid, gid: gid)
         }
     }
@@ -128,7 +130,8 @@ package struct ImageUser: Hashable, Sendable {
 
     /// The first four fields of each line that has a name. The container controls the file, so only one line is kept at a time.
     private static func records(_ bytes: [UInt8]?) -> some Sequence<[ArraySlice<UInt8>]> {
-        (bytes ?? [])[...].lazySplit(at: "\n").lazy.filter { !$0.isEmpty && $0.first != UInt8(ascii: ":") }.map { line in
+        (bytes ?? [])[...].lazySplit(at: "\n").lazy.filter { !$0.isEmpty && $0.first != UInt8(ascii: ":") }.map {
+            line in
             Array(line.dropLast(line.last == UInt8(ascii: "\r") ? 1 : 0).lazySplit(at: ":").prefix(4))
         }
     }

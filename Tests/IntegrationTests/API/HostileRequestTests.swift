@@ -111,7 +111,16 @@ struct HostileRequestTests {
             try await host.sctl("exec", "blog", "--", "sh", "-ec", pad)
             let daemon = try #require(host.daemon)
             let before = try daemon.kilobytes("VmHWM")
-            let result = try await host.run("exec", "--user", "app", "blog", "--", "grep", "Groups", "/proc/self/status")
+            let result = try await host.run(
+                "exec",
+                "--user",
+                "app",
+                "blog",
+                "--",
+                "grep",
+                "Groups",
+                "/proc/self/status"
+            )
             #expect(result.output.contains("8 9"), "\(result)")
             try expectOrder(daemon.kilobytes("VmHWM") - before, <, 50_000, "in kilobytes")
         }

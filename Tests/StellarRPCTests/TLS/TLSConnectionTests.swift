@@ -28,6 +28,32 @@ import Testing
         }
     }
 
+    @Test func revokedClientsCannotDisplaceAValidOne() async throws {
+        struct Authorizer: RPCAuthorizer {
+            func authorize(_ caller: Caller, calling method: RPCMethod) {}
+            func recognizes(_ caller: Caller) -> Bool { caller.certificate?.commonName != "revoked" }
+        }
+        try await TLSFixture.with { fixture in
+            var server = RPCServerConfiguration(tls: fixture.mutualServerConfiguration)
+            server.limits.maxConnections = 2
+            let valid = RPCClientConfiguration(tls: fixture.mutualClientConfiguration)
+            var revoked = valid
+            revoked.tls?.identity = try await fixture.identity(
+                fixture.authority.issue("revoked", names: ["DNS:revoked"], for: .client)
+            )
+            let methods: [RPCMethodHandler] = [
+                .unary(bytes: "Ends") { _, call in ByteBuffer(string: "\(call.caller.ends as Any)") }
+            ]
+            try await withLoopback(methods, authorizer: Authorizer(), server: server, client: valid) { client, _ in
+                let connection = try await client.unary(method("Ends"), ByteBuffer())
+                let others = (1...3).map { _ in RPCClient(address: client.address, configuration: revoked) }
+                for other in others { _ = await failure { try await other.unary(method("Ends"), ByteBuffer()) } }
+                try await expectEqual(client.unary(method("Ends"), ByteBuffer()), connection)
+                for other in others { await other.close() }
+            }
+        }
+    }
+
     @Test func plaintextClientReportsTLSRequired() async throws {
         try await TLSFixture.with { fixture in
             let error = try await outcome(server: fixture.mutualServerConfiguration, client: nil)

@@ -56,6 +56,8 @@ package struct ClusterAuthorizer: RPCAuthorizer {
         }
     }
 
+    package func recognizes(_ caller: Caller) -> Bool { role(of: caller) != nil }
+
     package func ended(_ call: RPCServerCall, after duration: Duration, _ error: RPCError?) {
         CallLog(logger: logger, events: events).ended(call, duration, error)
     }

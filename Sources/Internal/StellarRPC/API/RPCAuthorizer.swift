@@ -8,6 +8,10 @@ public protocol RPCAuthorizer: Sendable {
     ///   rejects the call.
     func authorize(_ caller: Caller, calling method: RPCMethod) async throws
 
+    /// Whether a caller's verified certificate still gives it access. Such connections are the last to be closed at the
+    /// server's connection limit. Must not block.
+    func recognizes(_ caller: Caller) -> Bool
+
     /// Called when a call finishes, so that it can be logged.
     ///
     /// - Parameters:
@@ -18,6 +22,9 @@ public protocol RPCAuthorizer: Sendable {
 }
 
 extension RPCAuthorizer {
+    /// Returns true.
+    public func recognizes(_ caller: Caller) -> Bool { true }
+
     /// Does nothing.
     public func ended(_ call: RPCServerCall, after duration: Duration, _ error: RPCError?) {}
 }

@@ -9,11 +9,11 @@ package struct MethodTable: Sendable {
 
     private var indices: [String: Int] = [:]
     private var entries: [Entry] = []
-    private var services: Set<String> = []
+    private var services: [String: RPCService] = [:]
 
     package init(_ services: [RPCService]) {
         for service in services {
-            self.services.insert(service.name)
+            self.services[service.name] = service
             for handler in service.methods {
                 let method = RPCMethod(service.name, handler.name)
                 indices[method.path] = entries.count
@@ -29,10 +29,13 @@ package struct MethodTable: Sendable {
         guard let method = RPCMethod(path: String(path.prefix(Self.maxEcho))) else {
             throw RPCError(.unimplemented, "the path is not /service/method")
         }
-        throw services.contains(method.service)
+        throw services[method.service] != nil
             ? RPCError(.unimplemented, "the service \(method.service) has no method \(method.name)")
             : RPCError(.unimplemented, "the server has no service \(method.service)")
     }
+
+    /// Whether any service recognizes the caller. See ``RPCAuthorizer/recognizes(_:)``.
+    func recognizes(_ caller: Caller) -> Bool { services.values.contains { $0.authorizer?.recognizes(caller) ?? true } }
 
     subscript(index: Int) -> Entry { entries[index] }
 

@@ -106,7 +106,7 @@ final class ServerConnection: HTTP2Connection, LoopMailboxReceiver {
     func peerAuthenticated(_ certificate: RPCPeerCertificate?) {
         guard let ends = caller.ends else { return }
         caller = .tls(ends, certificate: certificate)
-        if certificate != nil { shared.markMember(mailbox) }
+        if certificate != nil, shared.methods.recognizes(caller) { shared.markMember(mailbox) }
     }
 
     func bytesReceived() {
