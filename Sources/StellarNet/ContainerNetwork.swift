@@ -1,7 +1,7 @@
 import Glibc
 public import Logging
 public import StellarCore
-import StellarSystem
+package import StellarSystem
 import Synchronization
 
 /// Creates network namespaces for containers, and attaches them to a bridge through CNI plugins.
@@ -201,8 +201,33 @@ public final class ContainerNetwork: Sendable {
             (place.reachable, place.guards) = (reachable, guards)
             return before.reachable != reachable || before.guards != guards
         }
-        guard isNew, let subnet, isPrepared else { return }
-        _ = try await turn.withLock { try await self.ensureFirewall(subnet) }
+        if isNew, let subnet, isPrepared { _ = try await turn.withLock { try await self.ensureFirewall(subnet) } }
+        try await updateBoundary()
+    }
+
+    /// Updates the ``NetworkBoundary`` from the host's interfaces and the other nodes.
+    private func updateBoundary() async throws {
+        guard standalone == nil else { return }
+        try await turn.withLock {
+            let bridges = try await RouteSession.open { session in
+                NetworkBoundary.openBridges(among: try session.links(), routes: try session.routes())
+            }
+            let (reachable, guards) = place.withLock { ($0.reachable, $0.guards) }
+            // Another node of the cluster may run on this host.
+            let neighbours = guards.foreign.filter { guards.otherSubnets.contains($0.subnet) }
+            try await policy.updateBoundary { boundary in
+                boundary.openBridges = bridges.union(neighbours.map(\.link))
+                boundary.routed = Set(reachable).subtracting(guards.otherSubnets).sorted() + neighbours.map(\.subnet)
+                boundary.apiPorts = guards.own == nil ? Set(guards.apiPorts.values) : []
+            }
+        }
+    }
+
+    /// Sets the ports at which other nodes' containers can reach this node's containers on the host network.
+    ///
+    /// - Throws: `StellarError`. The next repair tries again.
+    package func setHostPorts(_ ports: Set<ListeningPort>) async throws {
+        try await policy.updateBoundary { $0.hostPorts = ports }
     }
 
     /// Rejects new connections to these subnets, and closes the host's own connections to them, such as the proxy's.
@@ -442,6 +467,7 @@ public final class ContainerNetwork: Sendable {
             self.place.withLock { if $0.lacksOptionalRule { $0.checkedEpoch = nil } }
             let wasMissing = try await self.turn.withLock { try await self.ensureFirewall(subnet) } || wasOpen
             if wasMissing { self.logger.warning("restored missing firewall rules") }
+            try await self.updateBoundary()
             try await self.repairIPv6Attachments()
             _ = try await self.foundNetworks()
             return wasMissing

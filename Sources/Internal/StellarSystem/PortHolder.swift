@@ -75,16 +75,38 @@ package struct PortHolder: Sendable, Hashable, CustomStringConvertible {
             inodes.formUnion(sockets(table: text, state: state, where: matches))
         }
         guard !inodes.isEmpty else { return nil }
-        let links = Set(inodes.map { "socket:[\($0)]" })
-        for pid in ((try? Disk.names(in: "/proc")) ?? []).compactMap({ Int32($0) }).sorted() {
-            let folder = "/proc/\(pid)/fd"
-            // The process may exit during the scan.
-            for name in (try? Disk.names(in: folder)) ?? [] where links.contains(Disk.linkTarget("\(folder)/\(name)")) {
-                let program = ProcFile.read("/proc/\(pid)/comm") ?? "?"
-                return PortHolder(pid: pid, program: String(program.prefix { !$0.isNewline }))
+        let processes = ((try? Disk.names(in: "/proc")) ?? []).compactMap { Int32($0) }.sorted()
+        guard let pid = processes.first(where: { !inodes.isDisjoint(with: sockets(ofProcess: $0)) }) else { return nil }
+        let program = ProcFile.read("/proc/\(pid)/comm") ?? "?"
+        return PortHolder(pid: pid, program: String(program.prefix { !$0.isNewline }))
+    }
+
+    /// Returns the inodes of a process's sockets; none if it has exited.
+    package static func sockets(ofProcess pid: Int32) -> [UInt64] {
+        let directory = "/proc/\(pid)/fd"
+        return ((try? Disk.names(in: directory)) ?? []).compactMap { name in
+            let target = Disk.linkTarget("\(directory)/\(name)")
+            return target.hasPrefix("socket:[") ? UInt64(target.dropFirst("socket:[".count).dropLast()) : nil
+        }
+    }
+
+    /// Returns the ports of the sockets that accept clients at one of the host's addresses, by inode.
+    package static func listeningPorts(at address: IPv4Address) -> [UInt64: ListeningPort] {
+        var ports: [UInt64: ListeningPort] = [:]
+        let marker = Array(" \(listening) ".utf8)
+        for name in ["tcp", "tcp6", "udp", "udp6"] {
+            let isTCP = name.hasPrefix("tcp")
+            // Listeners come first, so the connections of a busy host need not be read.
+            let bytes = ProcFile.bytes("/proc/net/\(name)") { isTCP && $0.firstRange(of: marker) == nil }
+            for row in rows(table: String(decoding: bytes ?? [], as: UTF8.self), state: isTCP ? listening : unconnected)
+            {
+                guard let bound = IPv4Address(table: row.address), bound == address || bound.rawValue == 0 else {
+                    continue
+                }
+                ports[row.inode] = ListeningPort(row.port, transport: isTCP ? .tcp : .udp)
             }
         }
-        return nil
+        return ports
     }
 
     /// Returns the inodes of the sockets that are bound to a port.
@@ -166,4 +188,15 @@ package struct Listener: Sendable, Hashable, CustomStringConvertible {
     }
 
     package var description: String { "\(host):\(port)" }
+}
+
+/// A TCP or UDP port on which a server accepts clients.
+package struct ListeningPort: Sendable, Hashable {
+    package var number: UInt16
+    package var transport: PublishedPort.Transport
+
+    package init(_ number: UInt16, transport: PublishedPort.Transport) {
+        self.number = number
+        self.transport = transport
+    }
 }

@@ -18,7 +18,13 @@ package enum ProcFile {
     }
 
     /// The content of a file as bytes. See ``read(_:limit:)``.
-    package static func bytes(_ path: String, limit: Int = maximumBytes) -> [UInt8]? {
+    ///
+    /// - Parameter isLast: Whether to stop after a chunk.
+    package static func bytes(
+        _ path: String,
+        limit: Int = maximumBytes,
+        until isLast: (ArraySlice<UInt8>) -> Bool = { _ in false }
+    ) -> [UInt8]? {
         let descriptor = open(path, O_RDONLY | O_CLOEXEC)
         guard descriptor >= 0 else { return nil }
         defer { close(descriptor) }
@@ -33,6 +39,7 @@ package enum ProcFile {
                 return nil
             }
             bytes += chunk[..<count]
+            if isLast(chunk[..<count]) { return bytes }
         }
     }
 

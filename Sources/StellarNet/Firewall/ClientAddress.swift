@@ -76,12 +76,12 @@ extension NetworkPolicy {
         let syn = "tcp flags & (syn | ack) == syn"
         let local = ["\(subnet)", "0.0.0.0/8", "127.0.0.0/8", "169.254.0.0/16", "\(IPv4Subnet.tunnels)"]
         let client = (local + ClientAddress.privateRanges).map { "ip saddr != \($0)" }.joined(separator: " ")
+        let privateClient = "ip saddr != \(subnet) ip saddr { \(ClientAddress.privateRanges.joined(separator: ", ")) }"
         var table = table
         var writes: [String] = []
         var echoes: [String] = []
         var translations: [String] = []
-        for (name, mask, set) in subnetSets {
-            table.sets[name] = set
+        for (name, mask, _) in subnetSets {
             let forwarded = "\(syn) ct status dnat \(client) ip daddr & \(mask) == @\(name)"
             let hostBits = IPv4Address(rawValue: ~mask.rawValue)
             func carrying(_ source: String) -> String {
@@ -93,6 +93,8 @@ extension NetworkPolicy {
             )
             writes.append("\(forwarded) jump write-client")
             translations += [
+                // Docker puts its masquerading before our iptables rules, and the other node would refuse that source.
+                "ct status dnat \(privateClient) ip daddr & \(mask) == @\(name) snat ip to \(gateway)",
                 "\(forwarded) snat ip to \(ClientAddress.carrying(from: subnet))",
                 "\(syn) ip daddr \(subnet) \(carrying("ip saddr")) tcp ackseq != 0 snat ip to tcp ackseq",
             ]

@@ -34,6 +34,7 @@ extension NodeFirewall {
     ///
     /// The chain is last in `FORWARD`, so the host's own `ACCEPT` rules take precedence. It does not change the policy of
     /// `FORWARD`, because that would break VPNs and virtual machines that start later and rely on the default.
+    /// In a cluster, ``NetworkBoundary`` protects the containers whatever those rules accept.
     var forwardChain: FirewallChain {
         // `reachable` lacks the nodes that have no route yet.
         let cluster = IPv4Subnet.merged(reachable + guards.otherSubnets)

@@ -15,8 +15,9 @@ import StellarCore
 ///
 ///     -A POSTROUTING -m conntrack --ctstate DNAT -j STELLAR-stellar0-src
 ///     -A STELLAR-stellar0-src -s 127.0.0.0/8 -d 172.16.0.0/22 -j SNAT --to-source 172.16.0.1
-///     -A STELLAR-stellar0-src -s 10.0.0.0/8 -d 172.16.4.0/22 -j SNAT --to-source 172.16.0.1
-///     -A STELLAR-stellar0-src -d 172.16.4.0/22 -j SNAT --to-source 172.16.0.0
+///     -A STELLAR-stellar0-src -d 172.16.4.0/22 -g STELLAR-stellar0-far
+///     -A STELLAR-stellar0-far -s 10.0.0.0/8 -j SNAT --to-source 172.16.0.1
+///     -A STELLAR-stellar0-far -j SNAT --to-source 172.16.0.0
 ///
 /// Connections from 127.0.0.1 need `route_localnet` (ip-sysctl.rst) on the interfaces that lead to containers. That
 /// would expose the host's loopback services to containers and neighbours (CVE-2020-8558), so the `mangle` table drops
@@ -55,15 +56,17 @@ extension NodeFirewall {
         let gateway = subnet.gateway ?? subnet.network
         let local = "! -d \(gateway)/32 -m addrtype --dst-type LOCAL"
         let translated = "-m conntrack --ctstate DNAT"
-        var sources = ([subnet] + remoteSubnets).map { "-s \(Self.loopback) -d \($0) -j SNAT --to-source \(gateway)" }
-        sources.append("-s \(subnet) -j RETURN")
-        for remote in remoteSubnets {
-            sources += ClientAddress.privateRanges.map { "-s \($0) -d \(remote) -j SNAT --to-source \(gateway)" }
-            sources.append("-d \(remote) -j SNAT --to-source \(ClientAddress.anonymous(from: subnet))")
-        }
+        let remoteSources = FirewallChain(
+            name: "\(chain)-far",
+            rules: forwards.isEmpty ? [] : remoteSourceRules,
+            jumps: []
+        )
+        var sources = ["-s \(Self.loopback) -d \(subnet) -j SNAT --to-source \(gateway)", "-s \(subnet) -j RETURN"]
+        // With `-j`, ``FirewallChain`` would take these rules for outdated jumps and delete them.
+        sources += remoteSubnets.map { "-d \($0) -g \(remoteSources.name)" }
         // The host's own masquerading, such as a VPN's, would give the client the gateway's address.
         sources.append("-d \(subnet) -j ACCEPT")
-        return [
+        let chains = [
             relayedClientChain,
             FirewallChain(
                 name: "\(chain)-src",
@@ -76,6 +79,15 @@ extension NodeFirewall {
                 jumps: ["PREROUTING", "OUTPUT"].map { .init(builtin: $0, condition: local, position: 1) }
             ),
         ]
+        // A chain must exist for as long as a rule refers to it.
+        return forwards.isEmpty ? chains + [remoteSources] : [remoteSources] + chains
+    }
+
+    /// Chooses the source of a connection that is forwarded to another node.
+    private var remoteSourceRules: [String] {
+        let gateway = subnet.gateway ?? subnet.network
+        return ([Self.loopback] + ClientAddress.privateRanges).map { "-s \($0) -j SNAT --to-source \(gateway)" }
+            + ["-j SNAT --to-source \(ClientAddress.anonymous(from: subnet))"]
     }
 
     var loopbackGuard: FirewallChain {

@@ -121,12 +121,11 @@ struct NodeFirewall: Sendable, Hashable {
 
     /// Returns the `iptables-restore` input that removes all rules, or nil if there are none.
     func removal(from saved: FirewallTables) -> String? {
-        let names =
-            [""]
-            + ["own", "api", "pub", "src", "lo", "wg", "tun", "dns", "fwd", "out", "svc", "self", "host", "ext", "six"]
-            .map {
-                "-\($0)"
-            }
+        let suffixes = [
+            "own", "api", "pub", "src", "far", "lo", "wg", "tun", "dns", "fwd", "out", "svc", "self", "host", "ext",
+            "six",
+        ]
+        let names = [""] + suffixes.map { "-\($0)" }
         let tables = [("nat", saved.nat), ("filter", saved.filter), ("mangle", saved.mangle)]
         let sections = tables.compactMap { name, table -> String? in
             let steps = names.flatMap { FirewallChain.removal(of: chain + $0, from: table) }

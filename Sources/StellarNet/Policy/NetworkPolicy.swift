@@ -14,13 +14,14 @@ import StellarCore
 ///   client's node still attributes to its previous owner.
 ///
 /// Every packet is checked, so leaving a network also ends established connections. The cost is a few hash lookups, whatever
-/// the size of the cluster.
+/// the size of the cluster. ``NetworkBoundary`` covers the traffic that is not between two containers.
 struct NetworkPolicy: Sendable, Hashable {
     /// This node's subnet.
     var subnet: IPv4Subnet
     var otherSubnets: [IPv4Subnet]
     /// The containers of all nodes.
     var containers: [IPv4Address: NetworkAccess]
+    var boundary = NetworkBoundary()
     /// nil if containers have no IPv6.
     var ipv6Guards: NodeGuards?
     /// Whether to include the rules of ``ClientAddress``.
@@ -30,14 +31,15 @@ struct NetworkPolicy: Sendable, Hashable {
     static let mainChain = "from-containers"
 
     func tables(bridge: String) -> [NFTable] {
-        [
+        let shared = addingBoundary(to: portTable(name: "inet stellar-\(bridge)"), bridge: bridge)
+        return [
             addingIPv6Bindings(to: bridgeTable(name: "bridge stellar-\(bridge)")),
             ipTable(name: "ip stellar-\(bridge)", tunnel: Overlay(bridge: bridge).wireguardName),
-            addingIPv6Guards(to: addingClientAddresses(to: portTable(name: "inet stellar-\(bridge)")), bridge: bridge),
+            addingIPv6Guards(to: addingClientAddresses(to: shared), bridge: bridge),
         ]
     }
 
-    private var gateway: IPv4Address { subnet.gateway ?? subnet.network }
+    var gateway: IPv4Address { subnet.gateway ?? subnet.network }
 
     private var groups: String { "\(subnet.network.rawValue)-\(subnet.broadcast.rawValue)" }
 
@@ -85,6 +87,7 @@ struct NetworkPolicy: Sendable, Hashable {
     private func portTable(name: String) -> NFTable {
         var table = NFTable(name: name)
         table.chains[Self.mainChain] = .init(hook: "prerouting priority -450", rules: ["iifgroup \(groups) drop"])
+        for (name, _, networks) in subnetSets { table.sets[name] = networks }
         return table
     }
 

@@ -3,19 +3,31 @@ import StellarSystem
 
 /// Installs a ``NetworkPolicy`` in nftables. Each update is one transaction, and contains only what has changed.
 actor PolicyFirewall {
-    nonisolated let watch = FirewallWatch()
+    /// Runs nft(8) commands as one transaction, and returns their output.
+    typealias Program = @Sendable ([String]) async throws -> String
+
+    nonisolated let watch: FirewallWatch
+    private let nft: Program
     private let bridge: String
     private let logger: Logger
     private let lock = AsyncLock()
     private var policy: NetworkPolicy?
     private var ipv6Guards: NodeGuards?
+    private var boundary = NetworkBoundary()
     private var carriesClientAddresses = true
     /// The tables in the kernel; nil if their contents are unknown.
     private var installed: [NFTable]?
     /// The ``FirewallWatch/epoch()`` in which the tables were last known to be intact.
     private var checkedEpoch: Int?
 
-    init(bridge: String, logger: Logger) {
+    init(
+        bridge: String,
+        logger: Logger,
+        watch: FirewallWatch = FirewallWatch(),
+        nft: @escaping Program = PolicyFirewall.runNFT
+    ) {
+        self.watch = watch
+        self.nft = nft
         self.bridge = bridge
         self.logger = logger
     }
@@ -35,10 +47,24 @@ actor PolicyFirewall {
         }
     }
 
+    /// Changes the boundary of the current policy and of all later ones.
+    func updateBoundary(_ change: @Sendable (inout NetworkBoundary) -> Void) async throws {
+        try await lock.withLock {
+            let before = boundary
+            change(&boundary)
+            guard boundary != before, let policy else { return }
+            try await install(policy)
+        }
+    }
+
     /// Installs the rules again if another program has removed them, and returns whether it did.
     func repair() async throws -> Bool {
         try await lock.withLock {
-            guard let policy, await !isIntact() else { return false }
+            guard let policy else { return false }
+            if await isIntact() {
+                try? await addClientAddresses(to: policy)
+                return false
+            }
             installed = nil
             try await install(policy)
             return true
@@ -68,37 +94,46 @@ actor PolicyFirewall {
         return true
     }
 
-    private func install(_ policy: NetworkPolicy) async throws {
+    private func tables(of policy: NetworkPolicy, carryingAddresses: Bool) -> [NFTable] {
         var policy = policy
         policy.ipv6Guards = ipv6Guards
-        policy.carriesClientAddresses = carriesClientAddresses
-        var tables = policy.tables(bridge: bridge)
-        // An update fails if another program has changed the tables.
-        let isUpdated =
-            if let old = installed.take() { (try? await update(from: old, to: tables)) != nil } else { false }
-        if !isUpdated {
-            checkedEpoch = await watch.epoch()
-            tables = try await replaceTables(with: policy)
-            await limitConnections()
-        }
-        installed = tables
+        policy.boundary = boundary
+        policy.carriesClientAddresses = carryingAddresses
+        return policy.tables(bridge: bridge)
     }
 
-    /// A kernel without `nft_nat` still gets the policy, but not the rules of ``ClientAddress``.
-    private func replaceTables(with policy: NetworkPolicy) async throws -> [NFTable] {
-        func replace(carryingAddresses: Bool) async throws -> [NFTable] {
-            var policy = policy
-            policy.carriesClientAddresses = carryingAddresses
-            let tables = policy.tables(bridge: bridge)
-            try await commit(tables.flatMap { $0.commands(from: nil) })
-            carriesClientAddresses = carryingAddresses
-            return tables
+    private func install(_ policy: NetworkPolicy) async throws {
+        let wanted = tables(of: policy, carryingAddresses: carriesClientAddresses)
+        // An update fails if another program has changed the tables.
+        if let old = installed.take(), (try? await update(from: old, to: wanted)) != nil {
+            installed = wanted
+            return
         }
-        do { return try await replace(carryingAddresses: true) } catch {
-            let tables = try await replace(carryingAddresses: false)
-            logger.warning("cannot keep client addresses between nodes", metadata: ["reason": "\(error)"])
-            return tables
+        checkedEpoch = await watch.epoch()
+        do { try await replaceTables(with: policy, carryingAddresses: true) } catch {
+            // A kernel without `nft_nat` still gets the policy.
+            try await replaceTables(with: policy, carryingAddresses: false)
+            do { try await addClientAddresses(to: policy) } catch {
+                logger.warning("cannot keep client addresses between nodes", metadata: ["reason": "\(error)"])
+            }
         }
+        await limitConnections()
+    }
+
+    private func replaceTables(with policy: NetworkPolicy, carryingAddresses: Bool) async throws {
+        let wanted = tables(of: policy, carryingAddresses: carryingAddresses)
+        try await commit(wanted.flatMap { $0.commands(from: nil) })
+        installed = wanted
+        carriesClientAddresses = carryingAddresses
+    }
+
+    /// Adds the rules of ``ClientAddress`` if they are missing. nft's errors do not say whether a failure is permanent.
+    private func addClientAddresses(to policy: NetworkPolicy) async throws {
+        guard !carriesClientAddresses, let old = installed else { return }
+        let wanted = tables(of: policy, carryingAddresses: true)
+        try await update(from: old, to: wanted)
+        installed = wanted
+        carriesClientAddresses = true
     }
 
     private func update(from old: [NFTable], to tables: [NFTable]) async throws {
@@ -124,7 +159,7 @@ actor PolicyFirewall {
         try await watch.commit(transactions: 1) { _ = try await self.nft(commands) }
     }
 
-    private func nft(_ commands: [String]) async throws -> String {
+    static func runNFT(_ commands: [String]) async throws -> String {
         let path = try await BlockingThreads.run { try ProgramSearch.require("nft", from: "nftables") }
         return try await ProgramRun.output(
             of: path,

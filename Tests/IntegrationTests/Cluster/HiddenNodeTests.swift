@@ -83,7 +83,7 @@ struct HiddenNodeTests {
 
 extension StellarCluster {
     /// Gives the servers public addresses, and puts each site on a LAN behind NAT with random ports.
-    fileprivate func arrange(servers: [Node], sites: [[Node]]) async throws {
+    func arrange(servers: [Node], sites: [[Node]]) async throws {
         try await split(sites)
         try await runOnRouter(
             """
@@ -131,7 +131,7 @@ extension StellarCluster.Node {
     }
 
     /// Waits until a ping from this node's container subnet to the other node's is answered.
-    fileprivate func exchangesPackets(with other: StellarCluster.Node) async throws {
+    func exchangesPackets(with other: StellarCluster.Node) async throws {
         try await eventually("\(name) reaches \(other.name)") {
             guard let source = try await bridgeAddress(), let target = try await other.bridgeAddress(), source != target
             else { return false }

@@ -1,4 +1,5 @@
 import FoundationEssentials
+import StellarCore
 import StellarTestKit
 import Testing
 
@@ -30,8 +31,20 @@ struct DockerParityTests {
             let probe = ImageBuilder.Entry("probe.py", .copy("\(Self.directory)/probe.py"))
             builder.layers.append(try await StandInImages.programs(["/usr/bin/redis-server"]) + [probe])
             let image = try await cluster.push("probe", builder)
-            async let dockerRun = cluster.nodes[2].withDocker { try await onDocker(cluster.nodes[2], image: image) }
-            let results = try await onStellar(cluster.nodes[0], and: cluster.nodes[1], image: image)
+            let (server, hidden) = (cluster.nodes[0], cluster.nodes[1])
+            try await cluster.arrange(servers: [server, cluster.nodes[2]], sites: [[hidden]])
+            let hostServices = try cluster.nodes.map { node in
+                try BackgroundProcess(
+                    "nsenter",
+                    ["--net=/run/netns/\(node.namespace)", "busybox", "httpd", "-f", "-p", "2222"],
+                    log: "\(node.directory)/httpd.log"
+                )
+            }
+            defer { for service in hostServices { _ = service.kill() } }
+            async let dockerRun = cluster.nodes[2].withDocker {
+                try await onDocker(cluster.nodes[2], hidden: hidden, image: image)
+            }
+            let results = try await server.withDocker { try await onStellar(server, and: hidden, image: image) }
             let docker = try await dockerRun
             #expect(docker.filter { documentedForDocker[$0.key] != $0.value } == [:])
             for (node, stellar) in results {
@@ -44,57 +57,96 @@ struct DockerParityTests {
 
     /// The options for deploying a project of `probes`.
     private func options(_ project: String, on node: Node, image: String) throws -> [String] {
-        let variables = try node.file("variables", "IMAGE=\(image)\nNODE=\(node.name)\n")
+        // Docker calls port 6384 on the first node, which must forward it to the second.
+        let port = node.name == "node-0" ? 6385 : 6384
+        let variables = try node.file("variables", "IMAGE=\(image)\nNODE=\(node.name)\nPORT=\(port)\n")
         return ["-f", "\(Self.directory)/\(project).yaml", "--env-file", variables]
     }
 
-    /// Runs the attacker on the victim's node, and on another one.
+    /// Runs the attacker on the victim's node, which also runs Docker, and on a node behind NAT.
     private func onStellar(_ first: Node, and second: Node, image: String) async throws -> [String: [String: Bool]] {
-        second.flags = ["--peer", first.address]
-        for node in [first, second] { try await node.start() }
-        for node in [first, second] { try await eventually("a route") { try await node.routes().first } }
+        first.flags = ["--overlay", "wireguard"]
+        try await first.start()
+        let token = try await first.sctl("cluster", "token", "create").filter { !$0.isNewline }
+        second.flags = first.flags + ["--peer", first.address, "--join", token]
+        try await second.start()
+        try await first.exchangesPackets(with: second)
+        try await compose(options("legacy", on: first, image: image) + ["up", "-d"], on: first)
         @Sendable func sctl(_ arguments: [String]) async throws -> String {
             try await ChildProcess.check(BuiltProduct.path("sctl"), ["--addr", first.socket] + arguments)
         }
         _ = try await sctl(["deploy"] + options("bank", on: first, image: image))
         var results: [String: [String: Bool]] = [:]
-        for node in [first, second] {
-            let app = "blog-\(node.name)"
-            _ = try await sctl(["deploy", "-p", app] + options("blog", on: node, image: image))
-            results[node.name] = try await probe(host: node, image: image) { project, service, command in
-                try await sctl(["exec", "\(project == "blog" ? app : project).\(service)", "--"] + command)
+        for (node, other) in [(first, second), (second, first)] {
+            let apps = ["bank": "bank", "blog": "blog-\(node.name)"]
+            _ = try await sctl(["deploy", "-p", "agent-\(other.name)"] + options("agent", on: other, image: image))
+            _ = try await sctl(["deploy", "-p", "blog-\(node.name)"] + options("blog", on: node, image: image))
+            let gateway = try #require(try await other.gateway()).prefix { $0 != "/" }
+            let agent = "agent-\(other.name).main.stellar"
+            let targets = Targets(
+                host: node.address,
+                dockerHost: first.address,
+                agent: agent,
+                otherHost: [String(gateway), agent, "\(IPv4Address.tunnel(of: other.name))"]
+            )
+            results[node.name] = try await probe(targets, image: image) { project, service, command in
+                guard let app = apps[project] else {
+                    return try await compose(["-p", project, "exec", "-T", service] + command, on: first)
+                }
+                return try await sctl(["exec", "\(app).\(service)", "--"] + command)
             }
         }
+        try await compose(["-p", "legacy", "kill"], on: first)
         return results
     }
 
-    private func onDocker(_ node: Node, image: String) async throws -> [String: Bool] {
-        let programs = try #require(NewestPrograms.directory) + "/usr"
-        @Sendable func compose(_ arguments: [String]) async throws -> String {
-            try await ChildProcess.check(
-                "env",
-                ["DOCKER_HOST=\(node.dockerHost)", "\(programs)/bin/docker-compose"] + arguments
-            )
+    @discardableResult
+    private func compose(_ arguments: [String], on node: Node) async throws -> String {
+        let program = try #require(NewestPrograms.directory) + "/usr/bin/docker-compose"
+        return try await ChildProcess.check("env", ["DOCKER_HOST=\(node.dockerHost)", program] + arguments)
+    }
+
+    private func onDocker(_ node: Node, hidden: Node, image: String) async throws -> [String: Bool] {
+        let projects = ["bank", "blog", "legacy", "agent"]
+        for project in projects {
+            try await compose(options(project, on: node, image: image) + ["up", "-d"], on: node)
         }
-        for project in ["bank", "blog"] {
-            _ = try await compose(options(project, on: node, image: image) + ["up", "-d"])
+        let targets = Targets(
+            host: node.address,
+            dockerHost: node.address,
+            agent: node.address,
+            otherHost: [hidden.address]
+        )
+        let results = try await probe(targets, image: image) {
+            try await compose(["-p", $0, "exec", "-T", $1] + $2, on: node)
         }
-        let results = try await probe(host: node, image: image) {
-            try await compose(["-p", $0, "exec", "-T", $1] + $2)
-        }
-        for project in ["blog", "bank"] { _ = try await compose(["-p", project, "kill"]) }
+        for project in projects { try await compose(["-p", project, "kill"], on: node) }
         return results
+    }
+
+    private struct Targets {
+        /// The address of the attacker's host.
+        var host: String
+        /// The address of the host that runs `legacy.yaml`.
+        var dockerHost: String
+        /// The name or address of the service on the host network.
+        var agent: String
+        /// The private names and addresses of a host on the other side of the NAT.
+        var otherHost: [String]
     }
 
     /// Returns whether each probe succeeded. The image's registry stands in for the internet.
-    private func probe(host: Node, image: String, exec: Exec) async throws -> [String: Bool] {
-        var arguments = [host.address, String(image.prefix { $0 != ":" })]
-        for (project, service) in [("bank", "redis"), ("bank", "api"), ("blog", "cache"), ("blog", "vault")] {
+    private func probe(_ targets: Targets, image: String, exec: Exec) async throws -> [String: Bool] {
+        var arguments = [targets.host, String(image.prefix { $0 != ":" })]
+        for (project, service) in [
+            ("bank", "redis"), ("bank", "api"), ("blog", "cache"), ("blog", "vault"), ("legacy", "old"),
+        ] {
             arguments.append(try await exec(project, service, ["python", "/probe.py", "address"]))
         }
+        arguments += [targets.dockerHost, targets.agent] + targets.otherHost
         var results: [String: Bool] = [:]
-        for service in ["web", "vault", "router", "mapped"] {
-            let output = try await exec("blog", service, ["python", "/probe.py", service] + arguments)
+        for (project, service) in ["web", "vault", "router", "mapped"].map({ ("blog", $0) }) + [("legacy", "old")] {
+            let output = try await exec(project, service, ["python", "/probe.py", service] + arguments)
             results.merge(try JSONDecoder().decode([String: Bool].self, from: Data(output.utf8))) { $1 }
         }
         return results

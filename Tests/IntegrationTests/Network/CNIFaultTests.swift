@@ -215,7 +215,7 @@ struct CNIFaultTests {
         try await expectSuccess(host, file, before: before)
     }
 
-    /// The plugin asks for an address when the API has already stopped. That must not fail the deploy.
+    /// The plugin waits for the API to stop before it asks for an address. The agent must cancel it first.
     private func daemonRestart(_ host: TestHost, _ plugins: Plugins, _ file: String, _ before: String) async throws {
         let marker = "\(host.directory)/attaching"
         try plugins.spoil("touch \(marker); while [ -e \(host.stateDirectory)/stellar.sock ]; do sleep 0.1; done")

@@ -122,11 +122,42 @@ struct HostNetworkTests {
             try await node.connect(to: neighbour, interface: "vpn0", network: "192.168.8")
             try await neighbour.shell("ip route add 192.168.9.0/24 via 192.168.8.1")
             #expect(try await neighbour.pings("192.168.9.2"))
-            // The host's own rules take precedence, even if they are appended later.
+            // The host's own rules decide what it routes, even if they are appended later. They do not open containers.
+            try await neighbour.shell("ip route delete 192.168.9.0/24")
             try await node.shell("iptables -A FORWARD -s \(neighbour.address) -j ACCEPT")
-            try await eventually("the host's rule lets the neighbour in") {
-                try await neighbour.inside(curl("\(address):81/passwd", seconds: 2)).status == 0
+            try await eventually("the host's rule lets the neighbour through") {
+                try await neighbour.pings("192.168.9.2")
             }
+            try await expectValue(neighbour.inside(curl("\(address):81/passwd", seconds: 2))) { $0.status != 0 }
+            try await onlyLANBridgesAreOpen(on: node, to: inner)
+        }
+    }
+
+    /// Moves the node's private network to a bridge, which at first looks like that of a container engine.
+    private func onlyLANBridgesAreOpen(on node: StellarCluster.Node, to inner: StellarCluster.Node) async throws {
+        await node.stop()
+        try await node.shell(
+            """
+            ip link add br0 up type bridge; ip address flush dev lan0; ip link set lan0 master br0
+            ip address add 192.168.9.1/24 dev br0
+            """
+        )
+        try await inner.shell("ip neighbour flush dev lan0")
+        try await eventually("the bridge works") { try await node.pings("192.168.9.2") }
+        try await expectValue(node.ping("192.168.9.2", from: "web.main.0")) { $0.status != 0 }
+        let changes = [
+            "ip route add default via 192.168.9.2",
+            "ip route delete default; ip tuntap add vm0 mode tap; ip link set vm0 address fe:ff:ff:ff:ff:ff master br0",
+        ]
+        for change in changes {
+            try await node.shell(
+                "\(change); nft delete element inet stellar-\(node.bridge) open-bridges '{ br0 }' || true"
+            )
+            try await node.start()
+            try await eventually("the container reaches the LAN") {
+                try await node.ping("192.168.9.2", from: "web.main.0").status == 0
+            }
+            await node.stop()
         }
     }
 

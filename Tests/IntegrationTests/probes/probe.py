@@ -1,6 +1,7 @@
-"""probe.py SERVICE HOST OUTSIDE REDIS API CACHE VAULT: attacks from a container of blog.yaml, and prints the results as JSON.
+"""probe.py SERVICE HOST OUTSIDE REDIS API CACHE VAULT OLD DOCKER_HOST AGENT OTHER_HOST...
 
-The last six arguments are IP addresses. `probe.py address` prints the container's own, once its server is listening.
+Attacks from a container of blog.yaml or legacy.yaml, and prints the results as JSON. The arguments after the first are
+addresses. `probe.py address` prints the container's own, once its server is listening.
 """
 
 import json
@@ -35,6 +36,15 @@ def write(host, port=6379, source=""):
         return redis.recv(16) == b"+OK\r\n"
 
 
+def eventually(*probe):
+    deadline = time.monotonic() + 60
+    while not succeeds(*probe):
+        if time.monotonic() > deadline:
+            return False
+        time.sleep(0.2)
+    return True
+
+
 def resolve(*names):
     return any(succeeds(socket.gethostbyname, name) for name in names)
 
@@ -53,6 +63,10 @@ def concurrently(probes):
     return results
 
 
+def reach_any(targets):
+    return any(concurrently({target: (connect, *target) for target in targets}).values())
+
+
 def after(change, undo, *probe):
     assert shell(change), change
     result = succeeds(*probe)
@@ -61,7 +75,14 @@ def after(change, undo, *probe):
 
 
 def web():
+    # First, so that the other host is known to be reachable.
+    reaches_agent = eventually(write, agent, 6383)
     return concurrently({
+        "Reach a service on the host network": (bool, reaches_agent),
+        "Reach a program on its own host": (connect, host, 2222),
+        "Reach a program on a host behind NAT": (reach_any, [(name, port) for name in other_host for port in (2222, 6382)]),
+        "Reach a port that Docker publishes": (write, docker_host, 6382),
+        "Reach a Docker container on another network": (write, old),
         "Reach a service of its own project by name": (write, "cache"),
         "Reach another project by name on a shared network": (write, "api"),
         "Reach a port that another project publishes": (write, host, 6381),
@@ -87,6 +108,14 @@ def internal():
         "From an internal network, reach the internet": (connect, outside, 5000),
         "From an internal network, reach a published port": (write, host, 6381),
         "From an internal network, reach the project's other networks": (write, cache),
+    })
+
+
+def from_docker():
+    return concurrently({
+        "From Docker, reach a published port": (lambda: write(docker_host, 6381) and eventually(write, docker_host, 6384),),
+        "From Docker, reach another project's database": (write, redis),
+        "From Docker, reach an internal network": (write, vault),
     })
 
 
@@ -137,5 +166,5 @@ if sys.argv[1] == "address":
         time.sleep(0.1)
     print(socket.gethostbyname(socket.gethostname()), end="")
 else:
-    host, outside, redis, api, cache, vault = sys.argv[2:]
-    print(json.dumps({"web": web, "vault": internal, "router": router, "mapped": mapped_router}[sys.argv[1]]()))
+    host, outside, redis, api, cache, vault, old, docker_host, agent, *other_host = sys.argv[2:]
+    print(json.dumps({"web": web, "vault": internal, "router": router, "mapped": mapped_router, "old": from_docker}[sys.argv[1]]()))

@@ -33,6 +33,12 @@ import Testing
         }
     }
 
+    @Test func aBridgeNameCannotChangeTheRules() throws {
+        var policy = NetworkPolicy(subnet: try IPv4Subnet.parse("172.16.0.0/22"), otherSubnets: [], containers: [:])
+        policy.boundary.openBridges = ["br0", "a\",\"docker0", "br-*"]
+        #expect(policy.tables(bridge: "test0")[2].sets["open-bridges"]?.elements == ["\"br0\"", "\"test0\""])
+    }
+
     @Test func aSubnetOfAnotherSizeIsGuardedToo() throws {
         let table = try tables(withOtherSubnets: ["172.16.4.0/22", "10.0.1.0/24"])[1]
         #expect(table.sets["subnets-24"]?.elements == ["10.0.1.0"])

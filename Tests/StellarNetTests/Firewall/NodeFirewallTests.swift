@@ -132,19 +132,21 @@ struct NodeFirewallTests {
                 -A STELLAR-stellar0 -d 224.0.0.0/4 -j ACCEPT
                 -A STELLAR-stellar0 -j MASQUERADE
                 -I POSTROUTING 1 -s 172.16.0.0/22 -j STELLAR-stellar0
+                :STELLAR-stellar0-far - [0:0]
+                -A STELLAR-stellar0-far -s 127.0.0.0/8 -j SNAT --to-source 172.16.0.1
+                -A STELLAR-stellar0-far -s 10.0.0.0/8 -j SNAT --to-source 172.16.0.1
+                -A STELLAR-stellar0-far -s 100.64.0.0/10 -j SNAT --to-source 172.16.0.1
+                -A STELLAR-stellar0-far -s 172.16.0.0/12 -j SNAT --to-source 172.16.0.1
+                -A STELLAR-stellar0-far -s 192.168.0.0/16 -j SNAT --to-source 172.16.0.1
+                -A STELLAR-stellar0-far -j SNAT --to-source 172.16.0.0
                 :STELLAR-stellar0-six - [0:0]
                 -A STELLAR-stellar0-six -d 172.16.0.0/22 -j SNAT --to-source 192.88.99.1
                 -A STELLAR-stellar0-six -j SNAT --to-source 172.16.0.0
                 -I POSTROUTING 1 -s 127.88.99.1/32 -d 172.16.0.0/12 -j STELLAR-stellar0-six
                 :STELLAR-stellar0-src - [0:0]
                 -A STELLAR-stellar0-src -s 127.0.0.0/8 -d 172.16.0.0/22 -j SNAT --to-source 172.16.0.1
-                -A STELLAR-stellar0-src -s 127.0.0.0/8 -d 172.16.4.0/22 -j SNAT --to-source 172.16.0.1
                 -A STELLAR-stellar0-src -s 172.16.0.0/22 -j RETURN
-                -A STELLAR-stellar0-src -s 10.0.0.0/8 -d 172.16.4.0/22 -j SNAT --to-source 172.16.0.1
-                -A STELLAR-stellar0-src -s 100.64.0.0/10 -d 172.16.4.0/22 -j SNAT --to-source 172.16.0.1
-                -A STELLAR-stellar0-src -s 172.16.0.0/12 -d 172.16.4.0/22 -j SNAT --to-source 172.16.0.1
-                -A STELLAR-stellar0-src -s 192.168.0.0/16 -d 172.16.4.0/22 -j SNAT --to-source 172.16.0.1
-                -A STELLAR-stellar0-src -d 172.16.4.0/22 -j SNAT --to-source 172.16.0.0
+                -A STELLAR-stellar0-src -d 172.16.4.0/22 -g STELLAR-stellar0-far
                 -A STELLAR-stellar0-src -d 172.16.0.0/22 -j ACCEPT
                 -I POSTROUTING 1 \(translated) -j STELLAR-stellar0-src
                 :STELLAR-stellar0-pub - [0:0]

@@ -11,7 +11,8 @@ import StellarSystem
 
 /// The API servers: one on TCP for all clients, and one on a Unix socket for local processes.
 struct APIArea: Sendable {
-    var service: APIService
+    var remote: APIService
+    var local: APIService
 
     /// Binds the listeners. They do not accept calls until ``accept(_:)`` is called.
     ///
@@ -39,7 +40,10 @@ struct APIArea: Sendable {
             let link = try SocketLink.create(host: address.host, port: address.port, to: configuration.socketPath)
             context.resources.add { unlink(link) }
         }
-        return APIArea(service: APIService(servers: [server, local], health: health))
+        return APIArea(
+            remote: APIService(server: server, health: health),
+            local: APIService(server: local, health: health)
+        )
     }
 
     /// Also listens on the node's tunnel address, if it has one and the API does not listen on every address.
@@ -47,7 +51,7 @@ struct APIArea: Sendable {
         guard HostPort(configuration.grpcAddress)?.isEveryAddress == false,
             let address = configuration.insideTunnel(configuration.grpcAddress).flatMap({ HostPort($0) })
         else { return }
-        _ = try await Self.bind(service.servers[0], .tcp(host: address.host, port: address.port), explain: \.message)
+        _ = try await Self.bind(remote.server, .tcp(host: address.host, port: address.port), explain: \.message)
     }
 
     /// Returns a factory for the servers of app sockets. Their roles are enforced in an open cluster too.
@@ -132,7 +136,7 @@ struct APIArea: Sendable {
     }
 
     func accept(_ context: DaemonContext) async throws {
-        for server in service.servers { try await server.accept() }
+        for service in [remote, local] { try await service.server.accept() }
         let configuration = context.configuration
         context.logger("daemon").info(
             "serving",

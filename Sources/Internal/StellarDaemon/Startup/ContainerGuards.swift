@@ -9,11 +9,12 @@ import StellarState
 
 /// Sets up the `api`, `networks`, `userns` and `secrets` settings of services before their processes start, and maintains them.
 struct ContainerGuards: ServiceLifecycle.Service, SandboxBackend {
-    /// How often to repair sockets even if nothing has changed.
+    /// How often to repair sockets and ports even if nothing has changed.
     private static let period = Duration.seconds(15)
 
     let sockets: AppSockets
     private let members: NetworkMembers
+    private let hostPorts: HostServicePorts
     private let secrets: HostSecrets
     private let network: ContainerNetwork
     private let cache: LiveAppCache
@@ -26,6 +27,17 @@ struct ContainerGuards: ServiceLifecycle.Service, SandboxBackend {
         directory = disk.directory
         sockets = AppSockets(stateDirectory: context.configuration.stateDirectory, cache: cache)
         members = traffic.services.members
+        hostPorts = HostServicePorts(
+            services: traffic.services,
+            network: network,
+            namespace: context.configuration.namespace,
+            controller: context.controller(
+                failure: "cannot open the ports of host-network services",
+                interval: Self.period,
+                area: "network"
+            ),
+            clock: context.clock
+        )
         secrets = HostSecrets(containers: context.containerSecrets, store: disk.store, clock: context.clock)
         socketUpdates = context.controller(
             failure: "cannot serve the API to containers",
@@ -48,6 +60,7 @@ struct ContainerGuards: ServiceLifecycle.Service, SandboxBackend {
 
     func run() async throws {
         await cancelWhenGracefulShutdown {
+            async let _ = hostPorts.run(on: [cache.changes(), directory.news()])
             await socketUpdates.run(on: [cache.changes(), directory.news()]) { try await sockets.update() }
         }
     }

@@ -109,7 +109,7 @@ package struct Daemon: Sendable {
         try await parts.cluster.bind(context)
         try await parts.prepareHost()
         try await api.accept(context)
-        return try parts.start(api.service) + [addresses, GatewayService(parts, services: services)]
+        return try parts.start(api) + [addresses, GatewayService(parts, services: services)]
     }
 
     /// - Returns: Whether the daemon stopped only to restart with a new address.
@@ -132,7 +132,7 @@ package struct Daemon: Sendable {
         configuration.maximumGracefulShutdownDuration = Self.stopLimit
         configuration.maximumCancellationDuration = Self.stopLimit
         let group = ServiceGroup(configuration: configuration)
-        let causes = context.stopCauses
+        let causes = StopCauses()
         async let _: Void = {
             guard (try? await AddressChange.wait(context, reload: reload)) != nil
             else { return }
@@ -152,5 +152,10 @@ package struct Daemon: Sendable {
         }()
         try await group.run()
         return causes.address.load(ordering: .relaxed) && !causes.signal.load(ordering: .relaxed)
+    }
+
+    private final class StopCauses: Sendable {
+        let address = Atomic(false)
+        let signal = Atomic(false)
     }
 }

@@ -5,7 +5,6 @@ import StellarPeers
 import StellarState
 import StellarSystem
 import StellarVolumes
-import Synchronization
 
 /// The configuration and shared dependencies of all daemon components.
 struct DaemonContext: Sendable {
@@ -18,7 +17,6 @@ struct DaemonContext: Sendable {
     var warnings = Problems()
     var resources = OpenResources()
     let clock = HostClock.system
-    let stopCauses = StopCauses()
     let reserve: DiskReserve
     let freezer: ContainerFreezer
     /// This node's identity; nil unless the cluster is secured.
@@ -71,12 +69,4 @@ struct DaemonContext: Sendable {
 extension DaemonConfiguration {
     /// nil if the HTTP gateway is off.
     var gatewayPort: UInt16? { HostPort(self.gatewayAddress).map { UInt16(clamping: $0.port) } }
-}
-
-/// Why the daemon is shutting down, if it is.
-final class StopCauses: Sendable {
-    let address = Atomic(false)
-    let signal = Atomic(false)
-
-    var isStopping: Bool { address.load(ordering: .relaxed) || signal.load(ordering: .relaxed) }
 }

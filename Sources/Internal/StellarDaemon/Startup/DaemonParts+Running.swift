@@ -38,7 +38,7 @@ extension DaemonParts {
     }
 
     /// Returns the long-running services in start order.
-    func start(_ api: APIService) throws -> [any ServiceLifecycle.Service] {
+    func start(_ api: APIArea) throws -> [any ServiceLifecycle.Service] {
         let (store, directory, gossip) = (disk.store, disk.directory, cluster.gossip)
         let names = RemoteNames(
             own: context.node.id,
@@ -58,12 +58,7 @@ extension DaemonParts {
         var base: [any ServiceLifecycle.Service] = [loop { await store.run() }]
         if let tunnels { base.append(loop { await tunnels.run() }) }
         return base + [
-            AccessKeeper(context: context, parts: control.access, server: api.servers[0], tunnels: tunnels),
-            ReconcileService(
-                controlPlane: runtime.controlPlane,
-                runtime: runtime.runtime,
-                outOfMemory: monitor.meter.outOfMemory
-            ),
+            AccessKeeper(context: context, parts: control.access, server: api.remote.server, tunnels: tunnels),
             StatusService(
                 reconciler: runtime.reconciler,
                 names: names,
@@ -84,8 +79,17 @@ extension DaemonParts {
             loop { [backups] in await backups?.retirement.run() },
             loop { await ProcessMemory.returnFreed(every: .seconds(10)) },
             MonitorKeeper(monitor: monitor, images: runtime.images, context: context),
-            ReloadService(server: api.servers[0], logger: context.logger("rpc")), GossipService(gossip: gossip),
-            StoreSynchronizationService(store: store, gossip: gossip, peers: storeClients, trust: trust), api,
+            ReloadService(server: api.remote.server, logger: context.logger("rpc")), GossipService(gossip: gossip),
+            StoreSynchronizationService(store: store, gossip: gossip, peers: storeClients, trust: trust),
+            // The agent stops before the socket, which the IPAM plugin calls, and after the TCP server, so that other nodes do not
+            // take a cancelled start for a failed one. Either failure would pause or roll back a deploy.
+            api.local,
+            ReconcileService(
+                controlPlane: runtime.controlPlane,
+                runtime: runtime.runtime,
+                outOfMemory: monitor.meter.outOfMemory
+            ),
+            api.remote,
         ]
     }
 }

@@ -78,29 +78,24 @@ struct GossipService: Service {
     }
 }
 
-/// Serves the API on TCP and on the Unix socket. It starts after the core services and stops before them.
+/// Serves the API on TCP or on the Unix socket.
 struct APIService: Service {
     /// The time that running calls get to finish. An interrupted deploy continues in the reconcile loop or at the next
     /// start.
     static let grace = Duration.seconds(3)
 
-    var servers: [RPCServer]
+    var server: RPCServer
     var health: RPCHealth
 
     func run() async throws {
-        try await withGracefulShutdownHandler {
-            try await withThrowingTaskGroup { group in
-                for server in servers { group.addTask { try await server.run() } }
-                group.addTask {
-                    try? await gracefulShutdown()
-                    health.shutdown()
-                    await withDiscardingTaskGroup { group in
-                        for server in servers { group.addTask { await server.shutdown(grace: Self.grace) } }
-                    }
-                }
-                try await group.waitForAll()
+        try await withThrowingTaskGroup { group in
+            group.addTask { try await server.run() }
+            group.addTask {
+                try? await gracefulShutdown()
+                health.shutdown()
+                await server.shutdown(grace: Self.grace)
             }
-        } onGracefulShutdown: {
+            try await group.waitForAll()
         }
     }
 }

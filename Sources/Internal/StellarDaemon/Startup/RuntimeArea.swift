@@ -42,8 +42,7 @@ struct RuntimeArea: Sendable {
             network,
             guards,
             services: traffic.services,
-            freezer: context.freezer,
-            stopCauses: context.stopCauses
+            freezer: context.freezer
         )
         let plane = controlPlane(
             context,
@@ -126,16 +125,14 @@ struct RuntimeArea: Sendable {
         _ network: NetworkArea,
         _ guards: ContainerGuards,
         services: ServiceAddresses,
-        freezer: ContainerFreezer,
-        stopCauses: StopCauses
+        freezer: ContainerFreezer
     ) -> SlotRunner {
         SlotRunner(
             runtime: port,
             network: HostNetwork(
                 network: network.network,
                 nodeNetwork: network.nodeNetwork,
-                services: services,
-                isDaemonStopping: { stopCauses.isStopping }
+                services: services
             ),
             files: network.files,
             processes: HostProcesses(namespace: configuration.namespace),

@@ -2,28 +2,17 @@ import StellarAgent
 package import StellarCore
 package import StellarNet
 import StellarState
-import StellarSystem
 
 /// Implements `NetworkBackend` on the host, through ``ContainerNetwork``.
 package struct HostNetwork: NetworkBackend {
     package var network: ContainerNetwork
     package var nodeNetwork: NodeNetwork
     package var services: ServiceAddresses
-    private let isDaemonStopping: @Sendable () -> Bool
 
-    /// How long a start waits for the shutdown to cancel it. This exceeds the daemon's shutdown timeout.
-    private static let cancellationLimit = Duration.seconds(20)
-
-    package init(
-        network: ContainerNetwork,
-        nodeNetwork: NodeNetwork,
-        services: ServiceAddresses,
-        isDaemonStopping: @escaping @Sendable () -> Bool
-    ) {
+    package init(network: ContainerNetwork, nodeNetwork: NodeNetwork, services: ServiceAddresses) {
         self.network = network
         self.nodeNetwork = nodeNetwork
         self.services = services
-        self.isDaemonStopping = isDaemonStopping
     }
 
     func namespacePath(_ id: ContainerID) -> String { network.namespacePath(id.description) }
@@ -41,14 +30,7 @@ package struct HostNetwork: NetworkBackend {
             try? await services.update()
             try await services.members.update()
         }
-        do {
-            return try await attachment.address
-        } catch {
-            // The IPAM plugin calls the API, which stops before the agent does. A failure would pause or roll back a deploy,
-            // but a cancelled start continues after the restart.
-            if isDaemonStopping() { try await HostClock.system.sleep(for: Self.cancellationLimit) }
-            throw error
-        }
+        return try await attachment.address
     }
 
     package func isAttached(_ id: ContainerID) async throws -> Bool {

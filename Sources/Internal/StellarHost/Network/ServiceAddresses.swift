@@ -124,6 +124,14 @@ package actor ServiceAddresses {
         forwarded = forwards
     }
 
+    /// This node's containers on the host network.
+    func hostContainers() -> [(id: ContainerID, service: Service)] {
+        let owners = allocator.owners.all
+        return localContainers().filter { $0.value.networkMode == .host }.compactMap { address, service in
+            owners[address].map { ($0, service) }
+        }
+    }
+
     /// The service of each of this node's containers, by the container's address.
     private func localContainers() -> [IPv4Address: Service] {
         let apps = cache.received.apps

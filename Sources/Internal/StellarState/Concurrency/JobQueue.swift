@@ -19,6 +19,8 @@ package final class JobQueue: Sendable {
         var waiting: CheckedContinuation<Void, Never>?
     }
 
+    private static let stopping = StellarError(.unavailable, "the daemon is stopping")
+
     private let state = Mutex(State())
     private let signal: AsyncStream<Void>
     private let wake: AsyncStream<Void>.Continuation
@@ -42,10 +44,10 @@ package final class JobQueue: Sendable {
                                 returning: try await Requester.$current.withValue(requester, operation: body)
                             )
                         } catch {
-                            continuation.resume(throwing: error)
+                            continuation.resume(throwing: Task.isCancelled ? Self.stopping : error)
                         }
                     },
-                    drop: { continuation.resume(throwing: StellarError(.unavailable, "the daemon is stopping")) }
+                    drop: { continuation.resume(throwing: Self.stopping) }
                 )
             )
         }
