@@ -15,11 +15,11 @@ inputs:
     description: The directory of the project.
     default: .
   release-url:
-    description: The URL of the release's files. The default is the release of this action's version. Needs `public-key`.
+    description: The URL of the release's files. The default is the release of this action's version.
     default: ""
   public-key:
-    description: The content of the release's `signing-key.pub`. With it, a changed release cannot steal the login.
-    default: ""
+    description: The content of the release's `signing-key.pub`. The action runs sctl only if this key signed it.
+    required: true
 
 runs:
   using: composite

@@ -11,7 +11,7 @@ public enum ClusterEndpoint: Sendable, Hashable {
     /// The cluster that `sctl` uses by default.
     ///
     /// That is the first of these that exists: the context in `STELLAR_CONTEXT`, the address in `STELLAR_ADDR`, the local
-    /// daemon's socket if this user can open it, the current context, and `127.0.0.1:9000`.
+    /// daemon's socket if this user can open it, and the current context.
     case standard
     /// A context from `sctl context list`, with its login. It uses any node that responds, and learns new ones.
     case context(String)

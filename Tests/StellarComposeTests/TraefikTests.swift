@@ -9,7 +9,8 @@ struct TraefikTests {
     private static let lan = "middlewares.lan.ipAllowList.sourceRange=10.0.0.0/8"
 
     /// - Parameter labels: those of the service `web`, without `traefik.http.`, and separated by semicolons.
-    private func translate(_ labels: String, other: String = "") -> ComposeTranslation {
+    private func translate(_ labels: String, other: String = "", isEnabled: Bool = true) -> ComposeTranslation {
+        let labels = isEnabled && !labels.contains("enable=") ? labels + "; enable=true" : labels
         let list = labels.split(separator: "; ").map { "'traefik.\($0.hasPrefix("enable") ? "" : "http.")\($0)'" }
         let text =
             "services:\n  web: {image: x, expose: [90, 80], labels: [\(list.joined(separator: ", "))]}\n  \(other)"
@@ -115,7 +116,7 @@ struct TraefikTests {
 
     @Test func servicesShareHostAndMiddlewares() throws {
         let api =
-            "api: {image: x, expose: [81], deploy: {labels: ['traefik.http.\(Self.admin)', traefik.http.routers.b.middlewares=lan]}"
+            "api: {image: x, expose: [81], deploy: {labels: ['traefik.http.\(Self.admin)', traefik.http.routers.b.middlewares=lan, traefik.enable=true]}"
         let labels = "\(Self.site); \(Self.lan)"
         try expectEqual(
             routes(of: translate(labels, other: api + "}")),
@@ -140,7 +141,7 @@ struct TraefikTests {
         ),
         ("environment: {TRAEFIK_ENTRYPOINTS_WEB_HTTP_MIDDLEWARES: auth@file}", []),
         ("command: '--entryPoints.web.address=10.0.0.1:80'", []),
-        ("command: --providers.docker.exposedByDefault=false", []),
+
         ("volumes: ['./traefik.yml:/traefik.yml']", []),
         ("init: true", ["http://a.test:80"]),
         ("command: --configFile=/static.yml", []),
@@ -150,5 +151,15 @@ struct TraefikTests {
         let proxy =
             "proxy: {image: traefik, profiles: [traefik], ports: ['80:80', '443:8443'], labels: ['traefik.http.\(Self.lan)'], \(keys)}"
         try expectEqual(routes(of: translate(Self.site, other: proxy)), expected)
+    }
+
+    @Test(arguments: [nil, "false", "0", "true"] as [String?])
+    func routerWithoutEnableNeedsATraefikThatExposesIt(setting: String?) throws {
+        let proxy = setting.map {
+            "proxy: {image: traefik, profiles: [t], ports: ['80:80'], command: --providers.docker.exposedByDefault=\($0)}"
+        }
+        let translation = translate(Self.site, other: proxy ?? "", isEnabled: false)
+        try expectEqual(routes(of: translation), setting == "true" ? ["http://a.test:80"] : [])
+        #expect(translation.diagnostics.contains { $0.message.contains("traefik.enable=true") } == (setting != "true"))
     }
 }

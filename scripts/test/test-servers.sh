@@ -163,6 +163,7 @@ deploys_from_ci() {
     mkdir "$work/action"
     tar -C "$checkout" -c Packaging Sources/Internal/StellarAPI/StellarVersion.swift | tar -C "$work/action" -x
     readme_block yaml | sed s/hello.example/ci.example/ > "$SERVERS_DIR/laptop/root/home/alice/compose.yaml"
+    refused "'public-key'" laptop env LOGIN="$login" PULL=all RELEASE= PUBLIC_KEY= "$work/action/Packaging/action.sh"
     has https://ci.example.com laptop runuser -u alice -- env -C /home/alice HOME=/home/alice PATH=/usr/bin RUNNER_TEMP=/home/alice/job \
         GITHUB_PATH=path LOGIN="$login" PULL=all ARGUMENTS='--yes' RELEASE=$release PUBLIC_KEY="$(< "$SERVERS_DIR/signing-key.pub")" \
         "$work/action/Packaging/action.sh"

@@ -112,6 +112,13 @@ struct DeployQuestions: Sendable {
         try await confirm([DeployRisk(kind: kind, subject: subject, message: message)])
     }
 
+    /// Asks if there is a user to ask, and otherwise warns.
+    mutating func confirmIfInteractive(_ risk: DeployRisk) async throws {
+        guard options.prompts == nil else { return try await confirm([risk]) }
+        risks.append(risk)
+        await warn(risk.message)
+    }
+
     mutating func confirmUpload(of size: UInt64, from source: String) async throws {
         guard size >= 1_000_000_000 else { return }
         try await confirm(.largeUpload, of: source, "this deploy would upload \(HumanSize.format(size)) from \(source)")

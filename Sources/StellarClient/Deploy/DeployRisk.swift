@@ -14,7 +14,7 @@ public struct DeployRisk: Sendable, Hashable, Codable {
         case removedService = "removed_service"
         /// Read-only files are removed that only another checkout has.
         case removedFiles = "removed_files"
-        /// An existing app gains control of its node.
+        /// An app gains control of its node. For a new app, a deploy without ``DeployOptions/prompts`` only warns.
         case newPrivileges = "new_privileges"
         /// A gigabyte or more is uploaded.
         case largeUpload = "large_upload"
@@ -36,6 +36,11 @@ public struct DeployRisk: Sendable, Hashable, Codable {
         self.kind = kind
         self.subject = subject
         self.message = message
+    }
+
+    init(privileges: [String], of app: String) {
+        let message = "this deploy lets \(app) control its node, through \(privileges.joined(separator: ", "))"
+        self.init(kind: .newPrivileges, subject: app, message: message)
     }
 }
 

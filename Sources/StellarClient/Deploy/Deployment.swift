@@ -116,6 +116,8 @@ public struct Deployment: Sendable {
         try await compareSeeds(with: deployed, adopting: imported)
         if let deployed, !options.isOriginalCreate {
             try await confirmPrivileges(since: deployed, isOldNode: current?.version == 0)
+        } else if !options.isOriginalCreate {
+            try await confirmPrivilegesOfNewApp()
         }
     }
 
@@ -144,12 +146,18 @@ public struct Deployment: Sendable {
             gained = try await check().newPrivileges
             isChecked = true
         }
-        guard !gained.isEmpty else { return }
-        try await answers.confirm(
-            .newPrivileges,
-            of: name,
-            "this deploy would let \(name) control its node, through \(gained.joined(separator: ", "))"
-        )
+        if !gained.isEmpty { try await answers.confirm([DeployRisk(privileges: gained, of: name)]) }
+    }
+
+    private mutating func confirmPrivilegesOfNewApp() async throws {
+        let empty = App(name: name, services: [])
+        var gained = spec.app.newPrivileges(since: empty) { $0.privileges(allowedMounts: []) }
+        let certain = spec.app.newPrivileges(since: empty) { $0.privileges(allowedMounts: $0.mounts.map(\.source)) }
+        // The node may allow the host directories. The check can fail because of an app that is about to be deployed too.
+        if gained != certain, let plan = try? await check(), plan.newPrivileges.count >= certain.count {
+            gained = plan.newPrivileges
+        }
+        if !gained.isEmpty { try await answers.confirmIfInteractive(DeployRisk(privileges: gained, of: name)) }
     }
 
     private mutating func confirmChanges(since old: App) async throws {
@@ -246,7 +254,8 @@ public struct Deployment: Sendable {
             async let platform = client.query { try await $0.images.platforms().platforms.first ?? "" }
             // Somebody may have deployed while a question was open.
             if !isChecked || options.expectedVersion != nil { _ = try await check() }
-            let pushed = try await build(builds, platform)
+            let target = try await platform
+            let pushed = try await ContextDownloads.with(builds, progress: progress) { try await build($0, target) }
             if let missing = builds.first(where: { build in !pushed.contains { $0.name == build.image } }) {
                 throw StellarError(
                     .failedPrecondition,

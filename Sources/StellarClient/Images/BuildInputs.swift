@@ -3,14 +3,15 @@ import StellarCompose
 import StellarCore
 import StellarPlatform
 
-/// Resolves the secrets, SSH keys and additional contexts of a build, if the project may use them.
+/// Resolves the paths that a builder will read, if the project may use them.
 struct BuildInputs {
+    private static let defaultFiles = ["Dockerfile", "dockerfile", "Containerfile"]
     private static let imageScheme = "docker-image://"
     /// BuildKit's limit.
     private static let maximumSecretSize = 500 << 10
 
     let service: String
-    /// The absolute path of the project directory.
+    /// The absolute path of the project directory, or of a downloaded context.
     let directory: String
     let reader: ProjectReader
 
@@ -30,8 +31,52 @@ struct BuildInputs {
             return Self.imageScheme + image
         }
         if let image = Self.image(ofContext: source), ImageReference(image) != nil { return source }
-        if LexicalPath.isRemote(source), reader.kind(of: source) == nil { return source }
-        return try resolve(source)
+        return LexicalPath.isRemote(source) ? source : try contextDirectory(source)
+    }
+
+    /// Returns the real path of a context.
+    func contextDirectory(_ path: String) throws -> String {
+        let real = try resolve(path)
+        try checkIgnoreFiles(startingWith: "\(real)/")
+        return real
+    }
+
+    /// Replaces a local context and its Dockerfile with their real paths.
+    func resolveContext(of settings: inout ImageBuild) throws {
+        settings.context = try contextDirectory(settings.context)
+        for file in settings.dockerfile.map({ [$0] }) ?? Self.defaultFiles {
+            let path = file.isAbsolutePath ? file : "\(settings.context)/\(file)"
+            guard settings.dockerfile != nil || reader.kind(of: path) != nil else { continue }
+            let real = try resolve(path)
+            // Podman and Buildah would search a directory, and follow the links there.
+            guard reader.kind(of: real) == .file else {
+                throw failure("\(quoted(file)) is not a file; set \"dockerfile\" to the path of one")
+            }
+            try checkIgnoreFiles(startingWith: settings.dockerfile == nil ? path : real)
+            guard settings.dockerfile != nil else { continue }
+            // They also run the C preprocessor on such a file, and its #include can read any other.
+            guard !real.utf8.suffix(3).elementsEqual(".in".utf8) else {
+                throw failure("a Dockerfile's name must not end in .in; rename \(real)")
+            }
+            settings.dockerfile = real
+        }
+    }
+
+    /// Builders follow links to these files.
+    private func checkIgnoreFiles(startingWith prefix: String) throws {
+        for path in ["\(prefix).dockerignore", "\(prefix).containerignore"] where reader.kind(of: path) != nil {
+            _ = try resolve(path)
+        }
+    }
+
+    /// Reads the Dockerfile of a resolved context.
+    func dockerfile(of settings: ImageBuild) -> (path: String?, contents: Dockerfile)? {
+        if let text = settings.inlineDockerfile { return (nil, Dockerfile(text, arguments: settings.args)) }
+        for path in settings.dockerfile.map({ [$0] }) ?? Self.defaultFiles.map({ "\(settings.context)/\($0)" }) {
+            guard let bytes = try? reader.read(path, limit: AppFile.maximumSize) else { continue }
+            return (path, Dockerfile(String(decoding: bytes, as: UTF8.self), arguments: settings.args))
+        }
+        return nil
     }
 
     /// Returns the real path of a key, or of the user's agent if `source` is empty.

@@ -9,14 +9,19 @@ public struct ServiceBuild: Sendable {
     public var service: String
     /// The name under which the cluster stores the image.
     public var image: String
-    /// The build settings. The context is an absolute path or a URL.
+    /// The build settings. The context is an absolute path, or a URL until the deploy downloads it for the builder.
     public var settings: ImageBuild
     /// The name that Docker Compose gives the image, by which other Dockerfiles can use it.
     public var localName: String
-    /// nil for a remote context. An inline Dockerfile has no path.
-    package var dockerfile: (path: String?, contents: Dockerfile)?
+    /// nil until a remote context has been downloaded. An inline Dockerfile has no path.
+    package var dockerfile: (path: String?, contents: Dockerfile)? {
+        didSet {
+            let images = settings.additionalContexts.values.compactMap(BuildInputs.image)
+            bases = Set((images + (dockerfile?.contents.sources ?? [])).compactMap(ServiceBuilds.shortName))
+        }
+    }
     /// The images that the Dockerfile uses, in the form of ``localName``.
-    var bases: Set<String>
+    var bases: Set<String> = []
     /// The values of the build secrets, by ID.
     public var secrets: [String: [UInt8]]
 
@@ -30,8 +35,6 @@ public struct ServiceBuild: Sendable {
 
 /// The images that a deploy builds on this machine.
 struct ServiceBuilds {
-    private static let defaultFiles = ["Dockerfile", "dockerfile", "Containerfile"]
-
     private(set) var builds: [ServiceBuild] = []
 
     /// Takes the `build` fields out of an app, and makes its services use the images that will be pushed.
@@ -62,8 +65,9 @@ struct ServiceBuilds {
             app.services[index].build = nil
             if isEnabled || ImageReference(service.image)?.isPushed == true { app.services[index].image = image }
             guard isEnabled else { continue }
-            try Self.resolve(&settings, of: name, in: directory, reader: reader)
             let inputs = BuildInputs(service: name, directory: directory, reader: reader)
+            let isLocal = !LexicalPath.isRemote(settings.context)
+            if isLocal { try inputs.resolveContext(of: &settings) }
             settings.ssh = try settings.ssh.mapValues(inputs.sshPath)
             settings.additionalContexts = try settings.additionalContexts.mapValues {
                 try inputs.context($0, images: localNames)
@@ -76,85 +80,38 @@ struct ServiceBuilds {
                     )
                 }
             } else {
-                let images = settings.additionalContexts.values.compactMap(BuildInputs.image)
-                let dockerfile = Self.dockerfile(of: settings, reader: reader)
-                builds.append(
-                    ServiceBuild(
-                        service: name,
-                        image: image,
-                        settings: settings,
-                        localName: localNames[service.name] ?? image,
-                        dockerfile: dockerfile,
-                        bases: Set((images + (dockerfile?.contents.sources ?? [])).compactMap(Self.shortName)),
-                        secrets: try settings.secrets.mapValues { try inputs.secret($0, variables: variables) }
-                    )
+                var build = ServiceBuild(
+                    service: name,
+                    image: image,
+                    settings: settings,
+                    localName: localNames[service.name] ?? image,
+                    secrets: try settings.secrets.mapValues { try inputs.secret($0, variables: variables) }
                 )
+                if isLocal { build.dockerfile = inputs.dockerfile(of: settings) }
+                builds.append(build)
             }
         }
-        // Build each base image before the images that use it.
-        var waiting = exchange(&builds, with: [])
+        builds = Self.ordered(builds)
+    }
+
+    /// Puts each base image before the images that use it.
+    static func ordered(_ unordered: [ServiceBuild]) -> [ServiceBuild] {
+        var waiting = unordered
+        var builds: [ServiceBuild] = []
         while !waiting.isEmpty {
             let next = waiting.firstIndex { build in
                 !waiting.contains { !build.names(for: $0).isEmpty }
             }
             builds.append(waiting.remove(at: next ?? 0))
         }
+        return builds
     }
 
     /// The name with a tag, and without Docker Hub's prefix.
-    private static func shortName(of image: String) -> String? {
+    fileprivate static func shortName(of image: String) -> String? {
         ImageReference(image).map {
             String($0.description.trimmingPrefix("docker.io/library/").trimmingPrefix("docker.io/"))
         }
     }
 
-    private static func dockerfile(
-        of settings: ImageBuild,
-        reader: ProjectReader
-    ) -> (path: String?, contents: Dockerfile)? {
-        if let text = settings.inlineDockerfile { return (nil, Dockerfile(text, arguments: settings.args)) }
-        let paths = settings.dockerfile.map { [$0] } ?? defaultFiles.map { "\(settings.context)/\($0)" }
-        for path in paths where path.isAbsolutePath {
-            guard let bytes = try? reader.read(path, limit: AppFile.maximumSize) else { continue }
-            return (path, Dockerfile(String(decoding: bytes, as: UTF8.self), arguments: settings.args))
-        }
-        return nil
-    }
-
-    /// Checks the paths that the builder will read, and makes a local context absolute.
-    private static func resolve(
-        _ settings: inout ImageBuild,
-        of service: String,
-        in directory: String,
-        reader: ProjectReader
-    ) throws {
-        func resolved(_ path: String, as name: String) throws -> String {
-            do { return try reader.resolve(path) } catch {
-                throw ComposeError("\(service): cannot read \(name): \(error)")
-            }
-        }
-        // Podman and Buildah run the C preprocessor on such a file, and its #include can read any other.
-        func checkName() throws {
-            guard let file = settings.dockerfile, file.pathParts.last?.utf8.suffix(3).elementsEqual(".in".utf8) == true
-            else { return }
-            throw ComposeError("\(service): a Dockerfile's name must not end in .in; rename \(file)")
-        }
-        try checkName()
-        guard !LexicalPath.isRemote(settings.context) || reader.kind(of: settings.context) != nil else {
-            guard let file = settings.dockerfile, file.isAbsolutePath || file.pathParts.contains("..") else { return }
-            throw ComposeError("\(service): its Dockerfile must be inside \(settings.context)")
-        }
-        let context = LexicalPath.absolute(settings.context, in: directory)
-        settings.context = try resolved(context, as: "its build context \(settings.context)")
-        // Builders follow links to these files, but no other links in the context.
-        for file in settings.dockerfile.map({ [$0] }) ?? defaultFiles {
-            let path = file.isAbsolutePath ? file : "\(settings.context)/\(file)"
-            if settings.dockerfile != nil {
-                settings.dockerfile = try resolved(path, as: file)
-                try checkName()
-            } else if reader.kind(of: path) != nil {
-                _ = try resolved(path, as: file)
-            }
-        }
-    }
 }

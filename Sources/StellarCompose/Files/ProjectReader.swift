@@ -22,16 +22,26 @@ package final class ProjectReader: ProjectFiles {
     private let declined = Mutex<Set<String>>([])
     private let confirm: @Sendable (_ question: String) -> Bool
 
+    /// Whether the files were downloaded, so that they have no reason to refer to this machine's.
+    private let isDownload: Bool
+
+    /// Returns a reader that refuses everything outside a downloaded directory.
+    package static func confined(to directory: String) -> ProjectReader {
+        ProjectReader(allowing: [directory], isDownload: true)
+    }
+
     /// - Parameter typed: the files and directories that the user named.
     init(
         allowing typed: [String] = [],
         standardInput: [UInt8] = [],
+        isDownload: Bool = false,
         confirm: @escaping @Sendable (_ question: String) -> Bool = { _ in false }
     ) {
         self.typed = Set(typed.map { LexicalPath.absolute($0, in: FileManager.default.currentDirectoryPath) })
         allowed = Mutex(typed.compactMap(\.realPath))
         self.standardInput = standardInput
         self.confirm = confirm
+        self.isDownload = isDownload
     }
 
     package func enterProject(at directory: String) {
@@ -63,6 +73,7 @@ package final class ProjectReader: ProjectFiles {
             throw Problem(description: "this would expose \(own), where sctl keeps your logins")
         }
         guard !allowed.withLock({ $0.contains { real.isPath(atOrBelow: $0) } }) else { return real }
+        guard !isDownload else { throw Problem(description: "it leads out of the downloaded files, to \(real)") }
         let question = "The project uses \(name ?? real), which is not part of it. Allow it?"
         guard !declined.withLock({ $0.contains(real) }), confirm(question) else {
             declined.withLock { _ = $0.insert(real) }

@@ -13,9 +13,7 @@ package enum LexicalPath {
 
     /// Whether a build context or an included file is a URL or a Git address, and not a local path.
     package static func isRemote(_ path: String) -> Bool {
-        // A builder opens anything that it does not recognize as a path, which `..` could lead out of the project.
         ["http://", "https://", "git://", "ssh://", "oci://", "git@"].contains(where: path.hasPrefix)
-            && !path.pathParts.contains("..")
     }
 
     static func parent(of path: String) -> String {

@@ -64,10 +64,12 @@ struct TraefikServer {
             }
     }
 
-    /// Whether a service without `traefik.enable` is routed.
+    /// Whether a service without `traefik.enable` is routed. It is not if Traefik's setting is unknown.
     var exposesByDefault: Bool {
-        !["docker", "swarm"].contains { options["providers.\($0).exposedbydefault"] == "false" }
-            && ![":", "="].contains { file.contains("exposedbydefault\($0)false") }
+        !services.isEmpty && !hasUnreadFile
+            && options.allSatisfy { !$0.key.hasSuffix(".exposedbydefault") || ["", "true"].contains($0.value) }
+            && (!file.contains("exposedbydefault")
+                || [":", "="].contains { file.contains("exposedbydefault\($0)true") })
     }
 
     /// Whether the configuration may protect routers in a way that ``middlewares(of:)`` does not show.

@@ -26,7 +26,7 @@ struct TraefikTranslator {
         server = TraefikServer(among: services, directory: project.directory, files: project.files)
         let exposesByDefault = server.exposesByDefault
         enabled = services.filter { service in
-            let switches = TraefikLabels.labels(of: service).filter { $0.key.lowercased().hasPrefix("traefik.enable") }
+            let switches = service.traefikSwitches
             return switches.isEmpty ? exposesByDefault : switches.allSatisfy(\.isTraefikTrue)
         }
         labels = TraefikLabels(of: enabled)
@@ -107,6 +107,13 @@ struct TraefikTranslator {
     }
 
     private func warnAboutOtherRouters(_ diagnostics: inout Diagnostics) {
+        for service in project.services where !server.exposesByDefault && service.traefikSwitches.isEmpty {
+            guard !service.hasOwnEndpoints, let label = TraefikLabels.labels(of: service).first else { continue }
+            diagnostics.warn(
+                label,
+                "this service's routers are not published; to publish them, add the label traefik.enable=true"
+            )
+        }
         for service in enabled where !service.hasOwnEndpoints && !TraefikServer.isTraefik(service) {
             let own = TraefikLabels.labels(of: service)
             func label(of kind: String) -> ComposeValue? {
@@ -123,6 +130,10 @@ struct TraefikTranslator {
 }
 
 extension ComposeValue {
+    fileprivate var traefikSwitches: [ComposeValue] {
+        TraefikLabels.labels(of: self).filter { $0.key.lowercased().hasPrefix("traefik.enable") }
+    }
+
     fileprivate var hasOwnEndpoints: Bool {
         self["x-ports"]?.items.contains(where: \.isWebEndpoint) == true || self["x-stellar"]?["endpoints"] != nil
     }

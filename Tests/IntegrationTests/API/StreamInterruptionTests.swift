@@ -104,7 +104,7 @@ struct StreamInterruptionTests {
             $sctl exec talk -- truncate -s 100G /tmp/endless; $sctl cp talk:/tmp/endless copy &
             until $sctl exec talk -- ps | grep -q endless; do sleep 0.1; done; kill -INT $!; wait $!; echo $?
             while $sctl exec talk -- ps | grep -q endless; do sleep 0.1; done
-            while ls | grep -q new; do sleep 0.1; done; ls -A
+            while ls | grep -q sctl-; do sleep 0.1; done; ls -A
             """#
         try await expectEqual(shell(script), "3000000\n130\n0\n130\npart\npipe\n")
     }

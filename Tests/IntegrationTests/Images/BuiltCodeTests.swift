@@ -104,6 +104,22 @@ struct BuiltCodeTests {
                 try await checkDockerCalls(on: laptop, with: docker)
             }
 
+            // With the URL itself, Buildah would follow the link.
+            let remote = #"""
+                mkdir remote; cd remote; git init -qb main r; cp -r ../shop/base r; ln -s ~/shop/base r/link
+                git -C r add .; git -C r -c user.name=a -c user.email=a@a.test commit -qm first
+                git daemon --export-all --base-path=$PWD --listen=127.0.0.1 > /dev/null 2>&1 & trap "kill $!" EXIT
+                timeout 60 sh -c 'until git ls-remote git://127.0.0.1/r >&2; do sleep 0.1; done'
+                cd ../shop; cp compose.yaml old.yaml; echo local > base/version
+                for directory in link base; do
+                    sed "s|build: base|build: git://127.0.0.1/r#main:$directory|" old.yaml > compose.yaml
+                    \#(buildah) sctl deploy || echo refused
+                done
+                mv old.yaml compose.yaml; curl -sm 20 --noproxy '*' \#(node.address):8080
+                """#
+            let fetched = try await laptop.asUser(remote)
+            #expect(fetched.output == "refused\n5 file\n", "\(fetched)")
+
             let theft = "tar -cf ~/private.tar .env; echo FROM tarball:$HOME/private.tar > app/Dockerfile"
             let outside = try await laptop.asUser("cd shop; \(theft); \(buildah) sctl deploy -q")
             #expect(outside.errors.contains("rejected by policy"), "\(outside)")

@@ -26,6 +26,7 @@ struct ContextTests {
 
     @Test(arguments: [
         ("127.0.0.1:9000", false, "sctl login"), ("127.0.0.1:9000", true, "sudo"), ("a.test:9000", true, "firewall"),
+        ("unix:///run/stellar/stellar.sock", false, "sctl login"), ("unix:///run/stellar/stellar.sock", true, "sudo"),
     ])
     func adviceFitsTheMachine(address: String, isNode: Bool, expected: String) {
         let advice = Failure.connectionAdvice(for: address, needsSudo: isNode, isNode: isNode)
@@ -47,6 +48,19 @@ struct ContextTests {
             }
         }
         return try #require(result)
+    }
+
+    @Test(.requires(.root, .netns, .busybox)) func loopbackPortIsNotTriedWithoutAnAddress() async throws {
+        let result = try await shell(
+            #"""
+            unshare -nm sh -c '
+                mount -t tmpfs none /run; ip link set lo up
+                busybox httpd -f -vv -p 127.0.0.1:9000 2> ~/log & trap "kill $!" EXIT
+                until grep -q :2328 /proc/net/tcp; do sleep 0.05; done
+                $0 apps list; echo $?; $0 --skip-verify apps list; cat ~/log' $0
+            """#
+        )
+        #expect(result.output == "5\n" && result.errors.contains("stellar.sock"), "\(result)")
     }
 
     @Test func currentContextPersistsUntilSwitched() async throws {

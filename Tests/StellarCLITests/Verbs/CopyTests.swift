@@ -29,24 +29,51 @@ struct CopyTests {
     ])
     func extractsOnlyTheRequestedName(pack: String) async throws {
         try await TemporaryDirectory.with { folder in
-            let script = """
-                cd \(folder); mkdir here there; echo mine > here/.profile
-                (cd there; \(pack)) | sh -c \(Copy.unpackHere.shellQuoted) here dump
-                cat here/.profile; LC_ALL=C ls -A here; [ ! -u here/dump ]
-                """
-            let output = try await ChildProcess.check("sh", ["-ec", script])
-            #expect(output == "mine\n.profile\ndump\n")
+            try await shell("echo mine > .profile", in: folder)
+            try await copy("dump", to: folder, from: pack)
+            try await expectEqual(
+                shell("cat .profile; LC_ALL=C ls -A; [ ! -u dump ]", in: folder),
+                "mine\n.profile\ndump\n"
+            )
         }
     }
 
-    @Test func mergesIntoExistingDirectory() async throws {
+    @Test(arguments: [".", "site"]) func mergesIntoExistingDirectory(name: String) async throws {
         try await TemporaryDirectory.with { folder in
-            let script = """
-                cd \(folder); mkdir -p here/site there/site; touch here/site/old there/site/new
-                tar -cf - -C there site | sh -c \(Copy.unpackHere.shellQuoted) here site; ls -A here/site
-                """
-            let output = try await ChildProcess.check("sh", ["-ec", script])
-            #expect(output == "new\nold\n")
+            try await shell("mkdir site; touch site/old", in: folder)
+            try await copy(name, to: folder, from: "mkdir site; touch site/new; mkfifo site/pipe; tar -cf - site")
+            try await expectEqual(shell("ls -A; ls -A site", in: folder), "site\nnew\nold\n")
+        }
+    }
+
+    @Test func secondCopyDoesNotFollowALinkOfTheFirst() async throws {
+        try await TemporaryDirectory.with { folder in
+            try await shell("mkdir private; echo mine > private/key", in: folder)
+            let links = "ln -s \(folder)/private cache; ln -s \(folder)/private/key key; tar -cf - ."
+            let planted = "mkdir cache; touch cache/planted; tar -cf - cache/planted"
+            try await copy(".", to: "\(folder)/copy", from: links)
+            try await copy(".", to: "\(folder)/copy", from: "echo new > key; tar -cf - key")
+            for (name, target, pack) in [(".", "copy", planted), ("cache", "copy", planted), ("cache", "new", links)] {
+                let result: Void? = try? await copy(name, to: "\(folder)/\(target)", from: pack)
+                #expect(result == nil)
+            }
+            try await expectEqual(shell("ls -A private; cat private/key copy/key", in: folder), "key\nmine\nnew\n")
+        }
+    }
+
+    @discardableResult private func shell(_ script: String, in directory: String) async throws -> String {
+        try await ChildProcess.check("sh", ["-ec", "cd $0; \(script)", directory])
+    }
+
+    /// - Parameter pack: A script that prints the container's archive.
+    private func copy(_ name: String, to target: String, from pack: String) async throws {
+        try await TemporaryDirectory.with { container in
+            try await shell("mkdir files; (cd files; \(pack)) > archive", in: container)
+            let codes = try await Copy.receive(name, at: target) {
+                _ = try FileBytes.write(FileBytes.read("\(container)/archive", limit: 1 << 20), to: $0)
+                return 0
+            }
+            #expect(codes.local == 0)
         }
     }
 

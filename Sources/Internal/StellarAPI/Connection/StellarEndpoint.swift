@@ -83,14 +83,16 @@ public struct StellarEndpoint: Sendable, Equatable, CustomStringConvertible {
     /// 2. The address in the `STELLAR_ADDR` environment variable.
     /// 3. The local daemon's socket, `/run/stellar/stellar.sock`, if this user can access it.
     /// 4. The current context.
-    /// 5. `127.0.0.1:9000`.
+    ///
+    /// Without any of them, only the local daemon's socket is tried. Any user or container could be listening on a TCP port.
     ///
     /// - Throws: `StellarError` if the named context does not exist, or the address is invalid.
     public static func standard() throws(StellarError) -> StellarEndpoint {
         if let name = environmentVariable("STELLAR_CONTEXT") { return try context(name) }
         if let address = environmentVariable("STELLAR_ADDR") ?? socket { return try known(address) }
-        guard let context = SavedContext.current() else { return try StellarEndpoint(defaultAddress) }
-        return try context.endpoint()
+        if let context = SavedContext.current() { return try context.endpoint() }
+        let linked = RPCAddress(defaultAddress).flatMap(SocketLink.socket)
+        return StellarEndpoint(address: linked ?? .unix(path: defaultSocket), others: [], tls: nil)
     }
 
     /// Returns the endpoint for an address, which uses the saved context of the cluster that responds there.

@@ -827,7 +827,7 @@ public nonisolated struct ApplicationPlanResponse: Sendable {
   /// Warnings about the images, such as a tag that has moved.
   public var warnings: [String] = []
 
-  /// The settings with which an existing app could control its node, and which it does not have yet.
+  /// The settings with which the app could control its node, and which it does not have yet.
   public var newPrivileges: [String] = []
 
   /// Whether the app's definition, images and placement would stay as they are.

@@ -127,8 +127,9 @@ struct Failure: Error, Equatable, JSONMessage {
             return
                 "check that the node is up and that its firewall allows this port, or choose another node with --addr"
         }
-        if needsSudo, !isSocket || address.hasSuffix(StellarEndpoint.defaultSocket) { return sudoAdvice }
-        return isSocket || isNode
+        let isDefault = !isSocket || address.hasSuffix(StellarEndpoint.defaultSocket)
+        if needsSudo, isDefault { return sudoAdvice }
+        return !isDefault || isNode
             ? "start the daemon with \"systemctl start stellar\" or \"stellar server\", or choose another node with --addr"
             : "set up a server or connect to one with \"sctl cluster init USER@HOST\", or log in with \"sctl login FILE\""
     }

@@ -101,6 +101,9 @@ struct GlobalOptions: ParsableArguments {
         let given = addr ?? environmentVariable("STELLAR_ADDR") ?? StellarEndpoint.socket
         // Use the saved context only if there is no address and no TLS option. TLS options imply the default address.
         guard given != nil || tls != ClientTLS() else { return try .standard() }
+        guard given != nil || !skipVerify else {
+            throw Failure("--skip-verify trusts whoever answers, so name the daemon with --addr")
+        }
         do {
             return try .known(given ?? StellarEndpoint.defaultAddress, tls: tls)
         } catch {

@@ -115,29 +115,41 @@ struct Copy: Verb {
         exit $status
         """#
 
-    /// Like `unpack`, but for an untrusted archive from a container. It applies the umask to file modes and keeps only
-    /// the requested name.
-    static let unpackHere =
-        (#"""
-    if [ -d "$0" ] && [ "$1" != . ]; then
-        new=$0/.sctl.$$.new
-        trap 'rm -rf "$new"; exit 130' INT TERM HUP
-        mkdir "$new" && tar -xof - -C "$new" && { [ -e "$new/$1" ] || [ -L "$new/$1" ]; } &&
-            if [ -d "$0/$1" ]; then tar -cf - -C "$new" "./$1" | tar -xof - -C "$0"; else mv "$new/$1" "$0/"; fi
-        status=$?
-        rm -rf "$new"
-        exit $status
-    fi
-
-    """# + unpack).replacing("tar -x", with: "tar --no-same-permissions -x")
-
     // MARK: Streams
 
     private func fetch(_ name: String, _ path: String, to target: String) async throws {
         let parts = Self.parts(of: path)
-        let stream = try local(Self.unpackHere, [target, parts.name], mode: "w")
-        try await finish(stream) {
-            try await run(in: name, Self.pack, [parts.folder, parts.name], input: nil, output: fileno(stream))
+        try check(
+            await Self.receive(parts.name, at: target) {
+                try await run(in: name, Self.pack, [parts.folder, parts.name], input: nil, output: $0)
+            }
+        )
+    }
+
+    /// Unpacks the untrusted archive that `write` sends to a descriptor, and moves only its entry `name` to `target`.
+    static func receive(_ name: String, at target: String, write: (CInt) async throws -> Int) async throws -> ExitCodes
+    {
+        let isDirectory = access("\(target)/.", F_OK) == 0
+        return try await ScratchDirectory.during(in: isDirectory ? target : parts(of: target).folder) { scratch in
+            // The script cleans up after a failure, because sctl may have been killed.
+            let script =
+                #"trap : INT TERM HUP; (\#(ScratchDirectory.unpackScript)) || { s=$?; rm -rf "${0%/files}"; exit $s; }"#
+            let codes = try await withLocalScript(script, [scratch, "-"], mode: "w", write)
+            let entry = name == "." ? scratch : "\(scratch)/\(name)"
+            guard codes.local == 0, codes.container != missingStatus else { return codes }
+            var status = stat()
+            guard lstat(entry, &status) == 0 else { return (codes.container, 1) }
+            // The next copy to the same destination would follow the link.
+            guard isDirectory || status.st_mode & S_IFMT != S_IFLNK else {
+                throw Failure(
+                    "\(name) is a symbolic link; copy the path that it points to, or copy it into an existing directory"
+                )
+            }
+            try ScratchDirectory.merge(
+                Array(entry.utf8),
+                into: Array((isDirectory ? "\(target)/\(name)" : target).utf8)
+            )
+            return codes
         }
     }
 
@@ -147,39 +159,47 @@ struct Copy: Verb {
             throw Failure("\(path): \(cause)", status: cause == .noSuchFileOrDirectory ? .notFound : .failure)
         }
         let parts = Self.parts(of: path)
-        let stream = try local(Self.pack, [parts.folder, parts.name], mode: "r")
-        try await finish(stream) {
-            try await run(in: name, Self.unpack, [target, parts.name], input: fileno(stream), output: STDERR_FILENO)
-        }
+        try check(
+            await Self.withLocalScript(Self.pack, [parts.folder, parts.name], mode: "r") {
+                try await run(in: name, Self.unpack, [target, parts.name], input: $0, output: STDERR_FILENO)
+            }
+        )
     }
 
-    /// Starts a local shell script, and returns a pipe to its stdin (mode `w`) or from its stdout (mode `r`).
-    private func local(_ script: String, _ arguments: [String], mode: String) throws -> UnsafeMutablePointer<FILE> {
+    typealias ExitCodes = (container: Int, local: Int)
+
+    /// Runs a local shell script, and gives `body` a pipe to its stdin (mode `w`) or from its stdout (mode `r`).
+    private static func withLocalScript(
+        _ script: String,
+        _ arguments: [String],
+        mode: String,
+        _ body: (CInt) async throws -> Int
+    ) async throws -> ExitCodes {
         let words = (["sh", "-c", script] + arguments).map(\.shellQuoted)
         guard let stream = openShellPipe("exec " + words.joined(separator: " "), mode: mode) else {
             throw Failure("cannot start sh: \(Errno(rawValue: errno))")
         }
-        return stream
-    }
-
-    /// Runs `body` and waits for the local script. If both sides fail, reports the container's failure.
-    private func finish(
-        _ stream: UnsafeMutablePointer<FILE>,
-        _ body: () async throws -> Int
-    ) async throws {
         let status: Int
         do {
-            status = try await body()
+            status = try await body(fileno(stream))
         } catch {
             closeShellPipe(stream)
             throw error
         }
-        let end = closeShellPipe(stream)
-        guard status != Self.missingStatus else {
+        let end = Int(closeShellPipe(stream))
+        // As in a shell, a signal counts as 128 plus its number.
+        return (status, end & 0x7F == 0 ? end >> 8 : 128 + end & 0x7F)
+    }
+
+    /// If both sides have failed, reports the container's failure.
+    private func check(_ codes: ExitCodes) throws {
+        guard codes.container != Self.missingStatus else {
             throw Failure("\(source) not found, or the container's user cannot open its directory", status: .notFound)
         }
-        guard status == 0 else { throw Failure("the copy failed in the container (exit code \(status))") }
-        guard end == 0 else { throw Failure("the copy failed on this machine (exit code \(end >> 8))") }
+        guard codes.container == 0 else {
+            throw Failure("the copy failed in the container (exit code \(codes.container))")
+        }
+        guard codes.local == 0 else { throw Failure("the copy failed on this machine (exit code \(codes.local))") }
     }
 
     /// Runs a script in the container. Returns its exit status.

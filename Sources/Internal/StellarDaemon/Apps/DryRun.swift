@@ -29,10 +29,13 @@ extension Orchestrator {
         response.changes = preview.changes
         response.publicPorts = preview.ports.opened.map { ApplicationPortChange($0) }
         response.closedPorts = preview.ports.closed.map { ApplicationPortChange($0) }
-        if let before = preview.before, let after = preview.after {
-            response.newPrivileges = after.app.newPrivileges(since: before.app) {
+        if let after = preview.after {
+            response.newPrivileges = after.app.newPrivileges(since: preview.before?.app ?? App(name: app, services: []))
+            {
                 Requester.current.policy.privileges(of: $0)
             }
+        }
+        if let before = preview.before, let after = preview.after {
             response.unchanged =
                 before.rollout == nil && before.pinned == after.pinned && before.assignment == after.assignment
                 && preview.ports.closed.isEmpty
