@@ -379,6 +379,41 @@ int CStellar_copy_descriptor(pid_t process, int fd) {
     return copy < 0 ? -error : copy;
 }
 
+union descriptor_list {
+    struct cmsghdr header;
+    char space[CMSG_SPACE(CSTELLAR_MAX_DESCRIPTORS * sizeof(int))];
+};
+
+int CStellar_send_descriptors(int fd, const void *bytes, size_t length, const int *descriptors, size_t count) {
+    if (count > CSTELLAR_MAX_DESCRIPTORS) return -EINVAL;
+    union descriptor_list list = {.space = {0}};
+    struct iovec data = {(void *)bytes, length};
+    struct msghdr message = {.msg_iov = &data, .msg_iovlen = 1};
+    if (count > 0) {
+        list.header.cmsg_level = SOL_SOCKET;
+        list.header.cmsg_type = SCM_RIGHTS;
+        list.header.cmsg_len = CMSG_LEN(count * sizeof(int));
+        memcpy(list.space + CMSG_LEN(0), descriptors, count * sizeof(int));
+        message.msg_control = &list;
+        message.msg_controllen = CMSG_SPACE(count * sizeof(int));
+    }
+    return sendmsg(fd, &message, MSG_NOSIGNAL) < 0 ? -errno : 0;
+}
+
+int CStellar_receive_descriptors(int fd, void *bytes, size_t capacity, int *descriptors, size_t *count) {
+    union descriptor_list list;
+    struct iovec data = {bytes, capacity};
+    struct msghdr message = {.msg_iov = &data, .msg_iovlen = 1, .msg_control = &list, .msg_controllen = sizeof list};
+    *count = 0;
+    ssize_t length = recvmsg(fd, &message, MSG_CMSG_CLOEXEC);
+    if (length < 0) return -errno;
+    if (CMSG_FIRSTHDR(&message) && list.header.cmsg_type == SCM_RIGHTS) {
+        *count = (list.header.cmsg_len - CMSG_LEN(0)) / sizeof(int);
+        memcpy(descriptors, list.space + CMSG_LEN(0), *count * sizeof(int));
+    }
+    return (int)length;
+}
+
 int CStellar_prefer_second_socket(int fd) {
     // The program returns the index of a socket. The kernel ignores one that the group does not have (socket(7)).
     struct sock_filter second = BPF_STMT(BPF_RET | BPF_K, 1);

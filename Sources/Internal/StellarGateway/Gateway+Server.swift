@@ -25,11 +25,12 @@ extension Gateway {
     /// Serves HTTP/1.1 on an address until the task is cancelled.
     ///
     /// - Parameters:
-    ///   - address: Requests on a Unix socket count as coming through a tunnel.
+    ///   - isTunnel: Whether the requests come through the tunnel of `sctl dashboard`.
     ///   - tls: nil serves plain HTTP.
     /// - Throws: If the address cannot be bound.
     package func serve(
         at address: RPCAddress,
+        isTunnel: Bool = false,
         tls: TLSContextSource? = nil,
         logger: Logger,
         onListening: @escaping @Sendable () async -> Void
@@ -37,7 +38,7 @@ extension Gateway {
         let connections = GatewayConnections()
         let http = HTTP1Channel(
             responder: { (request, writer: consuming ResponseWriter, channel) in
-                let response = await respond(to: request, on: channel, usesTLS: tls != nil) {
+                let response = await respond(to: request, on: channel, usesTLS: tls != nil, isInTunnel: isTunnel) {
                     connections.markMember(channel)
                 }
                 try await write(response, to: writer, on: channel)
@@ -72,10 +73,12 @@ extension Gateway {
         to request: Request,
         on channel: any Channel,
         usesTLS: Bool,
+        isInTunnel: Bool,
         onLogin: () -> Void
     ) async -> GatewayResponse {
         func text(_ address: SocketAddress?) -> String {
-            RPCAddress.tcp(host: address?.ipAddress ?? "tunnel", port: address?.port ?? 0).description
+            RPCAddress.tcp(host: address?.ipAddress ?? (isInTunnel ? "tunnel" : "proxy"), port: address?.port ?? 0)
+                .description
         }
         let deadline = Self.closeIfSlow(channel)
         let body = try? await request.body.collect(upTo: GatewayRequest.maximumBodyBytes)
@@ -90,7 +93,7 @@ extension Gateway {
                 authorization: request.headers[.authorization],
                 body: Array(body.readableBytesView),
                 usesTLS: usesTLS,
-                isInTunnel: channel.localAddress?.protocol == .unix,
+                isInTunnel: isInTunnel,
                 ends: .init(client: text(channel.remoteAddress), server: text(channel.localAddress))
             ),
             onLogin: onLogin

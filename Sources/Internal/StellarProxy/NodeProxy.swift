@@ -68,8 +68,6 @@ package actor NodeProxy {
 
     private var table: RouteTable
     private var state = CaddyState()
-    /// This node's gateway, which serves the published dashboard; nil until it listens.
-    private var gateway: ProxyTarget?
     private var log: CaddyLog
     private var namesToResolve: Set<String> = []
     private var destinations: [String: SplitDNS.Destination] = [:]
@@ -135,13 +133,7 @@ package actor NodeProxy {
 
     private var isNeeded: Bool { dashboardHost != nil || cache.received.apps.values.contains(where: \.app.hasHost) }
 
-    /// Sets the address of this node's gateway.
-    package func setGateway(_ target: ProxyTarget) async {
-        gateway = target
-        if dashboardHost != nil { await updateDashboard() }
-    }
-
-    /// Applies a change of the dashboard's host name or of the gateway's address.
+    /// Applies a change of the dashboard's host name.
     package func updateDashboard() async {
         scheduleCheck()
         await update()
@@ -284,7 +276,7 @@ package actor NodeProxy {
         _ = directory.takeChanges(for: .routes)
         guard !routes.routes.isEmpty || !table.files.isCurrent || isNeeded else { return false }
         var new = ProxyRoutes(apps, replicas: directory.serving(), drained: directory.drained)
-        if let dashboardHost { new.addDashboard(host: dashboardHost, backend: gateway) }
+        if let dashboardHost { new.addDashboard(host: dashboardHost) }
         new.use(added: certificates.shared.added.all())
         table.checked = (try? await check(new)) ?? CheckedSettings(unchecked: new)
         guard table.write(new, caddy: state) else { return false }
@@ -411,6 +403,7 @@ package actor NodeProxy {
                 exiting = process.running ?? exiting
                 process.stop()
             }
+            runner.sockets.release()
             isStopped = true
             table.files = ProxyFiles(process: process)
             state = CaddyState()
@@ -429,13 +422,29 @@ package actor NodeProxy {
             lastCrash = clock.unixSeconds
             crashHandler?(reason)
         }
+        await keepSockets()
         if state.isRunning { return state.backoff.running(now: clock.now) }
         guard state.backoff.allowsStart(now: clock.now) else { return }
         do {
             try await start()
         } catch {
+            // A client that is refused tries the host name's other addresses.
+            if process.running == nil { runner.sockets.setListening(false) }
             fail(StellarError(of: error).message)
         }
+    }
+
+    /// Holds the running Caddy's sockets, or stops that Caddy if it needs other ones.
+    private func keepSockets() async {
+        guard let caddy = process.running, let version = process.startedVersion, let ports = try? process.ports() else {
+            return
+        }
+        let wanted = configuration(version: version, ports: ports)
+        guard process.hasSockets(of: wanted) else {
+            return await stop(caddy, reason: "it is restarting with new sockets")
+        }
+        // If the daemon and the nameserver were both killed, only Caddy has them. They are bound again when it exits.
+        _ = try? runner.sockets.hold(wanted.sockets)
     }
 
     private func start() async throws {
@@ -443,13 +452,21 @@ package actor NodeProxy {
         let isNew = process.running == nil
         if isNew {
             let caddy = try await runner.installedCaddy()
-            try await runner.prepareStart(after: exiting)
+            let ports = try process.ports()
+            let sockets = try await runner.prepareStart(
+                with: configuration(version: caddy.version, ports: ports),
+                after: exiting
+            )
             // Fetch the other nodes' certificates and orders first.
             await certificates.shared.prepare()
             await certificates.plan(for: routes)
             // A file that the settings refer to may have changed since they were last validated.
             await checkAgain()
-            try process.start(caddy, configuration: configuration(version: caddy.version, ports: process.ports()))
+            try process.start(
+                caddy,
+                configuration: configuration(version: caddy.version, ports: ports),
+                sockets: sockets
+            )
         } else {
             await certificates.plan(for: routes)
         }
@@ -472,7 +489,8 @@ package actor NodeProxy {
     private func stop(_ caddy: DetachedProcess, reason: String) async {
         logger.info("stopping the proxy", metadata: ["reason": "\(reason)"])
         state.stopping(reason)
-        await runner.stop(caddy, signal: SIGTERM)
+        let next = try? await configuration().sockets
+        await runner.stop(caddy, signal: SIGTERM, holding: next)
     }
 
     private func fail(_ reason: String) {

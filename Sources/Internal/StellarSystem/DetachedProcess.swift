@@ -21,12 +21,14 @@ package struct DetachedProcess: Sendable, Hashable {
     /// - Parameters:
     ///   - environment: The complete environment.
     ///   - input: The file to use as standard input.
+    ///   - descriptors: The descriptors to pass on, keyed by their numbers in the new process, which start at 3.
     ///   - log: The file to which output is appended.
     package static func start(
         _ program: String,
         _ arguments: [String],
         environment: [String: String],
         input: String = "/dev/null",
+        descriptors: [Int32: Int32] = [:],
         log: String
     ) throws(Failure) -> DetachedProcess {
         var actions = posix_spawn_file_actions_t()
@@ -35,8 +37,16 @@ package struct DetachedProcess: Sendable, Hashable {
         posix_spawn_file_actions_addopen(&actions, 0, input, O_RDONLY, 0)
         posix_spawn_file_actions_addopen(&actions, 1, log, O_WRONLY | O_CREAT | O_APPEND, 0o600)
         posix_spawn_file_actions_adddup2(&actions, 1, 2)
-        // Close inherited descriptors, or the daemon's ports would stay bound after it exits.
-        CStellar_spawn_close_from(&actions, 3)
+        let end = (descriptors.keys.max() ?? 2) + 1
+        // The copies have higher numbers, so that placing one cannot overwrite another.
+        let copies = descriptors.mapValues { fcntl($0, F_DUPFD_CLOEXEC, end) }
+        defer { for copy in copies.values { close(copy) } }
+        for number in 3..<end {
+            posix_spawn_file_actions_addclose(&actions, number)
+            if let copy = copies[number] { posix_spawn_file_actions_adddup2(&actions, copy, number) }
+        }
+        // Close all others, or the daemon's ports would stay bound after it exits.
+        CStellar_spawn_close_from(&actions, end)
         var attributes = posix_spawnattr_t()
         posix_spawnattr_init(&attributes)
         defer { posix_spawnattr_destroy(&attributes) }

@@ -76,9 +76,15 @@ package struct PortHolder: Sendable, Hashable, CustomStringConvertible {
         }
         guard !inodes.isEmpty else { return nil }
         let processes = ((try? Disk.names(in: "/proc")) ?? []).compactMap { Int32($0) }.sorted()
-        guard let pid = processes.first(where: { !inodes.isDisjoint(with: sockets(ofProcess: $0)) }) else { return nil }
-        let program = ProcFile.read("/proc/\(pid)/comm") ?? "?"
-        return PortHolder(pid: pid, program: String(program.prefix { !$0.isNewline }))
+        var keeper: PortHolder?
+        for pid in processes where !inodes.isDisjoint(with: sockets(ofProcess: pid)) {
+            let program = ProcFile.read("/proc/\(pid)/comm") ?? "?"
+            let holder = PortHolder(pid: pid, program: String(program.prefix { !$0.isNewline }))
+            // The daemon and the nameserver keep copies of Caddy's sockets. Prefer the process that serves.
+            guard holder.program == "stellar" else { return holder }
+            if keeper == nil || pid != getpid() { keeper = holder }
+        }
+        return keeper
     }
 
     /// Returns the inodes of a process's sockets; none if it has exited.

@@ -2,6 +2,8 @@ package import StellarCore
 
 /// The loopback addresses that the proxy dials. They use one range of ports, so each purpose needs an address of its own.
 ///
+/// They cannot be Unix sockets, because SRV records and a URL refer to them. The daemon binds them, so that nobody else can.
+///
 /// The raw value is the last byte. It must not change, because Caddy keeps running during an upgrade.
 package enum ProxyLoopback: UInt8, CaseIterable, Sendable {
     /// Serves the page for host names that belong to no app.
@@ -14,8 +16,6 @@ package enum ProxyLoopback: UInt8, CaseIterable, Sendable {
     case retry = 4
     /// Redirects from HTTP to HTTPS.
     case redirect = 5
-    /// The daemon's gateway, for the published dashboard.
-    case gateway = 6
     /// Answers when a held request may go on.
     case waitingRoom = 7
     /// Refuses connections, which makes the proxy hold the request.

@@ -2,9 +2,8 @@ import Glibc
 import NIOPosix
 package import StellarCore
 import StellarSystem
-import SystemPackage
 
-/// The proxy's nameserver. It is stateless, and listens on loopback. It has its own thread, so that containers cannot delay the
+/// The proxy's nameserver. It is stateless, and listens on a Unix socket. It has its own thread, so that containers cannot delay the
 /// proxy by flooding their nameserver in the same process.
 package struct ProxyNamesServer: Sendable, Hashable, Codable {
     /// The proxy's queries are a few hundred bytes at most.
@@ -16,16 +15,32 @@ package struct ProxyNamesServer: Sendable, Hashable, Codable {
 
     private let directory: String
     private let storage: String
+    private let socketPath: String
+    private let user: UInt32
+    private let socketStore: SocketStore
     private let port: UInt16
     private let pagesPort: UInt16
 
     /// - Parameters:
     ///   - storage: Caddy's storage directory, which contains the pending ACME challenges.
-    ///   - port: The UDP port to listen on at 127.0.0.1.
+    ///   - user: Caddy's user, who may connect to `socketPath`.
+    ///   - socketStore: The store for the proxy's sockets, which starts together with this server.
+    ///   - port: The UDP port at 127.0.0.1 that Caddy asks while it still has the configuration of version 0.4.0.
     ///   - pagesPort: The port that serves Caddy's error pages.
-    package init(table: ProxyTable, storage: String, port: UInt16, pagesPort: UInt16) {
+    package init(
+        table: ProxyTable,
+        storage: String,
+        socketPath: String,
+        user: UInt32,
+        socketStore: SocketStore,
+        port: UInt16,
+        pagesPort: UInt16
+    ) {
         directory = table.directory
         self.storage = storage
+        self.socketPath = socketPath
+        self.user = user
+        self.socketStore = socketStore
         self.port = port
         self.pagesPort = pagesPort
     }
@@ -41,24 +56,15 @@ package struct ProxyNamesServer: Sendable, Hashable, Codable {
         )
     }
 
-    /// Takes over the port from any previous server, and serves until the process exits.
+    /// Takes over from any previous server, and serves until the process exits.
     ///
-    /// - Throws: `StellarError` if the port cannot be used.
+    /// - Throws: `StellarError` if a Unix socket cannot be created.
     package func start() throws(StellarError) {
-        let descriptor = LoopbackSocket.takeOver(port: port)
-        guard descriptor >= 0 else {
-            let reason = Errno(rawValue: -descriptor)
-            throw StellarError(
-                .unavailable,
-                "cannot listen for the proxy's DNS queries on 127.0.0.1:\(port): \(reason)"
-            )
-        }
-        let thread = NIOThreadPool(numberOfThreads: 1)
-        thread.start()
-        thread.submit { _ in
-            var buffer = [UInt8](repeating: 0, count: Self.maximumBytes)
-            withExtendedLifetime(thread) { while true { answer(descriptor, &buffer) } }
-        }
+        try socketStore.start()
+        // Go's resolver opens a connection for each query, and sends no length prefix on a Unix socket.
+        PacketSocket.serve(try PacketSocket.listen(at: socketPath, owner: user)) { answer(on: $0) }
+        let datagrams = LoopbackSocket.takeOver(port: port)
+        if datagrams >= 0 { NIOThreadPool.repeatOnNewThread { answer(on: datagrams) } }
     }
 
     private func backends(in file: String) -> [ProxyTarget]? {
@@ -94,7 +100,8 @@ package struct ProxyNamesServer: Sendable, Hashable, Codable {
         return isKnown == true ? pages.redirect : nobody
     }
 
-    private func answer(_ descriptor: Int32, _ buffer: inout [UInt8]) {
+    private func answer(on descriptor: Int32) {
+        var buffer = [UInt8](repeating: 0, count: Self.maximumBytes)
         // The client's address, which is only passed back to the kernel.
         var client = [UInt8](repeating: 0, count: MemoryLayout<sockaddr_storage>.size)
         var length = socklen_t(client.count)

@@ -35,6 +35,28 @@ struct NewestProgramsTests {
             for name in ["caddy", "containerd", "containerd-shim-runc-v2"] {
                 #expect(running.filter { $0.hasSuffix("/\(name)") } == ["\(newest)/usr/bin/\(name)"], "\(running)")
             }
+            try await checkPortsAreHeldUntilUnused(on: node)
+        }
+    }
+
+    private func checkPortsAreHeldUntilUnused(on node: StellarCluster.Node) async throws {
+        let curl = ["curl", "-ksSi", "-m", "60", "--noproxy", "*", "--connect-to", "::127.0.0.1"]
+        let killCaddy = "read pid _ <\(node.stateDirectory)/proxy/caddy.pid; kill -9 $pid; sleep 0.2"
+        try await node.sctl("proxy", "reload")
+        try await expectEqual(node.unprotectedProxyAddresses(), "")
+        for restartsDaemon in [true, false] {
+            if restartsDaemon { node.kill() }
+            try await requireStatus(node.inside("sh", "-c", killCaddy), 0)
+            try await expectEqual(node.unprotectedProxyAddresses(), "")
+            // The request waits for the next Caddy.
+            async let request = node.inside(curl + ["https://web.test/hostname"])
+            if restartsDaemon { try await node.start() }
+            let response = try await request
+            #expect(response.output.contains("web.page.0") && response.output.contains(#"h3=":443""#), "\(response)")
+        }
+        try await node.sctl("apps", "delete", "web")
+        try await eventually("the ports are released") {
+            try await node.unprotectedProxyAddresses().split(separator: "\n").count { $0.hasPrefix("public") } == 6
         }
     }
 

@@ -22,10 +22,6 @@ struct DataDeployTests {
             let python = try await cluster.push("python", ShopImages().plainPython())
             let postgres = try await cluster.push("postgres", PostgresImage.builder())
             let node = cluster.nodes[0]
-            // The proxy's random internal port can equal the gateway's, which must not get the held requests.
-            try await node.inProject(
-                "mkdir -p \(node.stateDirectory)/proxy; echo 921 920 >\(node.stateDirectory)/proxy/ports"
-            )
             try await cluster.form()
             try await node.inProject("mkdir src; cp \(Checkout.path("Tests/IntegrationTests/probes/orders.py")) src")
             _ = try node.file(

@@ -248,6 +248,8 @@ struct DashboardTests {
         try await eventually("the proxy serves the dashboard", every: .milliseconds(300)) {
             try await node.request("https://dashboard.test/").contains("<title>Stellar")
         }
+        // A container on the host network could take a loopback port while the daemon restarts, and would get the tokens.
+        try await expectValue(node.inside("ss", "-Hltnp", "src", "127.0.0.6").output) { $0.isEmpty }
         try await browser.open(link)
         try await browser.waitFor("Live from node-1", "bob")
         try await browser.run("location.hash = '#/apps/shop'")

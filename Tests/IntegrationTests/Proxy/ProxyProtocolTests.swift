@@ -256,6 +256,12 @@ struct ProxyProtocolTests {
             let port = try String(contentsOfFile: "\(node.stateDirectory)/proxy/ports", encoding: .utf8).prefix {
                 $0 != " "
             }
+            let connect = "from socket import *; socket(AF_UNIX, SOCK_SEQPACKET).connect('names.sock')"
+            let asUser = ["env", "-C", "\(node.stateDirectory)/proxy", "setpriv", "--reuid=65534"]
+            try await expectValue(node.inside(asUser + ["/usr/bin/python3", "-c", connect]).errors) {
+                $0.contains("Permission denied")
+            }
+            // Caddy asks the UDP port until an upgrade from 0.4.0 has reloaded it.
             // A local user cannot bind the port, even on an address on which it is free.
             let bind = "import socket; socket.socket(type=socket.SOCK_DGRAM).bind(('127.0.0.9', \(port)))"
             try await expectValue(node.inside("setpriv", "--reuid=65534", "/usr/bin/python3", "-c", bind).errors) {

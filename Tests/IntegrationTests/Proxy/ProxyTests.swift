@@ -37,6 +37,8 @@ struct ProxyTests {
                 try await node.sctl("proxy", "reload")
             }
 
+            try await expectValue(first.unprotectedProxyAddresses()) { !$0.contains("refusing") }
+
             // A host belongs to one app.
             let thief = try second.file("thief.json", Self.app("thief", image, host: "plain.test"))
             let refused = try await second.run("apps", "create", "-f", thief)
@@ -370,5 +372,16 @@ extension StellarCluster.Node {
         let file = program == "caddy" ? "proxy/caddy.pid" : "nameserver/pid"
         let text = FileManager.default.contents(atPath: "\(stateDirectory)/\(file)") ?? Data()
         return String(decoding: text, as: UTF8.self).split(separator: " ").first.flatMap { Int32($0) }
+    }
+}
+
+extension StellarCluster.Node {
+    /// The proxy's addresses that root or Caddy's user can bind, one per line.
+    func unprotectedProxyAddresses() async throws -> String {
+        let ports = try String(contentsOfFile: "\(stateDirectory)/proxy/ports", encoding: .utf8).split(separator: " ")
+        let probe = Checkout.path("Tests/IntegrationTests/probes/take-ports.py")
+        let result = try await inside("/usr/bin/python3", probe, String(ports[1]))
+        try #require(result.status == 0, "\(result)")
+        return result.output
     }
 }

@@ -120,6 +120,15 @@ int CStellar_keep_capabilities(uint64_t kept);
 /// pidfd_getfd(2), of Linux 5.6: duplicates the descriptor `fd` of another process (CLOEXEC).
 int CStellar_copy_descriptor(pid_t process, int fd);
 
+/// The maximum number of descriptors in one message.
+#define CSTELLAR_MAX_DESCRIPTORS 32
+
+/// Sends one message with descriptors over a Unix socket (`SCM_RIGHTS` in unix(7)).
+int CStellar_send_descriptors(int fd, const void *bytes, size_t length, const int *descriptors, size_t count);
+
+/// Receives such a message (CLOEXEC), and returns its length. `descriptors` must have room for the maximum.
+int CStellar_receive_descriptors(int fd, void *bytes, size_t capacity, int *descriptors, size_t *count);
+
 // The numbers of system calls that /proc/PID/syscall shows, which differ between architectures.
 static const long CStellar_SYS_NANOSLEEP = SYS_nanosleep;
 static const long CStellar_SYS_CLOCK_NANOSLEEP = SYS_clock_nanosleep;

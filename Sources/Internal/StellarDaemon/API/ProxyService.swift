@@ -140,6 +140,13 @@ struct ProxyService: Sendable {
         return routes.sorted { $0.key.description < $1.key.description }.map { place, route in
             .with { backend in
                 backend.host = place.description
+                if route.isDashboard {
+                    var gateway = ProxyUpstream()
+                    gateway.address = "unix://\(proxy.process.gatewaySocket)"
+                    gateway.status = ProxyUpstream.up
+                    backend.upstreams = [gateway]
+                    return
+                }
                 backend.upstreams = route.backends.map { upstream in
                     .with { message in
                         message.address = "http://\(upstream)"
@@ -175,7 +182,7 @@ struct ProxyService: Sendable {
             response.hosts = routes.sorted { $0.key.description < $1.key.description }.map { place, route in
                 .with {
                     ($0.name, $0.app, $0.tls) = (place.description, route.app, route.options.tls)
-                    $0.replicas = UInt32(clamping: route.backends.count)
+                    $0.replicas = route.isDashboard ? 1 : UInt32(clamping: route.backends.count)
                 }
             }
         }

@@ -17,18 +17,13 @@ import StellarSystem
 
 /// Runs the HTTP gateway's listeners. One that fails is only a warning, because the node works without them.
 struct GatewayService: ServiceLifecycle.Service {
-    /// The proxy keeps sending tokens here while the daemon is down, so neither an app nor a user may be able to take the port.
-    private static let proxyPorts = PortTable.reserved
-
     private let context: DaemonContext
     private let gateway: Gateway
-    private let proxy: NodeProxy
     private let cache: LiveAppCache
     private let store: ReplicatedStore
 
     init(_ parts: DaemonParts, services: [RPCService]) {
         context = parts.context
-        proxy = parts.traffic.proxy
         cache = parts.traffic.cache
         store = parts.disk.store
         let rule = ClusterAuthorizer(rolesOnlyWith: parts.runtime.reconciler.events, logger: context.logger("api"))
@@ -79,23 +74,21 @@ struct GatewayService: ServiceLifecycle.Service {
         let path = context.configuration.gatewaySocketPath
         defer { unlink(path) }
         await controller("cannot serve the dashboard").run {
-            try await gateway.serve(at: .unix(path: path), logger: serverLogger) { chmod(path, 0o600) }
+            try await gateway.serve(at: .unix(path: path), isTunnel: true, logger: serverLogger) { chmod(path, 0o600) }
         }
     }
 
+    /// The proxy keeps sending tokens here while the daemon is down. Only root can create a socket in that directory.
     private func serveProxy() async {
+        let caddy = context.configuration.caddyProcess
+        let path = caddy.gatewaySocket
+        defer { unlink(path) }
         await controller("cannot serve the published dashboard").run {
-            for port in Self.proxyPorts {
-                do {
-                    return try await gateway.serve(
-                        at: .tcp(host: "\(ProxyLoopback.gateway.address)", port: Int(port)),
-                        logger: serverLogger
-                    ) {
-                        await proxy.setGateway(ProxyLoopback.gateway.target(port: port))
-                    }
-                } catch  where port < Self.proxyPorts.upperBound && !Task.isCancelled {
-                    // The port is taken, perhaps by another daemon on this host.
-                }
+            try Disk.makeDirectory(caddy.stateDirectory)
+            unlink(path)
+            try await gateway.serve(at: .unix(path: path), logger: serverLogger) {
+                chmod(path, 0o600)
+                chown(path, CaddyUser.id, CaddyUser.id)
             }
         }
     }

@@ -28,6 +28,9 @@ package struct CaddyProcess: Sendable {
 
     var admin: CaddyAdmin { CaddyAdmin(path: adminSocket) }
     var adminSocket: String { "\(stateDirectory)/admin/admin.sock" }
+    /// The socket on which the daemon serves the published dashboard to Caddy.
+    package var gatewaySocket: String { "\(stateDirectory)/gateway.sock" }
+    var socketStore: SocketStore { SocketStore(path: "\(stateDirectory)/store.sock") }
     package var logDirectory: String { "\(dataDirectory)/logs" }
     package var table: ProxyTable { ProxyTable(directory: "\(stateDirectory)/hosts") }
     package var storage: CaddyStorage { CaddyStorage(directory: "\(dataDirectory)/storage") }
@@ -38,7 +41,16 @@ package struct CaddyProcess: Sendable {
     }
 
     /// The version of the Caddy that was started last. It differs from the installed one after a package upgrade.
-    var startedVersion: CaddyVersion? { ProcFile.read(versionFile).flatMap { CaddyVersion($0) } }
+    var startedVersion: CaddyVersion? { versionLines.last.flatMap { CaddyVersion($0) } }
+
+    /// Whether the Caddy that was started last has inherited the sockets that a configuration refers to.
+    func hasSockets(of configuration: CaddyConfiguration) -> Bool {
+        versionLines.dropLast().elementsEqual(configuration.inheritedSockets.map(\.socket.name))
+    }
+
+    /// Caddy's inherited sockets, and then its version. After a rollback, Stellar 0.4.0 cannot reconfigure a Caddy with such
+    /// sockets. It finds no version in the first line, and therefore restarts Caddy.
+    private var versionLines: [String] { (ProcFile.read(versionFile) ?? "").split(separator: "\n").map(String.init) }
 
     private var versionFile: String { "\(stateDirectory)/caddy.version" }
     private var pidFile: String { "\(stateDirectory)/caddy.pid" }
@@ -55,15 +67,24 @@ package struct CaddyProcess: Sendable {
     /// The server that Caddy asks for replicas. The node's nameserver process runs it.
     package func namesServer() throws -> ProxyNamesServer {
         let ports = try ports()
-        return ProxyNamesServer(table: table, storage: storage.directory, port: ports.names, pagesPort: ports.pages)
+        return ProxyNamesServer(
+            table: table,
+            storage: storage.directory,
+            socketPath: "\(stateDirectory)/names.sock",
+            user: CaddyUser.id,
+            socketStore: socketStore,
+            port: ports.names,
+            pagesPort: ports.pages
+        )
     }
 
     /// Starts Caddy as its own user.
     ///
     /// - Throws: `DetachedProcess.Failure`, `StellarError`.
-    func start(_ caddy: CaddyBinary, configuration: CaddyConfiguration) throws {
+    func start(_ caddy: CaddyBinary, configuration: CaddyConfiguration, sockets: [ProxySocket: Int32]) throws {
         try Disk.replace(configurationFile, with: configuration.text, mode: 0o600)
-        try Disk.replace(versionFile, with: "\(caddy.version)\n")
+        let inherited = configuration.inheritedSockets
+        try Disk.replace(versionFile, with: inherited.map { "\($0.socket.name)\n" }.joined() + "\(caddy.version)\n")
         var environment = user.environment
         // Caddy has a small heap and allocates a lot for each request. With Go's default of 100 it collects garbage all the time.
         environment["GOGC"] = getenv("GOGC").map { String(cString: $0) } ?? "200"
@@ -74,6 +95,7 @@ package struct CaddyProcess: Sendable {
             arguments,
             environment: environment,
             input: configurationFile,
+            descriptors: inherited.reduce(into: [:]) { $0[$1.number] = sockets[$1.socket] },
             log: outputFile
         )
         try Disk.replace(pidFile, with: process.description)

@@ -9,6 +9,7 @@ actor CaddyRunner {
     /// How long Caddy may take to finish its requests and exit.
     private static let stopLimit = Duration.seconds(20)
 
+    nonisolated let sockets: ProxySockets
     private let settings: NodeProxy.Settings
     private let process: CaddyProcess
     private let clock: HostClock
@@ -19,6 +20,7 @@ actor CaddyRunner {
         self.settings = settings
         self.process = process
         self.clock = clock
+        sockets = ProxySockets(store: process.socketStore)
     }
 
     func installedCaddy() async throws -> CaddyBinary {
@@ -57,17 +59,35 @@ actor CaddyRunner {
         throw StellarError(.unavailable, exitReason)
     }
 
-    /// Makes sure that a new Caddy can take its ports and its admin socket.
-    func prepareStart(after former: DetachedProcess?) async throws {
+    /// Makes sure that a new Caddy can have its ports and its admin socket, and returns the sockets that are held for it.
+    func prepareStart(
+        with configuration: CaddyConfiguration,
+        after former: DetachedProcess?
+    ) async throws -> [ProxySocket: Int32] {
         // A Caddy that is still exiting serves no app any more, but would delete the new one's admin socket.
         if let former { await stop(former, signal: SIGKILL) }
-        for (port, flag) in [(settings.httpPort, "--proxy-http-port"), (settings.httpsPort, "--proxy-https-port")] {
-            guard let holder = PortHolder.ofTCP(port: port) else { continue }
-            throw StellarError(
-                .failedPrecondition,
-                "port \(port) is in use by \(holder); stop that process, or change \(flag)"
-            )
+        do {
+            let held = try sockets.hold(configuration.sockets)
+            sockets.setListening(true)
+            if !configuration.version.inheritsSockets {
+                for port in [settings.httpPort, settings.httpsPort] { try checkIsFree(port) }
+            }
+            return held
+        } catch let failure as ProxySockets.BindFailure {
+            if case .tcp(let port) = failure.socket { try checkIsFree(port) }
+            let reason = String(cString: strerror(failure.number)).lowercased()
+            let advice = failure.number == EADDRINUSE ? "; find the process with ss -tuanp, and stop it" : ""
+            throw StellarError(.failedPrecondition, "cannot bind \(failure.socket.name): \(reason)\(advice)")
         }
+    }
+
+    private func checkIsFree(_ port: Int) throws {
+        guard let holder = PortHolder.ofTCP(port: port) else { return }
+        let flag = port == settings.httpPort ? "--proxy-http-port" : "--proxy-https-port"
+        throw StellarError(
+            .failedPrecondition,
+            "port \(port) is in use by \(holder); stop that process, or change \(flag)"
+        )
     }
 
     private var acceptsConnections: Bool {
@@ -75,11 +95,14 @@ actor CaddyRunner {
     }
 
     /// Signals Caddy, and kills it if it does not exit in time.
-    func stop(_ caddy: DetachedProcess, signal: Int32) async {
+    ///
+    /// - Parameter next: the next Caddy's sockets. If this one has bound them itself, they are taken as soon as it closes them.
+    func stop(_ caddy: DetachedProcess, signal: Int32, holding next: [ProxySocket]? = nil) async {
         caddy.signal(signal)
         let end = clock.now + Self.stopLimit
         while caddy.isRunning, clock.now < end {
             guard (try? await clock.sleep(for: .milliseconds(25))) != nil else { return }
+            if let next { _ = try? sockets.hold(next) }
         }
         caddy.signal(SIGKILL)
     }

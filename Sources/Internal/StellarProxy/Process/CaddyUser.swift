@@ -17,6 +17,8 @@ package struct CaddyUser: Sendable {
     /// `<StateDir>/proxy`, as Caddy sees it.
     static let statePath = "/proc/self/fd/4"
     static let adminAddress = "unix/\(statePath)/admin/admin.sock"
+    static let namesAddress = "unixpacket/\(statePath)/names.sock"
+    static let gatewayAddress = "unix/\(statePath)/gateway.sock"
 
     /// `<DataDir>/proxy`.
     package var dataDirectory: String

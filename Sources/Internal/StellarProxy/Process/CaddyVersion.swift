@@ -19,6 +19,8 @@ package struct CaddyVersion: Sendable, Hashable, Comparable, CustomStringConvert
     package var keepsWebsocketsOnReload: Bool { self >= CaddyVersion(major: 2, minor: 7) }
     /// Whether Caddy can take a client's address from a trusted proxy's `X-Forwarded-For` for logs and load balancing.
     var resolvesClientAddress: Bool { self >= CaddyVersion(major: 2, minor: 8) }
+    /// Whether Caddy can serve on sockets that it inherits (`fd/N`).
+    var inheritsSockets: Bool { self >= CaddyVersion(major: 2, minor: 11) }
     /// Whether on-demand TLS is configured with `permission` instead of `ask`.
     var hasPermissionModule: Bool { self >= CaddyVersion(major: 2, minor: 8) }
     /// Whether a listener can accept connections both with and without a PROXY protocol header.

@@ -32,6 +32,7 @@ extension CaddyConfiguration {
         package var options: Endpoint.HTTP?
         /// ``Endpoint/HTTP/directives``, converted to Caddy routes.
         var directives: JSONNode?
+        var isDashboard = false
 
         var restrictsAccess: Bool { options?.restrictsAccess ?? true }
     }
@@ -63,7 +64,7 @@ extension CaddyConfiguration.Apps {
             if hosts.last?.name != place.host {
                 hosts.append(.init(name: place.host, isSecure: secure.contains(place.host)))
             }
-            var route = CaddyConfiguration.Route(place: place)
+            var route = CaddyConfiguration.Route(place: place, isDashboard: proxied.routes[place]?.isDashboard == true)
             if !isRejected(place.host), options.directives.isEmpty || directives[options.directives] != nil {
                 route.options = options
                 route.directives = directives[options.directives]

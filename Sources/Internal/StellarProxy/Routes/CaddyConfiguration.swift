@@ -9,7 +9,7 @@ import StellarState
 package struct CaddyConfiguration: Sendable, Hashable {
     /// The loopback ports between Caddy and the nameserver.
     package struct Ports: Sendable, Hashable {
-        /// The nameserver's UDP port on 127.0.0.1.
+        /// The nameserver's UDP port on 127.0.0.1. Only the configuration of version 0.4.0 uses it.
         package var names: UInt16
         /// The port of Caddy's internal servers, on their `ProxyLoopback` addresses.
         var pages: UInt16
@@ -186,7 +186,7 @@ package struct CaddyConfiguration: Sendable, Hashable {
 
     private func internalServer(at host: ProxyLoopback, routes: [JSONNode]) -> JSONNode {
         .dictionary([
-            ("listen", .texts([host.target(port: ports.pages).description])), Self.noAutomaticHTTPS,
+            ("listen", .texts([listenAddress(of: .loopback(host.target(port: ports.pages)))])), Self.noAutomaticHTTPS,
             // These servers also stand in for replicas that use h2c.
             ("protocols", .texts(["h1", "h2c"])), ("routes", .list(routes)),
         ])
@@ -206,14 +206,23 @@ package struct CaddyConfiguration: Sendable, Hashable {
         }
         let errors: [JSONNode] = [CaddyPages.removeCookies] + maintenancePages + CaddyPages.errors
         var members: [(String, JSONNode)] = [
-            ("listen", .texts([":\(isTLS ? httpsPort : httpPort)"])), Self.noAutomaticHTTPS,
+            Self.noAutomaticHTTPS,
             ("max_header_bytes", .number(Self.maximumHeaderBytes)),
             ("read_header_timeout", .text(Self.headerTimeout)), ("logs", .dictionary([])),
             ("routes", .list(routes + appRoutes(isTLS: isTLS))),
             ("errors", .dictionary([("routes", .list(errors))])),
         ]
         if isTLS { members.append(("tls_connection_policies", .list([.dictionary([])]))) }
-        return .dictionary(members + trustedProxySettings(isTLS: isTLS))
+        return .dictionary(publicListeners(isTLS: isTLS) + members + trustedProxySettings(isTLS: isTLS))
+    }
+
+    private func publicListeners(isTLS: Bool) -> [(String, JSONNode)] {
+        let stream = listenAddress(of: .tcp(isTLS ? httpsPort : httpPort))
+        guard isTLS, version.inheritsSockets else { return [("listen", .texts([stream]))] }
+        return [
+            ("listen", .texts([stream, listenAddress(of: .udp(httpsPort))])),
+            ("listen_protocols", .list([.texts(["h1", "h2"]), .texts(["h3"])])),
+        ]
     }
 
     private func trustedProxySettings(isTLS: Bool) -> [(String, JSONNode)] {
@@ -322,6 +331,7 @@ package struct CaddyConfiguration: Sendable, Hashable {
         let directives = route.directives.map { [JSONNode.handler("subroute", [("routes", $0)])] } ?? []
         let filter = CaddyClientFilter(configuration: self).route(allowing: options.allowedNetworks)
         let entry: [JSONNode] = [.handler("vars", [("route", .text(route.place.key))]), .subroute([filter])]
+        if route.isDashboard { return .route(entry + [proxy.handler(dialing: CaddyUser.gatewayAddress)]) }
         return .route(entry + settings.all + directives + proxy.handlers, match: match)
     }
 }

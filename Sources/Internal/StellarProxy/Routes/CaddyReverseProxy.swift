@@ -34,6 +34,11 @@ struct CaddyReverseProxy {
     /// The handler for requests without a body. Others need ``handlers``.
     var handler: JSONNode { reverseProxy(to: name, retryingFor: tryDuration) }
 
+    /// The handler for a server at a fixed address.
+    func handler(dialing address: String) -> JSONNode {
+        reverseProxy(source: ("upstreams", .list([.dictionary([("dial", .text(address))])])), retryingFor: tryDuration)
+    }
+
     var handlers: [JSONNode] {
         let reset: [JSONNode] = [.subroute([CaddyPages.removeCookies]), .handler("vars", [("cause", .text(""))])]
         // The wait always ends with an error, because Caddy counts a request as held until that handler has returned.
@@ -147,8 +152,12 @@ struct CaddyReverseProxy {
     // MARK: The handler
 
     private func reverseProxy(to name: String, retryingFor duration: Duration) -> JSONNode {
+        reverseProxy(source: ("dynamic_upstreams", upstreams(name)), retryingFor: duration)
+    }
+
+    private func reverseProxy(source: (String, JSONNode), retryingFor duration: Duration) -> JSONNode {
         var members: [(String, JSONNode)] = [
-            ("dynamic_upstreams", upstreams(name)), ("load_balancing", loadBalancing(retryingFor: duration)),
+            source, ("load_balancing", loadBalancing(retryingFor: duration)),
             ("transport", transport),
         ]
         if let limit = options.proxyFailTimeout {
@@ -178,7 +187,7 @@ struct CaddyReverseProxy {
     }
 
     private var resolver: JSONNode {
-        .dictionary([("addresses", .texts(["udp/127.0.0.1:\(configuration.ports.names)"]))])
+        .dictionary([("addresses", .texts([CaddyUser.namesAddress]))])
     }
 
     private func upstreams(_ name: String) -> JSONNode {

@@ -33,6 +33,8 @@ package struct ProxyRoutes: Sendable, Hashable {
         var isBeingReplaced = false
         /// The replicas of the route's login gate.
         package var gateBackends: [ProxyTarget] = []
+        /// Whether the route leads to this node's gateway instead of replicas.
+        package var isDashboard = false
 
         /// The addresses that the proxy sends requests to. While the last replica is being replaced, the only address is
         /// `ProxyNames.hold`, which makes the proxy hold the requests.
@@ -149,9 +151,7 @@ package struct ProxyRoutes: Sendable, Hashable {
     }
 
     /// Routes a host name to the dashboard. No app may serve any path of it, because its pages could read the login tokens.
-    ///
-    /// - Parameter backend: This node's gateway; nil while it is not listening.
-    package mutating func addDashboard(host: String, backend: ProxyTarget?) {
+    package mutating func addDashboard(host: String) {
         for place in routes.keys where place.host == host {
             routes[place] = nil
             sources[place] = nil
@@ -166,7 +166,7 @@ package struct ProxyRoutes: Sendable, Hashable {
             app: owner,
             services: [],
             options: options,
-            backends: backend.map { [$0] } ?? []
+            isDashboard: true
         )
     }
 
@@ -240,7 +240,7 @@ extension ProxyRoutes {
     /// The routes that need their own entry in Caddy's configuration, in matching order. These are all routes of a host that
     /// has custom settings, or that a wildcard host with custom settings would otherwise match.
     package var listed: [(place: Place, options: Endpoint.HTTP)] {
-        let custom = Set(routes.filter { $0.value.options.needsRoute }.keys.map(\.host))
+        let custom = Set(routes.filter { $0.value.options.needsRoute || $0.value.isDashboard }.keys.map(\.host))
         return routes.filter { place, _ in
             custom.contains(place.host) || custom.contains("*" + place.host.drop { $0 != "." })
         }.sorted { $0.key < $1.key }.map { ($0.key, $0.value.options) }
