@@ -1,5 +1,6 @@
 import StellarCore
 import StellarState
+import StellarStore
 import StellarTestKit
 import Testing
 
@@ -61,6 +62,22 @@ import Testing
         var plan = RestorePlan(for: name, attempt: 1, input: input)
         try plan.add(saved, replacing: nil, intact: [], isRehearsal: isRehearsal)
         return plan
+    }
+
+    @Test(arguments: [("a", true, false), ("door", true, true), ("door", false, false)])
+    func knowsWhichPortsWerePrivate(publicNode: String, isNewcomer: Bool, wasPrivate: Bool) throws {
+        let changes = [
+            Tables.apps.put(
+                try shop(#""node": "a", "ports": [{"port": "81:80"}]"#, #""ports": ["82:80"]"#),
+                at: "shop"
+            ),
+            Tables.nodeAddresses.put(NodeAddresses(public: ["203.0.113.1"], apiPort: 9000), at: publicNode),
+            Tables.nodeGroups.put(NodeGroupRecord(name: "public", isNewcomer: isNewcomer), at: "door"),
+        ]
+        let state = ClusterState(entries: changes.map { StoreEntry($0.key, $0.value, stamp: .zero, origin: "a") })
+        let ports = state.publicPorts(of: "shop", restoredOn: PortNode(Node(id: "new"), isPublic: true))
+        #expect(ports.map(\.wasPrivate) == [publicNode != "a", wasPrivate])
+        #expect(state.publicPorts(of: "shop", restoredOn: PortNode(Node(id: "new"), isPublic: false)).isEmpty)
     }
 
     @Test func leavesTheGroupOnlyIfNoneOfItsNodesResponds() throws {

@@ -137,6 +137,36 @@ import Testing
         try expectEqual(nodes(apply(.deploy(spec), input)), ["site", "site"])
     }
 
+    @Test func globalServiceRunsOnEachNodeThatHasTheDevice() throws {
+        var spec = try app(#""mode": "global""#)
+        spec.services[0].devices = [.init(source: "/dev/dri")]
+        var input = cluster
+        input.hostPaths.contents = ["a": [:], "b": ["/dev/dri": true], "site": ["/dev/dri": true]]
+        let desired = try apply(.deploy(spec), input)
+        #expect(nodes(desired) == ["b"])
+        #expect(nodes(reschedule(desired, cluster, without: [])) == ["b"])
+        input.hostPaths.contents = ["a": [:], "b": [:], "c": ["/dev/dri": true]]
+        #expect(nodes(reschedule(desired, input, without: [])) == ["b", "c"])
+        try expectEqual(nodes(apply(.deploy(spec), to: desired, input)), ["c"])
+    }
+
+    @Test func avoidsAFullDiskButMovesNothing() throws {
+        let spec = try app(#""replicas": 3"#)
+        var input = cluster
+        input.fullDisks = ["a", "c"]
+        try expectEqual(nodes(apply(.deploy(spec), input)), ["b", "b", "b"])
+        try expectEqual(nodes(apply(.deploy(spec), to: apply(.deploy(spec)), input)), ["a", "b", "c"])
+    }
+
+    @Test func olderAppDoesNotSpreadToANewNodeOfAnotherGroup() throws {
+        var old = try apply(.deploy(app(Self.plain, #""mode": "global""#)))
+        old.group = nil
+        var input = cluster
+        #expect(reschedule(old, input, without: ["a", "b", "c"]).assignment.slots(on: "site").count == 2)
+        input.newcomers = ["site"]
+        #expect(reschedule(old, input, without: ["a", "b", "c"]).assignment == old.assignment)
+    }
+
     @Test func leavesAnOlderAppAloneUntilItIsRebalanced() throws {
         var old = try apply(.deploy(app(Self.plain, Self.plain, Self.volume)))
         old.group = nil

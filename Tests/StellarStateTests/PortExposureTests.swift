@@ -52,6 +52,28 @@ struct PortExposureTests {
         #expect(closed.map(\.nodes) == [["vps"]])
     }
 
+    @Test func olderAppStaysClosedOnANodeThatJoinsAnotherGroup() throws {
+        var old = try app()
+        old.scopesPorts = nil
+        old.group = nil
+        var newcomer = server
+        newcomer.isNewcomer = true
+        #expect(!PortTable([old], nodes: [newcomer]).entries[0].isOpen(on: "vps"))
+        #expect(opened(old, byAdding: newcomer).isEmpty)
+        newcomer.node.labels = [:]
+        #expect(opened(old, byAdding: newcomer).map(\.wasPrivate) == [true])
+    }
+
+    @Test func labelRemovesAGlobalReplicaUnlessItIsTheLast() throws {
+        var desired = try app()
+        desired.app.services[0].isGlobal = true
+        var node = home[0]
+        #expect(desired.globalReplicas(leaving: node, for: [home[1]]).isEmpty)
+        node.node.labels = server.node.labels
+        #expect(desired.globalReplicas(leaving: node, for: [home[1]]).map(\.description) == ["home.web.0"])
+        #expect(desired.globalReplicas(leaving: node, for: [server]).isEmpty)
+    }
+
     @Test func noPortClosesOnARemovedNode() throws {
         let new = try app()
         var old = new

@@ -101,6 +101,19 @@ runs_five_projects_on_one_server() {
     processes $first > "$work/before"
 }
 
+# The later steps show that the refused server can still join, and that the port stays closed.
+asks_before_a_private_port_becomes_public() {
+    mkdir -p "$work/open"
+    cd "$work/open"
+    cp ../sensors1/* .
+    printf 'SITE=open.example.com\nPORT=8300\n' > .env
+    sed -i 's/^    ports: .*/    ports: [{published: 8300, target: 80, mode: ingress}]/' compose.yaml
+    laptop sctl deploy
+    refused 'server1 would make private ports of open' laptop sctl node add root@server1
+    laptop sctl cluster nodes -o name | diff <(echo server2) -
+    laptop sctl rm open
+}
+
 adds_a_public_and_a_hidden_server() {
     sctl node add root@server$((3 - first))
     has 'only services that ask for it' sctl node add root@server3
@@ -187,7 +200,9 @@ waits_for_the_home_server() {
 }
 
 grow() {
-    steps runs_five_projects_on_one_server adds_a_public_and_a_hidden_server deploys_five_more has_moved_nothing \
+    steps runs_five_projects_on_one_server
+    if [ "$journey" = home ]; then steps asks_before_a_private_port_becomes_public; fi
+    steps adds_a_public_and_a_hidden_server deploys_five_more has_moved_nothing \
         keeps_each_app_on_one_server leaves_the_new_hidden_server_empty
 }
 

@@ -159,7 +159,9 @@ extension BackupContext {
         let failures = await session.performEverywhere(TestLocation(repository: id))
         // If this node can write, then the storage has room, and another node's full disk must not keep backups off.
         if let (node, error) = failures.first(where: { $0.node == own || $0.error.code != .resourceExhausted }) {
-            throw StellarError(error.code, "\(node) cannot use \(url): \(error.message)")
+            // In an outage, the node may be at fault and not the storage.
+            let problem = error.isOutage ? "cannot test \(url) from \(node)" : "\(node) cannot use \(url)"
+            throw StellarError(error.code, "\(problem): \(error.message)")
         }
         return (catalog, failures.map { "not tested from \($0.node): \($0.error.message)" })
     }

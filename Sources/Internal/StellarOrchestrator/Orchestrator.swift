@@ -139,14 +139,7 @@ package final class OrchestratorContext: Sendable {
 
     package func nodes() async -> [NodeView] { await environment.nodes() }
 
-    /// The nodes that have not been removed, including those that have left or that gossip has not seen.
-    func members() async -> [NodeView] { members(among: await nodes()) }
-
-    func members(among known: [NodeView]) -> [NodeView] {
-        let machines = Set(store.machines)
-        return known.filter { $0.isAvailable || machines.contains($0.id) }
-            + machines.subtracting(known.map(\.id)).sorted().map(NodeView.unknown)
-    }
+    func members() async -> [NodeView] { store.members(given: await nodes()) }
 
     /// The warning for a command on a node that cannot reach most of the cluster; nil if it can.
     package func minorityWarning() async -> String? {

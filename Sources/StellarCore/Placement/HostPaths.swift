@@ -71,7 +71,7 @@ struct HostPathLimit: Hashable {
 
 extension Service {
     /// The devices that decide where the service runs.
-    package var devicePaths: [String] { isGlobal ? [] : devices.map(\.source) }
+    package var devicePaths: [String] { devices.map(\.source) }
 }
 
 extension PlacementInput {
@@ -79,7 +79,13 @@ extension PlacementInput {
     func deviceLimits(of service: Service) -> [HostPathLimit] {
         service.devicePaths.compactMap { path in
             let allowed = Placement.candidates(for: service, among: nodes + unavailable).map(\.id)
-            let possible = allowed.filter { node in hostPaths.contents[node].map { $0[path] != nil } ?? true }
+            let possible = allowed.filter { node in
+                let hasDevice = hostPaths.contents[node].map { $0[path] != nil }
+                guard service.isGlobal else { return hasDevice ?? true }
+                // A node that did not answer neither gains nor loses a global replica.
+                let hasReplica = occupied[service.name]?.contains(node) == true
+                return hasDevice ?? hasReplica || isAutomatic && hasReplica
+            }
             guard !possible.isEmpty, possible != allowed else { return nil }
             return HostPathLimit(path: path, nodes: Set(possible), service: service.name, isDevice: true)
         }

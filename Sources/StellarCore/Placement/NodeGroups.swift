@@ -21,6 +21,11 @@ extension Labels {
 
 extension Node {
     package var group: String { labels.group }
+
+    /// Whether the node runs the apps of a group. Apps without one use the main group, and the nodes that predate groups.
+    package func takesApps(of group: String?, isNewcomer: Bool) -> Bool {
+        self.group == group ?? NodeGroups.main || group == nil && !isNewcomer
+    }
 }
 
 extension Service {
@@ -82,13 +87,14 @@ extension PlacementInput {
     ///
     /// - Parameter hasLimits: Whether host paths or devices have narrowed `permitted`.
     func nodesInGroup(for services: [Service], among permitted: [Node], hasLimits: Bool) -> Set<String> {
-        guard let group, services.allSatisfy(\.staysInGroup) else { return Set(permitted.map(\.id)) }
-        var allowed: Set = [group]
-        if !permitted.contains(where: { $0.group == group }) {
-            // A new service goes to its host paths and devices. A running one never changes groups by itself.
-            let current = Set(services.flatMap { occupied[$0.name] ?? [] })
-            allowed = current.isEmpty && hasLimits ? Set(permitted.map(\.group)) : groups(of: current)
+        guard services.allSatisfy(\.staysInGroup) else { return Set(permitted.map(\.id)) }
+        let inside = permitted.filter {
+            $0.takesApps(of: group, isNewcomer: supportsGroups && newcomers.contains($0.id))
         }
+        guard inside.isEmpty else { return Set(inside.map(\.id)) }
+        // A new service goes to its host paths and devices. A running one never changes groups by itself.
+        let current = Set(services.flatMap { occupied[$0.name] ?? [] })
+        var allowed = current.isEmpty && hasLimits ? Set(permitted.map(\.group)) : groups(of: current)
         allowed.remove(NodeGroups.pending)
         return Set(permitted.filter { allowed.contains($0.group) }.map(\.id))
     }

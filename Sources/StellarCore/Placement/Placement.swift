@@ -187,10 +187,14 @@ public struct PlacementInput: Sendable, Hashable {
     /// The names of the app's volumes that hold only the files of their ``Volume/source``, and therefore no data.
     package var unchangedVolumes: Set<String> = []
     package var hostPaths = HostPaths()
-    /// The app's group of nodes; nil if it may use every node.
+    /// The app's group of nodes; nil if it predates groups.
     package var group: String?
     /// False while a node is too old to know about groups.
     package var supportsGroups = true
+    /// The IDs of the nodes that never ran a version without groups.
+    package var newcomers: Set<String> = []
+    /// The IDs of the ``nodes`` whose disks have just filled up. They get a replica only if no other node can take it.
+    package var fullDisks: Set<String> = []
     /// The complete app, if only some of its services are being placed.
     package var wholeApp: App?
     /// The current nodes of each of the app's services.
@@ -203,8 +207,9 @@ public struct PlacementInput: Sendable, Hashable {
     package var cordoned: Set<String> = []
     /// The IDs of the ``unavailable`` nodes that are reachable.
     package var responding: Set<String> = []
-    /// Whether a global service skips nodes that have no room, instead of failing.
-    package var skipsFullNodes = false
+    /// Whether no command asked for this placement. A global service then skips nodes that have no room, instead of
+    /// failing, and stays on nodes that have lost its device.
+    package var isAutomatic = false
     /// The previous version of the app, if any.
     ///
     /// If a service's memory reservation has grown since that version, its replicas stay only on nodes with enough memory.

@@ -177,7 +177,7 @@ struct ServicePlacement {
         // now.
         let reserved = Set(replicasWithVolumes)
         for node in candidates.sorted(by: { $0.id < $1.id }) where chosen[node.id] == nil {
-            if input.skipsFullNodes, !hasRoom(node) { continue }
+            if input.isAutomatic, !hasRoom(node) { continue }
             var slot = ContainerID(app: app, service: service.name, replica: 0)
             if let number = numbers(withVolumesOn: node.id).first(where: { !taken.contains($0) }) {
                 slot.replica = number
@@ -254,6 +254,7 @@ struct ServicePlacement {
         // The extra replica of an update starts beside the one that it replaces.
         var rank = [isOnOneNode && replicas[node.id] != nil ? 0 : 1]
         rank.append(service.staysInGroup && !input.usedGroups.contains(node.group) ? 1 : 0)
+        rank.append(input.fullDisks.contains(node.id) ? 1 : 0)
         rank.append(assigned.lacksCPU(for: service, on: node.capacity) ? 1 : 0)
         if let affinity {
             rank.append(missingPaths(on: node))

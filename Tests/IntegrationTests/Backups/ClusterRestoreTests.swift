@@ -13,7 +13,7 @@ struct ClusterRestoreTests {
         """
         {"name": "shop", "secrets": {"pw": {"generate": true}}, "services": [
           {"name": "web", "image": "shop:1", "secrets": ["pw"], "stop_grace_period": "200ms",
-           "update": {"min_healthy_time": "0s"}, "volumes": ["pages:/www"],
+           "update": {"min_healthy_time": "0s"}, "volumes": ["pages:/www"], "ports": ["8123:8080"],
            "process": {"args": ["sh", "-c", "echo start >> /www/index.html; exec httpd -f -p 8080 -h /www"]},
            "endpoints": [{"service": "http", "protocol": "http", "host": "\(host)", "port": 8080, "config": {"tls": true}}]}
         ]}
@@ -27,11 +27,13 @@ struct ClusterRestoreTests {
         rehearsal: Bool = false,
         password: String = password,
         at: String = "",
+        allowsPublicPorts: Bool = false,
         whileInterrupted: () async throws -> Void = {}
     ) async throws -> String {
         let request = BackupRestoreClusterRequest.with {
             ($0.storage.url, $0.storage.password, $0.rehearsal) = (url, password, rehearsal)
             $0.at = at
+            $0.allowPublicPorts = allowsPublicPorts
         }
         for _ in 0..<2 {
             var last = BackupEvent()
@@ -40,6 +42,7 @@ struct ClusterRestoreTests {
                     try await $0.backups.restoreCluster(request) { last = $0 }
                 }
             } catch { return "\(error)" }
+            if let service = last.exposedServices.first { return "exposes \(service)" }
             guard last.needsRestart else {
                 return last.hasBackup ? last.notRunning.joined(separator: "\n") : "no result"
             }
@@ -156,6 +159,7 @@ struct ClusterRestoreTests {
         try await StellarCluster.with(4, containerd: .each) { cluster in
             let (old, copy, new, laptop) = (cluster.nodes[0], cluster.nodes[1], cluster.nodes[2], cluster.nodes[3])
             let url = "\(cluster.directory)/backups"
+            copy.flags = ["--public-addr", "203.0.113.9"]
             for node in [old, copy, new] { try await node.start() }
             let image = try await cluster.randomImage("shop", bytes: 1_000_000)
             try await old.sctl("images", "push", image.layout.directory, "--name", "shop:1")
@@ -175,7 +179,8 @@ struct ClusterRestoreTests {
 
             let listing = ["sh", "-c", "find \(url)/data \(url)/index \(url)/snapshots -type f | sort"]
             let files = try await old.inside(listing).output
-            try await requireEqual(restore(url, on: copy, rehearsal: true), "")
+            try await requireEqual(restore(url, on: copy, rehearsal: true), "exposes shop.web")
+            try await requireEqual(restore(url, on: copy, rehearsal: true, allowsPublicPorts: true), "")
             try await expectEqual(contents(of: copy), original)
             try await expectValue(copy.run("backups", "run").errors) { $0.contains("rehearsal") }
             try await expectEqual(old.inside(listing).output, files)

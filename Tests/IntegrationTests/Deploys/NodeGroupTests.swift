@@ -38,6 +38,17 @@ struct NodeGroupTests {
             try await expectEmpty(door.running())
             try await door.sctl("volumes", "move", "home.data", "--to", door.name, "--yes")
             try await expectValue(door.running()) { $0.contains("home.web.0") }
+
+            _ = try await door.run("node", "drain", home.name)
+            try await expectValue(door.run("why", "home").output) {
+                $0.contains(
+                    "home.worker.0 cannot leave node-0, which is being drained: the group main has no other node"
+                )
+            }
+            await home.stop()
+            try await expectValue(door.run("node", "remove", "--gone", "--force", home.name).errors) {
+                $0.contains("home.worker.0 stays down: the group main has no other node")
+            }
         }
     }
 }

@@ -159,6 +159,7 @@ struct PortTests {
         let plan = try await home.sctl("deploy", "--dry-run", "-f", file(ports))
         let created = try await home.run("apps", "create", "-f", file(ports))
         #expect(created.status == 0, "\(created)")
+        #expect(created.errors.contains("warning: Port 83 of lan.page becomes public"), "\(created)")
         for text in [plan, created.errors] {
             #expect(text.contains("Port 83 of lan.page becomes public on \(server.name)."), "\(text)")
             #expect(!text.contains("Port 82"), "\(text)")

@@ -145,6 +145,10 @@ struct AppMachineFaultTests {
                 }
                 // The full node takes no new replicas, and does not make the command fail or hang.
                 let more = try first.file("more.json", serverApp("more", image, replicas: 4))
+                try await eventually("even the full node plans to use the others") {
+                    let plan = try await full.run("deploy", "--dry-run", "-f", more).output
+                    return plan.contains(first.name) && !plan.contains(full.name)
+                }
                 let create = try await first.run("apps", "create", "-f", more)
                 // 9: not all replicas run yet.
                 #expect([0, 9].contains(create.status), "\(create)")

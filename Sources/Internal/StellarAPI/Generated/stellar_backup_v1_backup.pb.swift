@@ -218,6 +218,12 @@ public nonisolated struct BackupEvent: @unchecked Sendable {
     set {_uniqueStorage()._notRunning = newValue}
   }
 
+  /// Ends a RestoreCluster call that changed nothing, because private ports of these services would become public.
+  public var exposedServices: [String] {
+    get {_storage._exposedServices}
+    set {_uniqueStorage()._exposedServices = newValue}
+  }
+
   /// What a restore is about to do. It comes before any change.
   public var plan: BackupRestoreSummary {
     get {_storage._plan ?? BackupRestoreSummary()}
@@ -458,6 +464,9 @@ public nonisolated struct BackupRestoreClusterRequest: Sendable {
   /// The client's name for the new cluster, for the commands that errors suggest. Only 255 characters are used.
   public var context: String = String()
 
+  /// Goes on even if a port that was private becomes public on the new node.
+  public var allowPublicPorts: Bool = false
+
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
   public init() {}
@@ -697,7 +706,7 @@ nonisolated extension BackupRunRequest: SwiftProtobuf.Message, SwiftProtobuf._Me
 
 nonisolated extension BackupEvent: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".Event"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}step\0\u{1}bytes\0\u{1}total\0\u{1}warning\0\u{1}backup\0\u{3}needs_restart\0\u{2}\u{4}plan\0\u{4}\u{5}not_running\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}step\0\u{1}bytes\0\u{1}total\0\u{1}warning\0\u{1}backup\0\u{3}needs_restart\0\u{2}\u{4}plan\0\u{4}\u{5}not_running\0\u{3}exposed_services\0")
 
   fileprivate class _StorageClass {
     var _step: String = String()
@@ -707,6 +716,7 @@ nonisolated extension BackupEvent: SwiftProtobuf.Message, SwiftProtobuf._Message
     var _backup: BackupInfo? = nil
     var _needsRestart: Bool = false
     var _notRunning: [String] = []
+    var _exposedServices: [String] = []
     var _plan: BackupRestoreSummary? = nil
 
       // This property is used as the initial default value for new instances of the type.
@@ -725,6 +735,7 @@ nonisolated extension BackupEvent: SwiftProtobuf.Message, SwiftProtobuf._Message
       _backup = source._backup
       _needsRestart = source._needsRestart
       _notRunning = source._notRunning
+      _exposedServices = source._exposedServices
       _plan = source._plan
     }
   }
@@ -752,6 +763,7 @@ nonisolated extension BackupEvent: SwiftProtobuf.Message, SwiftProtobuf._Message
         case 6: try { try decoder.decodeSingularBoolField(value: &_storage._needsRestart) }()
         case 10: try { try decoder.decodeSingularMessageField(value: &_storage._plan) }()
         case 15: try { try decoder.decodeRepeatedStringField(value: &_storage._notRunning) }()
+        case 16: try { try decoder.decodeRepeatedStringField(value: &_storage._exposedServices) }()
         default: break
         }
       }
@@ -788,6 +800,9 @@ nonisolated extension BackupEvent: SwiftProtobuf.Message, SwiftProtobuf._Message
       if !_storage._notRunning.isEmpty {
         try visitor.visitRepeatedStringField(value: _storage._notRunning, fieldNumber: 15)
       }
+      if !_storage._exposedServices.isEmpty {
+        try visitor.visitRepeatedStringField(value: _storage._exposedServices, fieldNumber: 16)
+      }
     }
     try unknownFields.traverse(visitor: &visitor)
   }
@@ -804,6 +819,7 @@ nonisolated extension BackupEvent: SwiftProtobuf.Message, SwiftProtobuf._Message
         if _storage._backup != rhs_storage._backup {return false}
         if _storage._needsRestart != rhs_storage._needsRestart {return false}
         if _storage._notRunning != rhs_storage._notRunning {return false}
+        if _storage._exposedServices != rhs_storage._exposedServices {return false}
         if _storage._plan != rhs_storage._plan {return false}
         return true
       }
@@ -1153,7 +1169,7 @@ nonisolated extension BackupRestoreSummary.Volume: SwiftProtobuf.Message, SwiftP
 
 nonisolated extension BackupRestoreClusterRequest: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".RestoreClusterRequest"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}storage\0\u{1}at\0\u{1}rehearsal\0\u{1}context\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}storage\0\u{1}at\0\u{1}rehearsal\0\u{1}context\0\u{3}allow_public_ports\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -1165,6 +1181,7 @@ nonisolated extension BackupRestoreClusterRequest: SwiftProtobuf.Message, SwiftP
       case 2: try { try decoder.decodeSingularStringField(value: &self.at) }()
       case 3: try { try decoder.decodeSingularBoolField(value: &self.rehearsal) }()
       case 4: try { try decoder.decodeSingularStringField(value: &self.context) }()
+      case 5: try { try decoder.decodeSingularBoolField(value: &self.allowPublicPorts) }()
       default: break
       }
     }
@@ -1187,6 +1204,9 @@ nonisolated extension BackupRestoreClusterRequest: SwiftProtobuf.Message, SwiftP
     if !self.context.isEmpty {
       try visitor.visitSingularStringField(value: self.context, fieldNumber: 4)
     }
+    if self.allowPublicPorts != false {
+      try visitor.visitSingularBoolField(value: self.allowPublicPorts, fieldNumber: 5)
+    }
     try unknownFields.traverse(visitor: &visitor)
   }
 
@@ -1195,6 +1215,7 @@ nonisolated extension BackupRestoreClusterRequest: SwiftProtobuf.Message, SwiftP
     if lhs.at != rhs.at {return false}
     if lhs.rehearsal != rhs.rehearsal {return false}
     if lhs.context != rhs.context {return false}
+    if lhs.allowPublicPorts != rhs.allowPublicPorts {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }

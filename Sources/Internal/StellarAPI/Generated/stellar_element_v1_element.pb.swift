@@ -53,6 +53,9 @@ public nonisolated struct ElementPeer: Sendable {
   /// Why the node's replica statuses may be out of date: 1 if it cannot list its containers, 2 if it cannot write to its disk.
   public var statusFault: UInt32 = 0
 
+  /// Whether the disk of the node's data directory is full or read-only.
+  public var diskFull: Bool = false
+
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
   public init() {}
@@ -64,7 +67,7 @@ fileprivate nonisolated let _protobuf_package = "io.stellar.element.v1"
 
 nonisolated extension ElementPeer: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".Peer"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}id\0\u{1}address\0\u{1}labels\0\u{2}a\u{1}unfit\0\u{1}proof\0\u{3}feature_level\0\u{3}status_fault\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}id\0\u{1}address\0\u{1}labels\0\u{2}a\u{1}unfit\0\u{1}proof\0\u{3}feature_level\0\u{3}status_fault\0\u{3}disk_full\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -79,6 +82,7 @@ nonisolated extension ElementPeer: SwiftProtobuf.Message, SwiftProtobuf._Message
       case 101: try { try decoder.decodeSingularBytesField(value: &self.proof) }()
       case 102: try { try decoder.decodeSingularUInt32Field(value: &self.featureLevel) }()
       case 103: try { try decoder.decodeSingularUInt32Field(value: &self.statusFault) }()
+      case 104: try { try decoder.decodeSingularBoolField(value: &self.diskFull) }()
       default: break
       }
     }
@@ -106,6 +110,9 @@ nonisolated extension ElementPeer: SwiftProtobuf.Message, SwiftProtobuf._Message
     if self.statusFault != 0 {
       try visitor.visitSingularUInt32Field(value: self.statusFault, fieldNumber: 103)
     }
+    if self.diskFull != false {
+      try visitor.visitSingularBoolField(value: self.diskFull, fieldNumber: 104)
+    }
     try unknownFields.traverse(visitor: &visitor)
   }
 
@@ -117,6 +124,7 @@ nonisolated extension ElementPeer: SwiftProtobuf.Message, SwiftProtobuf._Message
     if lhs.proof != rhs.proof {return false}
     if lhs.featureLevel != rhs.featureLevel {return false}
     if lhs.statusFault != rhs.statusFault {return false}
+    if lhs.diskFull != rhs.diskFull {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }

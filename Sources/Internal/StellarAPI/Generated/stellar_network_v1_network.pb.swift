@@ -394,7 +394,7 @@ public nonisolated struct NetworkPortPreview: Sendable {
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
-  /// A sentence for each port or host name that becomes public, and for each port that closes.
+  /// A sentence for each port or host name that becomes public, each port that closes, and each global replica that is removed.
   public var messages: [String] = []
 
   /// The services, as `app.service`, with a port that becomes public for the first time.

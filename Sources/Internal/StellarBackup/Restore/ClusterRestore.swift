@@ -84,6 +84,10 @@ private struct ClusterRestore {
             try await checkIsGone(latest)
             if begun != nil { try checkNoBackup(since: sequence, in: catalog, continuing: candidates.first ?? backup) }
         }
+        if earlier?.backup != backup.id {
+            let exposed = announcePorts(of: sources.filter { !status.restored.contains($0.app) })
+            guard exposed.isEmpty || request.allowPublicPorts else { return .with { $0.exposedServices = exposed } }
+        }
         if earlier == nil || needsIdentity {
             if earlier == nil { try await begin(status, chosen: manifest.state, latest: latest, catalog: catalog) }
             if let identity = context.access?.identity, let cluster = latest.cluster, let authority = latest.authority {
@@ -182,6 +186,20 @@ private struct ClusterRestore {
                     + "restored from it, use --at \(other.id) (\(WallClock.rfc3339(other.time)))"
             )
         }
+    }
+
+    /// Lists the ports that become public on this node, and returns the services whose ports have been private.
+    private func announcePorts(of sources: [AppSource]) -> [String] {
+        let node = store.portNode(own: context.cluster.own)
+        let changes = sources.flatMap { $0.manifest.state.publicPorts(of: $0.app, restoredOn: node) }
+        for change in changes {
+            if change.wasPrivate {
+                session.warn("\(change.message) It was private.")
+            } else {
+                session.step(change.message)
+            }
+        }
+        return Set(changes.filter(\.wasPrivate).map(\.service)).sorted()
     }
 
     // MARK: Checks

@@ -10,7 +10,7 @@ struct ClusterInit: Verb {
         abstract: "Install Stellar on a server over SSH, and create a cluster.",
         usage:
             "sctl cluster init [--context <name>] [options] <[user@]host>\n"
-            + "sctl cluster init --restore <url> [--at <id|time>] [--rehearsal] <[user@]host>",
+            + "sctl cluster init --restore <url> [--at <id|time>] [--rehearsal] [--yes] <[user@]host>",
         discussion: """
             The server needs Debian 12 or later, or Ubuntu 22.04 or later. Connect as root or as a user who can run \
             sudo. The new cluster becomes your current context, which is named after the node unless you pass \
@@ -48,6 +48,8 @@ struct ClusterInit: Verb {
             "Test the restore. The copy makes no backups, sends no alerts, orders no certificates and runs no schedules."
     )
     var rehearsal = false
+
+    @Flag(name: .shortAndLong, help: "Do not ask before a restore makes a private port public.") var yes = false
 
     @OptionGroup var storageOptions: BackupStorageOptions
     @OptionGroup(title: "Global options") var globals: GlobalOptions
@@ -162,6 +164,7 @@ struct ClusterInit: Verb {
         request.at = at ?? ""
         request.rehearsal = rehearsal
         request.context = context
+        request.allowPublicPorts = yes
         func call() async throws -> BackupEvent {
             // A restore changes the ID of the server's cluster.
             SavedContext.forgetCluster(of: context)
@@ -177,6 +180,12 @@ struct ClusterInit: Verb {
             return last
         }
         var result = try await call()
+        if !result.exposedServices.isEmpty {
+            let advice = "To keep them private, restore on a server without a public address."
+            try confirmExposure(of: result.exposedServices, on: host.name, advice: [advice])
+            request.allowPublicPorts = true
+            result = try await call()
+        }
         if result.needsRestart {
             console.note("Restarting Stellar with the cluster's certificate authority")
             try host.run("start", ["restart"])

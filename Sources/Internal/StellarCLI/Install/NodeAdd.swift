@@ -203,7 +203,9 @@ private struct Enrollment {
         let preview = try await listPorts(after: change)
         let advice =
             "To keep them private, name their nodes with x-machines, remove any \"mode: ingress\", and deploy again."
-        if !command.yes { try command.confirmExposure(in: preview, on: installer.name, advice: [advice]) }
+        if !command.yes {
+            try command.confirmExposure(of: preview.exposedServices, on: installer.name, advice: [advice])
+        }
     }
 
     /// Lists the ports that could not be predicted, now that the cluster knows the node's addresses, labels and group.

@@ -20,9 +20,9 @@ extension Verb {
     /// Asks before a change of a node makes a private port public. Without a terminal, it refuses the change.
     ///
     /// - Parameter advice: How to make the change and keep the ports private.
-    func confirmExposure(in preview: NetworkPortPreview, on node: String, advice: [String] = []) throws {
-        guard !preview.exposedServices.isEmpty else { return }
-        let services = preview.exposedServices.joined(separator: ", ")
+    func confirmExposure(of exposed: [String], on node: String, advice: [String] = []) throws {
+        guard !exposed.isEmpty else { return }
+        let services = exposed.joined(separator: ", ")
         let problem = "\(node) would make private ports of \(services) public".singleLine
         if console.isInteractive, console.confirm("\(problem). Continue?") { return }
         throw Failure(

@@ -11,7 +11,8 @@ struct NodeLabel: Verb {
         discussion: """
             Placement rules select nodes by their labels. A change needs no restart, works while the node is down, \
             and overrides the node's configuration. Global services follow it automatically. Other replicas stay \
-            on their nodes until the next deploy. The command lists the ports that become public or close.
+            on their nodes until the next deploy. The command lists the ports that become public or close, \
+            and the global replicas that it removes.
 
             The label stellar.group names the node's group. Apps stay in their group, and new ones go to "main".
 
@@ -57,7 +58,7 @@ struct NodeLabel: Verb {
             }
             let preview = try await withClient { try await $0.previewPorts(after: change) }
             for message in preview.messages { console.note(message.singleLine) }
-            if !yes { try confirmExposure(in: preview, on: request.node) }
+            if !yes { try confirmExposure(of: preview.exposedServices, on: request.node) }
             try await withClient { try await $0.cluster.label(request) }
             return report(request.node, "labeled")
         }

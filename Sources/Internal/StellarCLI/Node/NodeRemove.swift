@@ -396,6 +396,7 @@ struct NodeRemove: Verb {
         // A rotation ends this login, so it comes last. An app that cannot move must not prevent it.
         var moveFailure: (any Error)?
         do { if moveApps { try await redeployApps(without: node) } } catch { moveFailure = error }
+        if gone { await noteStrandedReplicas(on: node) }
         if rotate || isRevoked && confirmRotation(after: node) {
             try await withClient { try await $0.access.changeAuthority() }
             console.note(ClusterRotate.summary)
@@ -449,6 +450,16 @@ struct NodeRemove: Verb {
             for problem in problems { console.note(problem.singleLine) }
         } catch {
             console.note("cannot check whether \(node) has volumes (see: sctl volumes list)")
+        }
+    }
+
+    /// Lists the replicas of a removed node that will not start elsewhere by themselves.
+    private func noteStrandedReplicas(on node: String) async {
+        // Version 0.4.0 cannot list them.
+        let response = try? await withClient { try await $0.cluster.schedule(node, .none) }
+        for replica in response?.replicas ?? [] where replica.target.isEmpty && !replica.global {
+            guard let reason = replica.staysBecause.nonEmpty ?? replica.status.nonEmpty else { continue }
+            console.warn("\(replica.id) stays down: \(reason) (see: sctl why \(replica.id))")
         }
     }
 

@@ -19,6 +19,9 @@ struct ProgressEvent: Equatable, Sendable {
     var message = ""
     var log: [String] = []
 
+    /// The message, if it is not about one replica or layer.
+    var notes: [String] { slot.isEmpty && layerStatus.isEmpty && !message.isEmpty ? [message] : [] }
+
     /// The event's log lines, each prefixed with the replica's name.
     var logLines: [String] { log.map { "\(slot) | \($0)" } }
 }

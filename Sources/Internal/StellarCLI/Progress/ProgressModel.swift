@@ -36,9 +36,6 @@ struct ProgressModel {
     private(set) var slots: [Slot] = []
     private(set) var downloads: [Download] = []
 
-    /// The messages that are not about one replica, such as URLs and warnings.
-    private(set) var notes: [String] = []
-
     private var slotIndex: [String: Int] = [:]
     private var downloadIndex: [String: Int] = [:]
 
@@ -65,11 +62,7 @@ struct ProgressModel {
             logCommand = logCommand ?? Self.logCommand(for: event)
         }
         lines += event.logLines
-        if event.slot.isEmpty, event.layerStatus.isEmpty, !event.message.isEmpty {
-            lines.append(event.message)
-            if notes.count < Self.limit { notes.append(event.message) }
-        }
-        return lines
+        return lines + event.notes
     }
 
     private static func logCommand(for event: ProgressEvent) -> String {

@@ -49,7 +49,7 @@ final class ProgressReporter: Sendable {
     func report(_ event: ProgressEvent) {
         let lines = state.withLock { state in
             state.dirty = true
-            if form == .terminal { state.pendingText += event.logLines }
+            if form == .terminal { state.pendingText += event.logLines + event.notes }
             return state.model.apply(event)
         }
         guard form != .terminal else { return }
@@ -70,8 +70,6 @@ final class ProgressReporter: Sendable {
         defer {
             draw()
             console.writeError(TerminalPainter.showCursor)
-            // The frame has no room for these, and would cut them off.
-            for note in model.notes { console.note(note) }
         }
         return try await withThrowingTaskGroup(of: Result?.self) { group in
             group.addTask { try await work() }

@@ -142,7 +142,8 @@ struct ApplicationService: Sendable {
             }.accepting(requestsUpTo: ApplicationCreateRequest.maximumSize),
             .unary(StellarMethods.Application.why) { (request: ApplicationWhyRequest, _) in
                 var response = ApplicationWhyResponse()
-                response.lines = try await view.why(request.name, isVerbose: request.verbose)
+                response.lines = await apps.maintenance.blockedDrains(of: request.name)
+                response.lines += try await view.why(request.name, isVerbose: request.verbose)
                 return response
             },
             .unary(StellarMethods.Application.history) { (request: ApplicationHistoryRequest, caller) in
@@ -242,6 +243,8 @@ struct ApplicationService: Sendable {
         }
         let desired = app.flatMap { apps.context.cache.current.apps[$0] }
         if let warning = await apps.context.minorityWarning() { outcome.warn([warning]) }
+        // Repeat what the progress has said, where it is easy to miss.
+        outcome.warn(await apps.context.portWarnings(from: before.first { $0.app.name == app }, to: desired))
         if outcome.error == nil {
             // Warn about problems that may keep clients from reaching the replicas.
             if warnsOfProblems { outcome.warn(await problems().map { "\(node): \($0)" }) }

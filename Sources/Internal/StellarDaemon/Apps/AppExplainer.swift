@@ -158,7 +158,10 @@ struct AppExplainer {
         let groups = Dictionary(grouping: picture.nodes.values, by: \.labels.group)
         guard groups.count > 1 else { return lines }
         guard let group = desired.group else {
-            return ["\(selection.app) may use every node, until a deploy finds all of its replicas in one group."]
+            return [
+                "\(selection.app) may use the group main and the nodes that ran version 0.4.0, "
+                    + "until a deploy finds all of its replicas in one group."
+            ]
                 + lines
         }
         let members = groups[group]?.map(\.id).sorted().joined(separator: ", ") ?? "no nodes"

@@ -115,7 +115,7 @@ struct RemoteNode: AppNode {
             throw NodeUnreachable(reason: StellarError(of: error))
         }
         guard let outcome else {
-            throw NodeUnreachable(reason: StellarError(.unavailable, "\(view.address) ended the call without a result"))
+            throw NodeUnreachable(reason: StellarError(.unavailable, "\(view.id) ended the call without a result"))
         }
         if outcome.hasFailure {
             throw StellarError(
@@ -165,7 +165,7 @@ struct RemoteNode: AppNode {
                     if event.hasProgress, let line = SlotProgress(event.progress) { progress(line) }
                 }
             } against: {
-                try await events.waitForSilence("no response from \(view.address)")
+                try await events.waitForSilence("no response from \(view.id)")
             }
         } catch let error as RPCError where error.code == .deadlineExceeded {
             // The host may be gone. Drop the connection so that the next call reconnects.
@@ -173,7 +173,7 @@ struct RemoteNode: AppNode {
             throw error
         }
         guard let outcome = events.outcome else {
-            throw RPCError(.unavailable, "\(view.address) ended the call without a result")
+            throw RPCError(.unavailable, "\(view.id) ended the call without a result")
         }
         return outcome
     }

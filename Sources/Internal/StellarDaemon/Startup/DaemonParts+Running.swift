@@ -61,6 +61,7 @@ extension DaemonParts {
             AccessKeeper(context: context, parts: control.access, server: api.remote.server, tunnels: tunnels),
             StatusService(
                 reconciler: runtime.reconciler,
+                gossip: gossip,
                 names: names,
                 forgotten: ForgottenNodes(store: store, gossip: gossip, forget: operations.forgetHere),
                 peerWatcher: peerWatcher,

@@ -9,6 +9,7 @@ import StellarSystem
 /// Publishes this node's status, and follows the status and liveness of the other nodes, until the daemon stops.
 struct StatusService: ServiceLifecycle.Service {
     var reconciler: Reconciler
+    var gossip: NodeGossip
     var names: RemoteNames
     var forgotten: ForgottenNodes
     var peerWatcher: PeerWatcher
@@ -21,6 +22,8 @@ struct StatusService: ServiceLifecycle.Service {
     /// How long the first status reports wait to learn another node's clock. Otherwise a new node whose clock is a year
     /// ahead would advance the timestamps of all nodes by a year.
     private static let clockLimit = Duration.seconds(5)
+    /// How often to measure the free space. Nothing signals a full disk, and a check costs two system calls.
+    private static let diskPeriod = Duration.seconds(2)
 
     func run() async throws {
         await cancelWhenGracefulShutdown {
@@ -34,7 +37,15 @@ struct StatusService: ServiceLifecycle.Service {
                 group.addTask { await names.run(clock: clock, logger: logger) }
                 group.addTask { await forgotten.run(clock: clock, logger: logger) }
                 group.addTask { await peerWatcher.run(logger: logger) }
+                group.addTask { await watchDisk() }
             }
+        }
+    }
+
+    private func watchDisk() async {
+        while (try? await clock.sleep(for: Self.diskPeriod)) != nil {
+            let isFull = await reconciler.runner.files.shortage() != nil
+            await gossip.announce { $0.isDiskFull = isFull }
         }
     }
 }

@@ -44,47 +44,77 @@ package struct NodeMaintenance: Sendable {
         try await context.store.update(node, in: Tables.nodeLabels, to: overrides)
     }
 
-    /// The replicas that a node runs or should run.
+    /// The replicas that a node runs or should run. The node may have been removed.
     package func replicas(on node: String) async throws -> [Replica] {
-        try await checkExists(node)
+        if !context.store.isForgotten(node) { try await checkExists(node) }
         let (nodes, apps) = (await context.nodes(), context.cache.current.apps)
         var found: [Replica] = []
-        for (app, desired) in apps.sorted(by: { $0.key < $1.key }) {
-            // Include replicas that are being drained from `node`, even if their container there has already stopped. A move
-            // is complete only when the replica is ready on its new node.
-            let leaving = desired.moves.filter { $0.value.from == node && $0.value.reason == .drained }.keys
-            let ids = Set(desired.ids(on: node) + desired.assignment.slots(on: node)).union(leaving).sorted()
-            guard !ids.isEmpty else { continue }
-            let (placed, input) = (desired.placed, await context.scheduler.input(moving: app, nodes: nodes))
-            let leaders = desired.networkLeaders
-            for id in ids {
-                guard let service = placed.service(of: id) else { continue }
-                let leader = leaders[id].flatMap(placed.service(of:))
-                let tie = leader.flatMap { $0.reasonToStay == nil ? nil : "it shares a network with \($0.name)" }
-                var replica = Replica(id: id, reasonToStay: service.reasonToStay ?? tie, isGlobal: service.isGlobal)
-                if let target = desired.assignment[id], target != node {
-                    replica.target = target
-                    replica.status = context.store.status(of: id, on: target)?.summary ?? "waiting"
-                } else if replica.reasonToStay == nil, desired.nodes(for: [id], of: service, input).isEmpty {
-                    replica.status = desired.obstacle(toMoving: service, input)
-                    // Waiting does not help the only node of a group.
-                    let others = (input.nodes + input.unavailable).filter { $0.id != node }
-                    if let group = desired.group, service.staysInGroup, !others.isEmpty,
-                        !others.contains(where: { $0.group == group })
-                    {
-                        replica.reasonToStay = "the group \(group) has no other node"
-                    }
-                } else if desired.rollout?.state == .running {
-                    replica.status = "waiting for the rollout of \(app)"
-                }
-                found.append(replica)
-            }
+        for (_, desired) in apps.sorted(by: { $0.key < $1.key }) {
+            found += await replicas(of: desired, on: node, among: nodes)
         }
         guard nodes.contains(where: { $0.id == node && $0.isAvailable }) else { return found }
         let listed = Set(found.map(\.id))
         let stopping = context.store.entries(in: Tables.replicas, under: node)
             .compactMap { Tables.replicas.key(of: $0)?.child }.filter { !listed.contains($0) }
         return found + stopping.map { Replica(id: $0, target: apps[$0.app]?.assignment[$0], status: "still stopping") }
+    }
+
+    /// Explains why replicas of an app, a service or a replica have not left the nodes that are being drained.
+    package func blockedDrains(of name: String) async -> [String] {
+        guard let selection = Selection(name), let desired = context.cache.current.apps[selection.app] else {
+            return []
+        }
+        let nodes = await context.nodes()
+        var lines: [String] = []
+        for node in nodes.availableIDs.sorted() where context.store.schedule(of: node) == .draining {
+            for replica in await replicas(of: desired, on: node, among: nodes) {
+                guard selection.contains(replica.id), replica.target == nil, !replica.isGlobal,
+                    let reason = replica.reasonToStay ?? replica.status.nonEmpty
+                else { continue }
+                lines.append(
+                    "\(replica.id) cannot leave \(node), which is being drained: \(reason). "
+                        + "To end the drain: sctl node uncordon \(node)"
+                )
+            }
+        }
+        return lines
+    }
+
+    private func replicas(of desired: DesiredApp, on node: String, among nodes: [NodeView]) async -> [Replica] {
+        // Include replicas that are being drained from `node`, even if their container there has already stopped. A move
+        // is complete only when the replica is ready on its new node.
+        let leaving = desired.moves.filter { $0.value.from == node && $0.value.reason == .drained }.keys
+        let ids = Set(desired.ids(on: node) + desired.assignment.slots(on: node)).union(leaving).sorted()
+        guard !ids.isEmpty else { return [] }
+        let input = await context.scheduler.input(moving: desired.app.name, nodes: nodes)
+        let placed = desired.placed
+        let leaders = desired.networkLeaders
+        let isRemoved = context.store.isForgotten(node)
+        func reasonToStay(_ service: Service) -> String? {
+            isRemoved && service.leavesRemovedNode ? nil : service.reasonToStay
+        }
+        return ids.compactMap { id -> Replica? in
+            guard let service = placed.service(of: id) else { return nil }
+            let leader = leaders[id].flatMap(placed.service(of:))
+            let tie = leader.flatMap { reasonToStay($0) == nil ? nil : "it shares a network with \($0.name)" }
+            var replica = Replica(id: id, reasonToStay: reasonToStay(service) ?? tie, isGlobal: service.isGlobal)
+            if let target = desired.assignment[id], target != node {
+                replica.target = target
+                replica.status = context.store.status(of: id, on: target)?.summary ?? "waiting"
+            } else if replica.reasonToStay == nil, desired.nodes(for: [id], of: service, input).isEmpty {
+                replica.status = desired.obstacle(toMoving: service, input)
+                // Waiting does not help the only node of a group.
+                let others = (input.nodes + input.unavailable).filter { $0.id != node }
+                if let group = desired.group, service.staysInGroup, !others.isEmpty,
+                    !others.contains(where: { $0.group == group })
+                {
+                    replica.reasonToStay = "the group \(group) has no other node"
+                }
+            } else if desired.rollout?.state == .running, !isRemoved {
+                replica.status = "waiting for the rollout of \(desired.app.name)"
+            }
+            return replica
+        }
     }
 
     /// Moves replicas from busy nodes to idle ones. This never happens automatically, because each move restarts a replica.

@@ -204,7 +204,7 @@ package struct ReschedulePlanner {
             // Never reschedule a replica with volumes, because it must run where its data is. A replica with writable bind
             // mounts is rescheduled only after an operator has run `sctl node remove` for its node.
             guard service.volumes.isEmpty, app.placed.service(of: id)?.volumes.isEmpty ?? true else { continue }
-            guard service.reasonToStay == nil || condition(node).isForgotten && !service.isGlobal && service.node == nil
+            guard service.reasonToStay == nil || condition(node).isForgotten && service.leavesRemovedNode
             else { continue }
             if let move = app.moves[id], condition(move.from).absence == nil {
                 app.endMove(of: id, on: move.from)
@@ -258,7 +258,7 @@ package struct ReschedulePlanner {
     /// Adds replicas of global services to new nodes, and removes those of forgotten nodes.
     private func placeGlobalServices(_ app: inout DesiredApp) {
         var input = input
-        input.skipsFullNodes = true
+        input.isAutomatic = true
         for service in app.app.services where service.isGlobal {
             var single = App(name: app.app.name, services: [service])
             single.labels = app.app.labels

@@ -8,7 +8,8 @@ import StellarSystem
 /// Every node runs one. An app's leader (``AppLeaders``) acts at once, and each later node in the ranking acts only if the work is
 /// still undone some seconds later.
 ///
-/// It wakes when a node or an app changes. It sets a timer only while replicas are moving or waiting to move.
+/// It wakes when a node or an app changes. It sets a timer only while replicas are moving or waiting to move, or a
+/// global service needs devices.
 actor Rescheduler {
     private typealias Instant = ContinuousClock.Instant
 
@@ -28,6 +29,8 @@ actor Rescheduler {
     private static let takeoverDelay = Duration.seconds(10)
     /// How long to wait before planning an app again after the planner found no replica to move.
     private static let idleDelay = Duration.seconds(5)
+    /// How often to look for the devices of global services, because nothing signals that one was plugged in.
+    private static let devicePeriod = Duration.seconds(60)
 
     private let context: OrchestratorContext
     nonisolated let controller: Controller
@@ -81,6 +84,9 @@ actor Rescheduler {
             await reconcile(name, nodes, conditions, budget: &budget)
         }
         if !due.isEmpty || apps.values.contains(where: { !$0.moves.isEmpty }) { controller.wake(after: Self.period) }
+        if apps.values.flatMap(\.app.services).contains(where: { $0.isGlobal && !$0.devices.isEmpty }) {
+            controller.wake(after: Self.devicePeriod)
+        }
         // Keep polling while an app is disrupted or a node is suspect. A suspect node cannot receive replicas, and gossip
         // sends no event when the node recovers.
         let isWaiting =
@@ -96,8 +102,7 @@ actor Rescheduler {
         let assigned = context.cache.current.apps.values.flatMap {
             $0.assignment.entries.map(\.node) + $0.moves.values.map(\.from)
         }
-        let others = Set(context.store.machines + assigned).subtracting(members.map(\.id))
-        return members + context.store.labeled(others.sorted().map(NodeView.unknown))
+        return members + context.store.unseenNodes(besides: members, including: assigned)
     }
 
     private func observe(_ nodes: [NodeView]) -> [String: ReschedulePlanner.NodeCondition] {

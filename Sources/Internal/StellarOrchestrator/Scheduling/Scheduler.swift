@@ -107,12 +107,10 @@ struct Scheduler {
         let eligible = nodes.filter {
             $0.takesContainers && excluded[$0.id] == nil && store.reasonAgainst($0.id) == nil
         }
-        let (eligibleIDs, allIDs) = (Set(eligible.map(\.id)), Set(nodes.map(\.id)))
+        let eligibleIDs = Set(eligible.map(\.id))
         // Also count as unavailable the nodes that are in the store but that gossip has not found yet, as happens right
         // after startup.
-        let unavailable =
-            nodes.filter { !eligibleIDs.contains($0.id) }
-            + store.labeled(store.machines.filter { !allIDs.contains($0) }.map(NodeView.unknown))
+        let unavailable = nodes.filter { !eligibleIDs.contains($0.id) } + store.unseenNodes(besides: nodes)
         var input = PlacementInput(
             nodes: eligible.map(node),
             unavailable: unavailable.map(node),
@@ -123,7 +121,9 @@ struct Scheduler {
         input.cordoned = Set(
             nodes.filter { $0.isAvailable && excluded[$0.id] == nil && store.schedule(of: $0.id) != nil }.map(\.id)
         )
-        input.supportsGroups = FeatureLevel.hasLevelOne(among: context.members(among: nodes))
+        input.supportsGroups = FeatureLevel.hasLevelOne(among: store.members(given: nodes))
+        input.newcomers = Set((eligible + unavailable).map(\.id).filter(store.isNewcomer))
+        input.fullDisks = Set(eligible.filter(\.isDiskFull).map(\.id))
         // A removed node can linger in gossip, but must not keep its group alive.
         for (index, node) in input.unavailable.enumerated() where store.isForgotten(node.id) {
             input.unavailable[index].labels[NodeGroups.label] = NodeGroups.pending

@@ -106,7 +106,12 @@ package struct VolumeCommands: Sendable {
             )
         }
         progress(VolumeProgress(.pulling))
-        let pulled = try await context.agent(of: target).prepare(slots.flatMap(\.imagePulls)) { _ in }
+        let pulled: AppOutcome
+        do {
+            pulled = try await context.agent(of: target).prepare(slots.flatMap(\.imagePulls)) { _ in }
+        } catch let error as NodeUnreachable {
+            throw AppError(error.reason.code, "nothing was moved: \(error.reason.message)")
+        }
         if let error = SlotFailure.error(pulled.failures, withLog: false) { throw AppError(of: error) }
         try await send(.move(to: target.id), group, to: target.id, progress)
         try await finish(relocation, of: app)

@@ -17,20 +17,18 @@ struct GroupChooser {
 
     private var node: String { cluster.own.id }
     private var recorded: String? { cluster.store.get(node, from: Tables.nodeGroups)?.name }
-    var isPending: Bool { recorded == nil && !cluster.store.isForgotten(node) }
+    private var chosen: String? { recorded == NodeGroups.pending ? nil : recorded }
+    var isPending: Bool { chosen == nil && !cluster.store.isForgotten(node) }
 
     /// The node that claimed its subnet first. A cluster that predates groups is taken to have started there.
     private var oldestNode: String? {
         cluster.store.entries(in: Tables.subnets).min { $0.stamp < $1.stamp }.flatMap { Tables.subnets.key(of: $0) }
     }
 
-    /// Records the group if that needs no other node.
+    /// Records the group if that needs no other node. Call this before the node's addresses are first recorded.
     func recordIfKnown() async throws {
         let configured = cluster.own.labels[NodeGroups.label]?.nonEmpty
-        guard let name = configured ?? recorded ?? (isMain || oldestNode == node ? NodeGroups.main : nil) else {
-            return
-        }
-        try await record(name)
+        try await record(configured ?? chosen ?? (isMain || oldestNode == node ? NodeGroups.main : NodeGroups.pending))
     }
 
     /// Chooses the group by comparing this node with the others. The store must have synced.
@@ -62,7 +60,8 @@ struct GroupChooser {
 
     private func record(_ name: String) async throws {
         guard name != recorded, !cluster.store.isForgotten(node) else { return }
-        try await cluster.store.update(node, in: Tables.nodeGroups, to: NodeGroupRecord(name: name))
+        let record = NodeGroupRecord(name: name, isNewcomer: cluster.store.isNewcomer(node))
+        try await cluster.store.update(node, in: Tables.nodeGroups, to: record)
     }
 
     /// The nodes that answer at a private address, and see the call come from one of this node's. Comparing addresses is

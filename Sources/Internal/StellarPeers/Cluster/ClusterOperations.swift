@@ -42,8 +42,8 @@ package struct ClusterOperations: Sendable {
     /// ``nodes()``, followed by the nodes that only the store knows. Gossip does not tell a newcomer about nodes that are down.
     package func nodesIncludingUnseen() async -> [NodeView] {
         let seen = await nodes()
-        let unseen = Set(store.machines).subtracting(seen.map(\.id)).subtracting(store.keys(in: Tables.removedNodes))
-        return seen + store.labeled(unseen.sorted().map(NodeView.unseen))
+        let removed = store.keys(in: Tables.removedNodes)
+        return seen + store.unseenNodes(besides: seen).filter { !removed.contains($0.id) }.map(\.presumedDead)
     }
 
     /// Runs `here` on this node, and `there` concurrently on all other reachable nodes.

@@ -91,7 +91,7 @@ package actor NodeClients {
             ?? Entry(
                 client: RPCClient(
                     address: .tcp(host: endpoint.host, port: endpoint.port),
-                    configuration: configuration(for: node),
+                    configuration: configuration(for: node, at: endpoint),
                     logger: logger
                 ),
                 lastUse: clock.now
@@ -106,9 +106,12 @@ package actor NodeClients {
         try client(node.address, of: node.id, limit: limit.map { node.distance.timeout($0) })
     }
 
-    private func configuration(for node: String) -> RPCClientConfiguration {
+    private func configuration(for node: String, at endpoint: HostPort) -> RPCClientConfiguration {
         var configuration = RPCClientConfiguration(tls: tls)
         if let uri = tls?.serverURI { configuration.tls?.serverURI = uri + AccessIdentity.encode(node) }
+        // A tunnel address means nothing to the user, but a real one helps to find a firewall rule.
+        let isTunnel = IPv4Address(endpoint.host).map { IPv4Subnet.tunnels.contains($0) } ?? false
+        configuration.displayName = isTunnel ? node : "\(node) at \(endpoint)"
         configuration.tlsSource = tlsSource
         configuration.keepalive = Self.keepalive
         return configuration
@@ -204,7 +207,7 @@ extension NodeClients {
             if error.code == .deadlineExceeded {
                 // A shortened call may not have had time to connect. The next call can use its connection.
                 if limit == needed { await drop(node) }
-                error.message = "no response from \(node.address) within \(GoDuration.format(limit))"
+                error.message = "no response from \(node.id) within \(GoDuration.format(limit))"
             }
             return .failure(error)
         }

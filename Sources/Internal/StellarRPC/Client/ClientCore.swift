@@ -36,7 +36,7 @@ final class ClientCore: LoopMailboxReceiver {
         self.eventLoop = eventLoop
         self.logger = logger
         machine = ClientMachine(
-            peer: address.description,
+            peer: configuration.displayName ?? address.description,
             configuration: configuration,
             generator: SystemRandomNumberGenerator()
         )

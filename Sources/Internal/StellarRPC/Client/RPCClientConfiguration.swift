@@ -11,6 +11,9 @@ public struct RPCClientConfiguration: Sendable {
     /// A connected socket to use in place of the address, which must then be a Unix socket's. The caller closes it.
     package var connectedSocket: CInt?
 
+    /// The server's name in error messages, instead of its address.
+    package var displayName: String?
+
     /// The value of the `user-agent` header.
     public var userAgent = "stellar-rpc/1"
 

@@ -66,7 +66,7 @@ package struct DesiredApp: StoredValue {
     /// The id of the backup that was made before the last deploy; nil if none was.
     package var deployBackup: String?
     /// Whether published ports open only where their services may run. nil if version 0.4.0 made the last deploy: the
-    /// ports then stay open on every node until the next one.
+    /// ports then stay open on the nodes that ran that version, until the next deploy.
     package var scopesPorts: Bool?
 
     package init(app: App, assignment: Assignment, createdAt: Int64, images: [String: String] = [:]) {

@@ -29,6 +29,8 @@ package struct NodeAnnouncement: Sendable, Hashable {
     package var isUnfit = false
     /// Version 0.4.0 does not announce it.
     package var statusFault: StatusFault?
+    /// Whether the data directory's disk is full or read-only right now. Unlike ``isUnfit``, this moves no running replicas.
+    package var isDiskFull = false
     package var featureLevel = FeatureLevel.current
 
     package init(address: String, labels: Labels = Labels()) {
@@ -44,6 +46,7 @@ package struct NodeAnnouncement: Sendable, Hashable {
         }
         self.init(address: address.description, labels: Labels(peer.labels))
         isUnfit = peer.unfit
+        isDiskFull = peer.diskFull
         statusFault = StatusFault(rawValue: peer.statusFault)
         featureLevel = peer.featureLevel
     }
@@ -55,6 +58,7 @@ package struct NodeAnnouncement: Sendable, Hashable {
         var peer = ElementPeer()
         (peer.address, peer.unfit, peer.featureLevel) = (address, isUnfit, featureLevel)
         peer.statusFault = statusFault?.rawValue ?? 0
+        peer.diskFull = isDiskFull
         var bytes: [UInt8] = try peer.serializedBytes(options: options)
         guard bytes.count <= limit else {
             throw StellarError(.invalidArgument, "GRPCAddress: \"\(address)\" is too long to advertise")

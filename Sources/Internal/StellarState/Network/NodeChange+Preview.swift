@@ -5,7 +5,7 @@ extension NetworkNodeChange {
     /// The longest node name. Each message of the response repeats the name.
     private static let maximumNameBytes = 255
 
-    /// Describes the ports that this change would make public or close.
+    /// Describes the ports that this change would make public or close, and the global replicas that it would remove.
     package func preview(among nodes: [PortNode], cache: LiveAppCache) throws -> NetworkPortPreview {
         guard node.utf8.count <= Self.maximumNameBytes else {
             throw StellarError(.invalidArgument, "a node's name can have at most \(Self.maximumNameBytes) bytes")
@@ -25,7 +25,10 @@ extension NetworkNodeChange {
         let after = PortExposure(apps, nodes: others + [changed])
         let changes = after.opened(since: before) + after.closed(since: before)
         var preview = NetworkPortPreview()
-        preview.messages = changes.map(\.message)
+        let removed = apps.flatMap { $0.globalReplicas(leaving: changed, for: others) }.sorted()
+        preview.messages =
+            changes.map(\.message)
+            + removed.map { "\($0) is removed from \(node), where its global service may no longer run." }
         preview.exposedServices = Set(changes.filter(\.wasPrivate).map(\.service)).sorted()
         return preview
     }
@@ -38,6 +41,18 @@ extension NetworkNodeChange {
             NodeGroups.Peer(id: $0.id, group: $0.node.group, isPublic: $0.isPublic, isNeighbor: false)
         }
         let group = hasTunnels ? NodeGroups.choose(for: node, isPublic: isPublic, among: peers) : NodeGroups.main
-        return PortNode(Node(id: node, address: "", labels: [NodeGroups.label: group]), isPublic: isPublic)
+        var added = PortNode(Node(id: node, address: "", labels: [NodeGroups.label: group]), isPublic: isPublic)
+        added.isNewcomer = true
+        return added
+    }
+}
+
+extension DesiredApp {
+    /// The replicas of global services that a node's labels rule out. A service that suits no other node keeps its replica.
+    func globalReplicas(leaving node: PortNode, for others: [PortNode]) -> [ContainerID] {
+        assignment.slots(on: node.id).filter { id in
+            guard let service = app.service(named: id.service), service.isGlobal else { return false }
+            return !allows(service, on: node) && others.contains { allows(service, on: $0) }
+        }
     }
 }

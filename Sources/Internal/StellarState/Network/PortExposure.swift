@@ -12,6 +12,13 @@ package struct PortChange: Sendable, Hashable {
         case privateHost(String)
         /// Whichever ports the service opens in the host's network.
         case hostNetwork
+
+        package var isProxied: Bool {
+            switch self {
+            case .host, .privateHost: true
+            case .port, .hostNetwork: false
+            }
+        }
     }
 
     /// The service, as `app.service`.
@@ -39,7 +46,6 @@ package struct PortExposure: Sendable {
         var publicNodes: Set<String> = []
         var openNodes: Set<String> = []
         var followsReplicas = false
-        var isProxied = false
     }
 
     private var reaches: [Key: Reach] = [:]
@@ -78,8 +84,7 @@ package struct PortExposure: Sendable {
             let isPrivate = hasPrivateName && endpoint.http?.allowedNetworks.isEmpty != false
             reaches[Key(service: name, subject: isPrivate ? .privateHost(host) : .host(host))] = Reach(
                 publicNodes: publicNodes,
-                openNodes: publicNodes,
-                isProxied: true
+                openNodes: publicNodes
             )
         }
     }
@@ -106,9 +111,15 @@ package struct PortExposure: Sendable {
                 subject: key.subject,
                 nodes: nodes,
                 message: message,
-                wasPrivate: known.isEmpty && !reach.isProxied
+                wasPrivate: known.isEmpty && !key.subject.isProxied
             )
         }.sorted { ($0.service, $0.message) < ($1.service, $1.message) }
+    }
+
+    /// Whether the subject of a change is open on a public node already, and not only after a move.
+    package func isPublic(_ change: PortChange) -> Bool {
+        guard let reach = reaches[Key(service: change.service, subject: change.subject)] else { return false }
+        return !reach.publicNodes.isDisjoint(with: reach.openNodes)
     }
 
     /// The ports that are still published, but that some nodes no longer forward. These nodes need not be public.

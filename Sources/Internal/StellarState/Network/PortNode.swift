@@ -9,6 +9,8 @@ package struct PortNode: Sendable {
     package var exposedAddresses: [IPv4Address] = []
     /// Whether the node runs version 0.4.0, which opens a port even if its service cannot run there.
     package var opensEveryPort = false
+    /// See ``NodeGroupRecord/isNewcomer``.
+    package var isNewcomer = false
 
     package var id: String { node.id }
 
@@ -17,7 +19,7 @@ package struct PortNode: Sendable {
         self.isPublic = isPublic
     }
 
-    init(_ view: NodeView, addresses: NodeAddresses?) {
+    package init(_ view: NodeView, addresses: NodeAddresses?) {
         let outer = addresses?.public ?? []
         let local = addresses?.local ?? []
         self.init(Node(id: view.id, address: view.address, labels: view.labels), isPublic: !outer.isEmpty)
@@ -38,29 +40,45 @@ extension StoreBackend {
     ///
     /// - Parameter views: The nodes that gossip reports, with their current labels.
     package func portNodes(_ views: [NodeView]) -> [PortNode] {
-        let members = Set(machines)
-        let unseen = labeled(members.subtracting(views.map(\.id)).sorted().map(NodeView.unknown))
-        return (views.filter { $0.isAvailable || members.contains($0.id) } + unseen).map {
-            PortNode($0, addresses: addresses(of: $0.id))
-        }
+        members(given: views).map { portNode($0) }
     }
 
     /// This node, with its current labels.
-    package func portNode(own: Node) -> PortNode {
-        PortNode(labeled([.itself(own)])[0], addresses: addresses(of: own.id))
+    package func portNode(own: Node) -> PortNode { portNode(labeled([.itself(own)])[0]) }
+
+    private func portNode(_ view: NodeView) -> PortNode {
+        var node = PortNode(view, addresses: addresses(of: view.id))
+        node.isNewcomer = isNewcomer(view.id)
+        return node
     }
 }
 
 extension DesiredApp {
     /// The nodes that have a replica of a service, or could get one without a command.
     func possibleNodes(of service: Service, among all: [PortNode]) -> Set<String> {
-        nodes(of: service.name).union(all.filter { mayRun(service, on: $0.node) }.map(\.id))
+        // Version 0.4.0 places an app without a group on any node.
+        guard all.contains(where: \.opensEveryPort) else { return allowedNodes(of: service, among: all) }
+        return nodes(of: service.name).union(all.filter { mayRun(service, on: $0.node) }.map(\.id))
+    }
+
+    /// The nodes that have a replica of a service, or that its app file and its group allow.
+    private func allowedNodes(of service: Service, among all: [PortNode]) -> Set<String> {
+        let allowed = all.filter { node in
+            allows(service, on: node) || ids(on: node.id).contains { $0.service == service.name }
+        }
+        return nodes(of: service.name).union(allowed.map(\.id))
+    }
+
+    /// Whether the app file and the app's group allow a service on a node.
+    func allows(_ service: Service, on node: PortNode) -> Bool {
+        guard service.staysInGroup else { return !Placement.candidates(for: service, among: [node.node]).isEmpty }
+        return node.node.takesApps(of: group, isNewcomer: node.isNewcomer)
     }
 
     /// The nodes on which a service's published port is open.
     func nodes(opening port: PublishedPort, of service: Service, among all: [PortNode]) -> Set<String> {
         guard service.mode(of: port) == .mesh else { return nodes(of: service.name) }
-        let isEverywhere = port.mode == .mesh || scopesPorts != true
-        return possibleNodes(of: service, among: all).union(all.filter { isEverywhere || $0.opensEveryPort }.map(\.id))
+        let others = all.filter { port.mode == .mesh || $0.opensEveryPort || scopesPorts != true && !$0.isNewcomer }
+        return allowedNodes(of: service, among: all).union(others.map(\.id))
     }
 }

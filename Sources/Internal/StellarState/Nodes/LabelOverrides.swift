@@ -1,4 +1,4 @@
-import StellarCore
+package import StellarCore
 
 /// An operator's changes to a node's labels, which take precedence over the labels in the node's configuration.
 package struct LabelOverrides: StoredValue {
@@ -37,7 +37,7 @@ package struct LabelOverrides: StoredValue {
         }
     }
 
-    func applied(to configured: Labels) -> Labels {
+    package func applied(to configured: Labels) -> Labels {
         Labels(configured.dictionary.filter { !removed.contains($0.key) }.merging(values) { $1 })
     }
 }

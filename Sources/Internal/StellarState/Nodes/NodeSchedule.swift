@@ -32,6 +32,18 @@ extension StoreBackend {
     /// The names of all nodes that have published their hardware capacity and were not removed with `sctl node remove`.
     package var machines: [String] { keys(in: Tables.nodeInfo) }
 
+    /// The nodes that the store knows or that `names` lists, but that gossip has not seen.
+    ///
+    /// - Parameter seen: The nodes that gossip reports.
+    package func unseenNodes(besides seen: [NodeView], including names: [String] = []) -> [NodeView] {
+        labeled(Set(machines + names).subtracting(seen.map(\.id)).sorted().map(NodeView.unknown))
+    }
+
+    /// The nodes that have not been removed, including those that have left or that gossip has not seen.
+    package func members(given seen: [NodeView]) -> [NodeView] {
+        seen.filter { $0.isAvailable || contains($0.id, in: Tables.nodeInfo) } + unseenNodes(besides: seen)
+    }
+
     package func capacity(of node: String) -> NodeCapacity? { get(node, from: Tables.nodeInfo) }
 
     /// Whether `node` is cordoned or draining; nil if it is neither.

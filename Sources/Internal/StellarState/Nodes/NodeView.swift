@@ -52,6 +52,8 @@ package struct NodeView: Sendable, Hashable {
     /// Like ``isUnfit``, but also set for this node, so that all nodes agree on the leaders.
     package private(set) var announcesUnfit = false
     package var statusFault: StatusFault?
+    /// See ``NodeAnnouncement/isDiskFull``.
+    package var isDiskFull = false
     /// See ``FeatureLevel``; nil if the node is not in the member list.
     var featureLevel: UInt32?
     package var distance = NodeDistance()
@@ -104,6 +106,7 @@ package struct NodeView: Sendable, Hashable {
         let gossiped = member.isSelf ? NodeAnnouncement(metadata: member.metadata) : announced
         announcesUnfit = gossiped.isUnfit
         statusFault = gossiped.statusFault
+        isDiskFull = gossiped.isDiskFull
         featureLevel = announced.featureLevel
         distance = member.distance
         hasJustJoined = member.state == .alive && member.stateAge < Self.syncTime
@@ -130,9 +133,9 @@ package struct NodeView: Sendable, Hashable {
         NodeView(unknown: id)
     }
 
-    /// A node that belongs to the cluster according to the store, but has been down since this daemon started.
-    package static func unseen(_ id: String) -> NodeView {
-        var view = NodeView(unknown: id).without("it has not been seen since the answering node started")
+    /// A copy marked as dead, for a member that gossip has not seen since this daemon started.
+    package var presumedDead: NodeView {
+        var view = without("it has not been seen since the answering node started")
         view.status = .dead
         view.wasSeen = false
         return view
