@@ -98,44 +98,12 @@ import Testing
         return (try? requester.checkAccess(to: App(name: "shop", services: [service]))) == nil
     }
 
-    @Test(arguments: [
-        ("shop", "Login.bank.org", true), ("shop", "shop.org", false), ("*", "login.bank.org", false),
-        ("shop", "Had.bank.org", false),
-    ])
-    func rejectsHostUnderAnotherAppsWildcard(pattern: String, host: String, isRefused: Bool) {
-        func app(_ name: String, _ host: String) -> App {
-            var service = Service(name: "web", image: "web")
-            service.endpoints = [endpoint { _ in }]
-            (service.endpoints[0].protocol, service.endpoints[0].host) = (.http, host)
-            return App(name: name, services: [service])
-        }
-        var owner = AccessIdentity(cluster: "c", role: .deploy, name: "ci")
-        owner.apps = [pattern]
-        let certificate = RPCPeerCertificate(
-            subject: "",
-            commonName: nil,
-            alternativeNames: [.uri(owner.uri)],
-            fingerprint: ""
-        )
-        var assignment = Assignment()
-        assignment[ContainerID(app: "bank", service: "web", replica: 0)] = "a"
-        let bank = DesiredApp(app: app("bank", "*.bank.org"), assignment: assignment, createdAt: 0)
-        let caller = Caller.tls(.init(client: "", server: ""), certificate: certificate)
-        let apps = [bank, DesiredApp(app: app("shop", "had.bank.org"), assignment: Assignment(), createdAt: 0)]
-        #expect(((try? Permissions().checkHosts(of: app("shop", host), among: apps, by: caller)) == nil) == isRefused)
-    }
-
     @Test func redactedOutputContainsNoSecrets() {
         let container = RuntimeContainer.with { container in
             container.labels = ["tier": "front"]
             container.extensions = ["stellar.io/extensions/Hash": .init()]
         }
         #expect(container.withoutSecrets == .with { $0.labels = ["tier": "front"] })
-        let app = ApplicationApp.with { app in
-            (app.rollbackReason, app.rollout.reason) = ("secret", "secret")
-            app.services = [.with { ($0.status.reason, $0.status.healthReason) = ("secret", "secret") }]
-        }
-        #expect(!app.withoutOutput.textFormatString().contains("secret"))
     }
 
     @Test func deployRoleCannotEscalateToRoot() {

@@ -205,6 +205,7 @@ package actor NodeProxy {
             await shareCertificates()
             await endSilent()
             await keepRunning()
+            await discardInternalCertificates()
             await publishHosts()
             await certificates.order(for: routes, status: status)
             await passOnErrors()
@@ -299,8 +300,13 @@ package actor NodeProxy {
         // It has no placement yet, and without one only services with zero replicas get routes.
         for index in app.services.indices { candidate.app.services[index].replicas = 0 }
         var routes = ProxyRoutes(others + [candidate])
+        if let dashboardHost { routes.addDashboard(host: dashboardHost) }
         routes.use(added: certificates.shared.added.all())
-        guard let reason = try? await check(routes, newest: app.name).rejected[app.name] else { return }
+        guard let checked = try? await check(routes, newest: app.name) else { return }
+        if let conflict = checked.apps.isolation.conflict(since: table.checked.apps.isolation) {
+            throw StellarError(.alreadyExists, conflict)
+        }
+        guard let reason = checked.rejected[app.name] else { return }
         throw StellarError(.invalidArgument, "caddy rejects the proxy settings of \(app.name): \(reason)")
     }
 
@@ -337,6 +343,19 @@ package actor NodeProxy {
         }
         // Caddy reads its CA only at startup.
         await stop(caddy, reason: "it is restarting to use the cluster's CA for private names")
+    }
+
+    /// Discards the internal certificates of hosts that now use the public CA. Caddy would serve them until they expire.
+    private func discardInternalCertificates() async {
+        let hosts = routes.publicHosts
+        guard !hosts.isEmpty, let version, state.loaded == table.checked.apps else { return }
+        let stale = process.storage.internalHosts.intersection(hosts)
+        guard !stale.isEmpty else { return }
+        process.storage.removeOwnCertificates(of: stale)
+        guard version.keepsCertificatesOnReload, process.storage.internalHosts.isDisjoint(with: stale) else { return }
+        // The second load reports any error.
+        await loadLock.withLock { _ = try? await self.load(evicting: stale) }
+        await loadIfNew(always: true)
     }
 
     /// Adds, replaces or deletes an uploaded certificate on all nodes.
@@ -555,10 +574,13 @@ package actor NodeProxy {
         }
     }
 
-    private func load() async throws {
+    private func load(evicting hosts: Set<String> = []) async throws {
         guard state.isRunning, let version = process.startedVersion else { return }
         let caddy = try await runner.installedCaddy()
-        let configuration = configuration(version: version, ports: try process.ports())
+        // Caddy orders these certificates as it loads, so it must already know which orders are other nodes'.
+        if !table.checked.apps.isolation.preloadedHosts.isEmpty { await certificates.plan(for: routes) }
+        var configuration = configuration(version: version, ports: try process.ports())
+        configuration.evictedHosts = hosts
         try await caddy.load(configuration)
         state.accepted(configuration.apps)
         try Disk.replace(process.configurationFile, with: configuration.text, mode: 0o600)

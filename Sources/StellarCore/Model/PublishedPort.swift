@@ -133,7 +133,8 @@ extension PublishedPort: CustomStringConvertible {
         return PublishedPort(ports, to: inside.lowerBound, on: place, transport: transport)
     }
 
-    private static func range(_ text: String) -> ClosedRange<UInt16>? {
+    /// Parses `8080` or `9000-9010`.
+    package static func range(_ text: String) -> ClosedRange<UInt16>? {
         let ends = text.split(separator: "-", omittingEmptySubsequences: false).map { end -> UInt16? in
             guard let port = UInt16(end), port > 0, "\(port)" == end else { return nil }
             return port

@@ -62,7 +62,7 @@ public enum Name {
     }
 
     /// Returns whether `text` is nonempty and contains only ASCII letters, digits and the characters in `marks`.
-    static func isWord(_ text: some StringProtocol, marks: String) -> Bool {
+    package static func isWord(_ text: some StringProtocol, marks: String) -> Bool {
         !text.isEmpty
             && text.unicodeScalars.allSatisfy { scalar in
                 let character = Character(scalar)

@@ -81,6 +81,8 @@ struct DeployRoleTests {
             }
             let deployer = try await Deployer(at: front)
             let limited = try await Deployer(at: front, "--apps", "shop")
+            try await expectSeesNothing(of: "agent", as: limited)
+            try await expectGrantApplies(to: limited, image: image)
 
             // Try every method of the role, so that new ones are covered too. Only these may act on a privileged app.
             let harmless = ["Restart", "RestartStream", "ScaleStream", "StopStream", "StartStream", "Plan"]
@@ -142,6 +144,50 @@ struct DeployRoleTests {
             try await expectEqual(front.sctl("exec", "agent", "--", "cat", "/data/key"), "secret\n")
             #expect(home.logs("Replicas/Exec", "deploy ci"), "\(home.tailOfLog())")
         }
+    }
+
+    private func expectSeesNothing(of app: String, as login: Deployer) async throws {
+        let lists = [
+            ["ls"], ["ps"], ["volumes", "list"], ["images", "list"], ["cluster", "containers"],
+            ["node", "containers", "list"],
+        ]
+        for command in lists {
+            try await expectValue(login.run(["-o", "json"] + command), "\(command)") {
+                $0.status == 0 && !$0.output.contains(app)
+            }
+        }
+        for command in [["apps", "inspect", app], ["nameserver", "list"], ["cluster", "access", "list"]] {
+            try await expectEqual(login.run(command).status, Self.refused, "\(command)")
+        }
+    }
+
+    private func expectGrantApplies(to login: Deployer, image: String) async throws {
+        let granted = try await Deployer(
+            at: login.node,
+            "--apps=shop",
+            "--hosts=*.test",
+            "--networks=bank",
+            "--ports=8080"
+        )
+        func deploy(_ field: String) throws -> [String] {
+            ["deploy", "--yes", "-f", try login.node.file("shop.json", shellApp("shop", image, "sleep 600", field))]
+        }
+        for (field, advice) in [
+            (
+                #", "endpoints": [{"service": "http", "protocol": "http", "host": "*.test", "port": 80}]"#,
+                "--hosts '*.test'"
+            ),
+            (#", "networks": [{"name": "bank", "external": true}]"#, "--networks 'bank'"),
+            (#", "ports": ["8080:80"]"#, "--ports '8080'"),
+        ] {
+            try await expectValue(login.run(deploy(field))) { $0.status == Self.refused && $0.errors.contains(advice) }
+            try await expectStatus(granted.run(deploy(field) + ["--dry-run"]), 0)
+        }
+        try await expectStatus(login.run(deploy("")), 0)
+        try await expectValue(login.run(["nameserver", "lookup", "--app", "shop", "agent.main.stellar"])) {
+            ($0.output + $0.errors).contains("shares no network")
+        }
+        try await expectValue(login.run(["ls"]).output) { $0.contains("shop") }
     }
 
     @Test func dryRunRefusesWhatADeployRefuses() async throws {

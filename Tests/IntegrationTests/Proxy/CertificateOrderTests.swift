@@ -19,12 +19,20 @@ struct CertificateOrderTests {
             defer { authority.stop() }
             node.flags = ["--proxy-acme-directory", authority.directory, "--proxy-acme-roots", authority.roots]
             try await node.start()
+            // Another app's wildcard serves the name first, with the internal CA.
+            let wildcard = Self.app("wild", image, ["*.org"]).replacing(#""tls": true"#, with: #""tls": "internal""#)
+            try await node.sctl("apps", "create", "-f", node.file("wild.json", wildcard))
+            try await eventually("the wildcard is served") { try await node.request("https://shop.org/") == "wild" }
             // One host name resolves to the node. The other resolves to an address with no listener.
             for name in ["shop", "lost"] {
                 try await node.sctl("apps", "create", "-f", node.file("\(name).json", Self.app(name, image)))
             }
             try await eventually("the page is served") {
                 try await node.request("https://shop.org/") == "shop"
+            }
+            try await eventually("the public CA's certificate is served") {
+                try await node.inside("curl", "-skv", "-m", "5", "--connect-to", "::127.0.0.1", "https://shop.org/")
+                    .errors.contains("Pebble")
             }
             try await eventually("the failure is known") {
                 _ = try await node.request("https://lost.org/", "-m", "5")

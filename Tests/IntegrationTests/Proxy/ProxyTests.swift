@@ -125,7 +125,11 @@ struct ProxyTests {
             let node = cluster.nodes[0]
             try await node.start()
             let authority = try await TestAuthority(directory: node.directory)
-            let own = try await authority.issue("own", names: ["DNS:own.org"], for: .server)
+            let own = try await authority.issue(
+                "own",
+                names: ["DNS:own.org", "DNS:*.own.test", "DNS:listed.test"],
+                for: .server
+            )
             func tls(_ key: String) -> String { #""tls": {"certificate": "\#(own.certificate)", "key": "\#(key)"}"# }
             for (name, key) in [("own", own.key), ("bad", own.certificate)] {
                 let app = Self.app(name, image, host: "\(name).org").replacing(#""tls": false"#, with: tls(key))
@@ -140,6 +144,25 @@ struct ProxyTests {
             let health = try await node.run("cluster", "health")
             #expect(health.errors.contains("bad.org has no certificate"), "\(health)")
             try await node.serves("https://bad.org/", ["bad.page.0"])
+
+            // The first certificate also matches the hosts of these apps.
+            func deploy(_ name: String, host: String, tls: String) async throws -> ChildProcess.Result {
+                let app = Self.app(name, image, host: host).replacing(#""tls": false"#, with: tls)
+                return try await node.run("apps", "create", "-f", node.file("\(name).json", app))
+            }
+            let second = try await authority.issue("second", names: ["DNS:*.own.test"], for: .server)
+            let files = tls(second.key).replacing(own.certificate, with: second.certificate)
+            for (name, setting, expected) in [("files", files, "CN=second"), ("auto", #""tls": true"#, "CN=Stellar")] {
+                try await expectStatus(deploy(name, host: "\(name).own.test", tls: setting), 0)
+                try await eventually("\(name) has its own certificate") {
+                    try await node.inside(["curl", "-kv"] + options + ["https://\(name).own.test/"]).errors.contains(
+                        expected
+                    )
+                }
+            }
+            try await expectValue(deploy("listed", host: "listed.test", tls: #""tls": true"#)) {
+                $0.status != 0 && $0.errors.contains("also lists listed.test")
+            }
         }
     }
 

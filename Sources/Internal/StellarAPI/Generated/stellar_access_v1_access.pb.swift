@@ -472,32 +472,38 @@ public nonisolated struct AccessCreateTokenRequest: Sendable {
 }
 
 /// The response from Access.CreateToken.
-public nonisolated struct AccessCreateTokenResponse: Sendable {
+public nonisolated struct AccessCreateTokenResponse: @unchecked Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
   /// The token itself: 62 characters that start with `stl1-`. It cannot be retrieved again.
-  public var text: String = String()
+  public var text: String {
+    get {_storage._text}
+    set {_uniqueStorage()._text = newValue}
+  }
 
   /// The token's metadata, including the ID for RevokeToken.
   public var token: AccessToken {
-    get {_token ?? AccessToken()}
-    set {_token = newValue}
+    get {_storage._token ?? AccessToken()}
+    set {_uniqueStorage()._token = newValue}
   }
   /// Returns true if `token` has been explicitly set.
-  public var hasToken: Bool {self._token != nil}
+  public var hasToken: Bool {_storage._token != nil}
   /// Clears the value of `token`. Subsequent reads from it will return its default value.
-  public mutating func clearToken() {self._token = nil}
+  public mutating func clearToken() {_uniqueStorage()._token = nil}
 
   /// For a join token: the other arguments of `stellar server` that a new node needs, such as --peer and its value.
-  public var joinFlags: [String] = []
+  public var joinFlags: [String] {
+    get {_storage._joinFlags}
+    set {_uniqueStorage()._joinFlags = newValue}
+  }
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
   public init() {}
 
-  fileprivate var _token: AccessToken? = nil
+  fileprivate var _storage = _StorageClass.defaultInstance
 }
 
 /// The request for Access.RevokeToken.
@@ -562,6 +568,15 @@ public nonisolated struct AccessCredential: Sendable {
   /// For a node: its cluster ID. A restored backup may contain nodes of another cluster.
   public var cluster: String = String()
 
+  /// As in GrantRequest.hosts.
+  public var hosts: [String] = []
+
+  /// As in GrantRequest.networks.
+  public var networks: [String] = []
+
+  /// As in GrantRequest.ports.
+  public var ports: [String] = []
+
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
   public init() {}
@@ -598,6 +613,16 @@ public nonisolated struct AccessGrantRequest: Sendable {
 
   /// Issues a bearer token for the HTTP gateway instead of a certificate.
   public var bearer: Bool = false
+
+  /// Patterns for the host names that a login with `apps` may add to its apps. Empty means any unused name, but no
+  /// wildcards. A login can have 16 hosts, networks and ports in all, of up to 128 bytes each.
+  public var hosts: [String] = []
+
+  /// Patterns for the networks that such a login may join, besides those of its apps.
+  public var networks: [String] = []
+
+  /// The ports that such a login may publish, such as `8080` or `9100-9199`.
+  public var ports: [String] = []
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
@@ -1474,41 +1499,81 @@ nonisolated extension AccessCreateTokenResponse: SwiftProtobuf.Message, SwiftPro
   public static let protoMessageName: String = _protobuf_package + ".CreateTokenResponse"
   public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}text\0\u{1}token\0\u{3}join_flags\0")
 
+  fileprivate class _StorageClass {
+    var _text: String = String()
+    var _token: AccessToken? = nil
+    var _joinFlags: [String] = []
+
+      // This property is used as the initial default value for new instances of the type.
+      // The type itself is protecting the reference to its storage via CoW semantics.
+      // This will force a copy to be made of this reference when the first mutation occurs;
+      // hence, it is safe to mark this as `nonisolated(unsafe)`.
+      static nonisolated(unsafe) let defaultInstance = _StorageClass()
+
+    private init() {}
+
+    init(copying source: _StorageClass) {
+      _text = source._text
+      _token = source._token
+      _joinFlags = source._joinFlags
+    }
+  }
+
+  fileprivate mutating func _uniqueStorage() -> _StorageClass {
+    if !isKnownUniquelyReferenced(&_storage) {
+      _storage = _StorageClass(copying: _storage)
+    }
+    return _storage
+  }
+
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
-    while let fieldNumber = try decoder.nextFieldNumber() {
-      // The use of inline closures is to circumvent an issue where the compiler
-      // allocates stack space for every case branch when no optimizations are
-      // enabled. https://github.com/apple/swift-protobuf/issues/1034
-      switch fieldNumber {
-      case 1: try { try decoder.decodeSingularStringField(value: &self.text) }()
-      case 2: try { try decoder.decodeSingularMessageField(value: &self._token) }()
-      case 3: try { try decoder.decodeRepeatedStringField(value: &self.joinFlags) }()
-      default: break
+    _ = _uniqueStorage()
+    try withExtendedLifetime(_storage) { (_storage: _StorageClass) in
+      while let fieldNumber = try decoder.nextFieldNumber() {
+        // The use of inline closures is to circumvent an issue where the compiler
+        // allocates stack space for every case branch when no optimizations are
+        // enabled. https://github.com/apple/swift-protobuf/issues/1034
+        switch fieldNumber {
+        case 1: try { try decoder.decodeSingularStringField(value: &_storage._text) }()
+        case 2: try { try decoder.decodeSingularMessageField(value: &_storage._token) }()
+        case 3: try { try decoder.decodeRepeatedStringField(value: &_storage._joinFlags) }()
+        default: break
+        }
       }
     }
   }
 
   public func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
-    // The use of inline closures is to circumvent an issue where the compiler
-    // allocates stack space for every if/case branch local when no optimizations
-    // are enabled. https://github.com/apple/swift-protobuf/issues/1034 and
-    // https://github.com/apple/swift-protobuf/issues/1182
-    if !self.text.isEmpty {
-      try visitor.visitSingularStringField(value: self.text, fieldNumber: 1)
-    }
-    try { if let v = self._token {
-      try visitor.visitSingularMessageField(value: v, fieldNumber: 2)
-    } }()
-    if !self.joinFlags.isEmpty {
-      try visitor.visitRepeatedStringField(value: self.joinFlags, fieldNumber: 3)
+    try withExtendedLifetime(_storage) { (_storage: _StorageClass) in
+      // The use of inline closures is to circumvent an issue where the compiler
+      // allocates stack space for every if/case branch local when no optimizations
+      // are enabled. https://github.com/apple/swift-protobuf/issues/1034 and
+      // https://github.com/apple/swift-protobuf/issues/1182
+      if !_storage._text.isEmpty {
+        try visitor.visitSingularStringField(value: _storage._text, fieldNumber: 1)
+      }
+      try { if let v = _storage._token {
+        try visitor.visitSingularMessageField(value: v, fieldNumber: 2)
+      } }()
+      if !_storage._joinFlags.isEmpty {
+        try visitor.visitRepeatedStringField(value: _storage._joinFlags, fieldNumber: 3)
+      }
     }
     try unknownFields.traverse(visitor: &visitor)
   }
 
   public static func ==(lhs: AccessCreateTokenResponse, rhs: AccessCreateTokenResponse) -> Bool {
-    if lhs.text != rhs.text {return false}
-    if lhs._token != rhs._token {return false}
-    if lhs.joinFlags != rhs.joinFlags {return false}
+    if lhs._storage !== rhs._storage {
+      let storagesAreEqual: Bool = withExtendedLifetime((lhs._storage, rhs._storage)) { (_args: (_StorageClass, _StorageClass)) in
+        let _storage = _args.0
+        let rhs_storage = _args.1
+        if _storage._text != rhs_storage._text {return false}
+        if _storage._token != rhs_storage._token {return false}
+        if _storage._joinFlags != rhs_storage._joinFlags {return false}
+        return true
+      }
+      if !storagesAreEqual {return false}
+    }
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }
@@ -1546,7 +1611,7 @@ nonisolated extension AccessRevokeTokenRequest: SwiftProtobuf.Message, SwiftProt
 
 nonisolated extension AccessCredential: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".Credential"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0\u{1}role\0\u{1}created\0\u{1}expiry\0\u{3}created_by\0\u{1}fingerprint\0\u{1}apps\0\u{3}public_key\0\u{1}cluster\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0\u{1}role\0\u{1}created\0\u{1}expiry\0\u{3}created_by\0\u{1}fingerprint\0\u{1}apps\0\u{3}public_key\0\u{1}cluster\0\u{1}hosts\0\u{1}networks\0\u{1}ports\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -1563,6 +1628,9 @@ nonisolated extension AccessCredential: SwiftProtobuf.Message, SwiftProtobuf._Me
       case 7: try { try decoder.decodeRepeatedStringField(value: &self.apps) }()
       case 8: try { try decoder.decodeSingularBytesField(value: &self.publicKey) }()
       case 9: try { try decoder.decodeSingularStringField(value: &self.cluster) }()
+      case 10: try { try decoder.decodeRepeatedStringField(value: &self.hosts) }()
+      case 11: try { try decoder.decodeRepeatedStringField(value: &self.networks) }()
+      case 12: try { try decoder.decodeRepeatedStringField(value: &self.ports) }()
       default: break
       }
     }
@@ -1600,6 +1668,15 @@ nonisolated extension AccessCredential: SwiftProtobuf.Message, SwiftProtobuf._Me
     if !self.cluster.isEmpty {
       try visitor.visitSingularStringField(value: self.cluster, fieldNumber: 9)
     }
+    if !self.hosts.isEmpty {
+      try visitor.visitRepeatedStringField(value: self.hosts, fieldNumber: 10)
+    }
+    if !self.networks.isEmpty {
+      try visitor.visitRepeatedStringField(value: self.networks, fieldNumber: 11)
+    }
+    if !self.ports.isEmpty {
+      try visitor.visitRepeatedStringField(value: self.ports, fieldNumber: 12)
+    }
     try unknownFields.traverse(visitor: &visitor)
   }
 
@@ -1613,6 +1690,9 @@ nonisolated extension AccessCredential: SwiftProtobuf.Message, SwiftProtobuf._Me
     if lhs.apps != rhs.apps {return false}
     if lhs.publicKey != rhs.publicKey {return false}
     if lhs.cluster != rhs.cluster {return false}
+    if lhs.hosts != rhs.hosts {return false}
+    if lhs.networks != rhs.networks {return false}
+    if lhs.ports != rhs.ports {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }
@@ -1620,7 +1700,7 @@ nonisolated extension AccessCredential: SwiftProtobuf.Message, SwiftProtobuf._Me
 
 nonisolated extension AccessGrantRequest: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".GrantRequest"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0\u{1}role\0\u{1}lifetime\0\u{1}apps\0\u{1}bearer\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0\u{1}role\0\u{1}lifetime\0\u{1}apps\0\u{1}bearer\0\u{1}hosts\0\u{1}networks\0\u{1}ports\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -1633,6 +1713,9 @@ nonisolated extension AccessGrantRequest: SwiftProtobuf.Message, SwiftProtobuf._
       case 3: try { try decoder.decodeSingularMessageField(value: &self._lifetime) }()
       case 4: try { try decoder.decodeRepeatedStringField(value: &self.apps) }()
       case 5: try { try decoder.decodeSingularBoolField(value: &self.bearer) }()
+      case 6: try { try decoder.decodeRepeatedStringField(value: &self.hosts) }()
+      case 7: try { try decoder.decodeRepeatedStringField(value: &self.networks) }()
+      case 8: try { try decoder.decodeRepeatedStringField(value: &self.ports) }()
       default: break
       }
     }
@@ -1658,6 +1741,15 @@ nonisolated extension AccessGrantRequest: SwiftProtobuf.Message, SwiftProtobuf._
     if self.bearer != false {
       try visitor.visitSingularBoolField(value: self.bearer, fieldNumber: 5)
     }
+    if !self.hosts.isEmpty {
+      try visitor.visitRepeatedStringField(value: self.hosts, fieldNumber: 6)
+    }
+    if !self.networks.isEmpty {
+      try visitor.visitRepeatedStringField(value: self.networks, fieldNumber: 7)
+    }
+    if !self.ports.isEmpty {
+      try visitor.visitRepeatedStringField(value: self.ports, fieldNumber: 8)
+    }
     try unknownFields.traverse(visitor: &visitor)
   }
 
@@ -1667,6 +1759,9 @@ nonisolated extension AccessGrantRequest: SwiftProtobuf.Message, SwiftProtobuf._
     if lhs._lifetime != rhs._lifetime {return false}
     if lhs.apps != rhs.apps {return false}
     if lhs.bearer != rhs.bearer {return false}
+    if lhs.hosts != rhs.hosts {return false}
+    if lhs.networks != rhs.networks {return false}
+    if lhs.ports != rhs.ports {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }

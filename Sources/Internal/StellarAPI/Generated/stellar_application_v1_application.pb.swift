@@ -413,7 +413,7 @@ public nonisolated struct ApplicationApp: @unchecked Sendable {
   /// Clears the value of `rollout`. Subsequent reads from it will return its default value.
   public mutating func clearRollout() {_uniqueStorage()._rollout = nil}
 
-  /// Why the newest version was rolled back. Empty if it was not, or if the caller's login is limited to other apps.
+  /// Why the newest version was rolled back. Empty if it was not.
   public var rollbackReason: String {
     get {_storage._rollbackReason}
     set {_uniqueStorage()._rollbackReason = newValue}
@@ -447,7 +447,7 @@ public nonisolated struct ApplicationRollout: Sendable {
   /// running or paused.
   public var state: String = String()
 
-  /// Why the rollout is paused. Empty if a user paused it, or if the caller's login is limited to other apps.
+  /// Why the rollout is paused. Empty if a user paused it.
   public var reason: String = String()
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()

@@ -84,7 +84,7 @@ public nonisolated struct ClusterContainer: @unchecked Sendable {
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
-  /// The spec and extensions are left out for the view role, and if the caller's login is limited to other apps.
+  /// The spec and extensions are left out for the view role.
   public var container: RuntimeContainer {
     get {_storage._container ?? RuntimeContainer()}
     set {_uniqueStorage()._container = newValue}

@@ -34,13 +34,17 @@ extension AccessCredential: JSONMessage {
         [
             "name": name, "role": role, "created_at": hasCreated ? created : nil,
             "expires_at": hasExpiry ? expiry : nil,
-            "created_by": createdBy, "fingerprint": fingerprint, "apps": apps,
+            "created_by": createdBy, "fingerprint": fingerprint, "apps": apps, "hosts": hosts, "networks": networks,
+            "ports": ports,
         ]
     }
 }
 
 extension AccessGrantRequest: JSONMessage {
     package var members: KeyValuePairs<String, any JSONValue> {
-        ["name": name, "role": role, "lifetime": hasLifetime ? lifetime : nil, "apps": apps]
+        [
+            "name": name, "role": role, "lifetime": hasLifetime ? lifetime : nil, "apps": apps, "hosts": hosts,
+            "networks": networks, "ports": ports,
+        ]
     }
 }

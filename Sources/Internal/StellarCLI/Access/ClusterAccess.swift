@@ -45,13 +45,7 @@ struct ClusterAccessGrant: Verb {
     @OptionGroup(title: "Global options") var globals: GlobalOptions
     @Argument(help: "The user's name, such as alice or ci. It appears in logs and events.") var name: String
     @Option(help: "The role to grant.") var role: Role
-    @Option(
-        help: ArgumentHelp(
-            "Limit the role to apps that match this pattern. Can be repeated. (default: all apps)",
-            valueName: "pattern"
-        )
-    )
-    var apps: [String] = []
+    @OptionGroup var limits: LoginLimits
     @Option(
         help: ArgumentHelp("How long the login is valid, such as 90d or 12h. (default: 365d)", valueName: "duration")
     )
@@ -62,17 +56,14 @@ struct ClusterAccessGrant: Verb {
     func validate() throws { _ = try lifetime(ttl) }
 
     func run() async throws {
-        let lifetime = try lifetime(ttl)
-        let response = try await withClient { client in
-            try await client.access.grant(
-                .with {
-                    ($0.name, $0.role, $0.apps) = (name, role.rawValue, apps)
-                    $0.bearer = token
-                    if let lifetime { $0.lifetime = .init(clamping: lifetime) }
-                }
-            )
+        var request = limits.request(name: name, role: role)
+        request.bearer = token
+        if let lifetime = try lifetime(ttl) { request.lifetime = .init(clamping: lifetime) }
+        let response = try await withClient { [request] in try await $0.access.grant(request) }
+        guard response.credential.shared == request.shared else {
+            throw Failure("this node is too old for --hosts, --networks and --ports; run: sctl cluster upgrade")
         }
-        let scope = apps.isEmpty ? "in the cluster" : "for the apps \(apps.joined(separator: ", "))"
+        let scope = limits.apps.isEmpty ? "in the cluster" : "for the apps \(limits.apps.joined(separator: ", "))"
         if token {
             guard !response.bearerToken.isEmpty else {
                 throw Failure("this node is too old to issue tokens; run: sctl cluster upgrade")
@@ -112,7 +103,8 @@ struct ClusterAccessList: Verb {
                     credential.role,
                     end,
                     credential.createdBy,
-                    credential.apps.isEmpty ? "all" : credential.apps.joined(separator: ",")
+                    credential.apps.isEmpty
+                        ? "all" : (credential.apps + credential.shared.entries).joined(separator: ",")
                 )
             }
             return table.text

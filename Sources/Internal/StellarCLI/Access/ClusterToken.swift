@@ -37,16 +37,10 @@ struct ClusterTokenCreate: Verb {
     @Option(help: "Create a login token with this role instead of a join token. Requires --name.")
     var role: ClusterAccessGrant.Role?
     @Option(help: "The user's name, for a login token.") var name: String?
-    @Option(
-        help: ArgumentHelp(
-            "Limit a login token to apps that match this pattern. Can be repeated. (default: all apps)",
-            valueName: "pattern"
-        )
-    )
-    var apps: [String] = []
+    @OptionGroup var limits: LoginLimits
 
     func validate() throws {
-        guard (role == nil) == (name == nil), role != nil || apps.isEmpty else {
+        guard (role == nil) == (name == nil), role != nil || limits.apps.isEmpty else {
             throw ValidationError("a login token needs both --role and --name")
         }
         guard (1...1000).contains(uses) else { throw ValidationError("--uses must be between 1 and 1000") }
@@ -55,9 +49,7 @@ struct ClusterTokenCreate: Verb {
 
     func run() async throws {
         let lifetime = try lifetime(ttl)
-        let login = role.map { role in
-            AccessGrantRequest.with { ($0.name, $0.role, $0.apps) = (name ?? "", role.rawValue, apps) }
-        }
+        let login = role.map { limits.request(name: name ?? "", role: $0) }
         if login == nil { try await notePorts(ofJoining: "the new node") }
         let response = try await withClient {
             try await $0.access.createToken(lifetime: lifetime, uses: uses, login: login)

@@ -33,9 +33,9 @@ struct ApplicationService: Sendable {
                 return response
             },
             .unary(StellarMethods.Application.create, checkedBy: permissions) {
-                (request: ApplicationCreateRequest, caller) in
+                (request: ApplicationCreateRequest, _) in
                 // Clients of the original give up after a few seconds, so do not wait for readiness.
-                try await create(request, by: caller, waitsUntilReady: false, note: { _ in }, { _ in })
+                try await create(request, waitsUntilReady: false, note: { _ in }, { _ in })
             }.accepting(requestsUpTo: ApplicationCreateRequest.maximumSize),
             .unary(StellarMethods.Application.delete, checkedBy: permissions) {
                 (request: ApplicationDeleteRequest, _) in
@@ -70,7 +70,7 @@ struct ApplicationService: Sendable {
                 // A change that keeps the images, such as `node remove --gone --move-apps`, is not a deploy.
                 let deployed = request.keepImages ? nil : request.name
                 try await respond(writer, to: call, warnsOfProblems: true, deploying: deployed) {
-                    try await create(request, by: call.caller, waitsUntilReady: true, note: note, $0)
+                    try await create(request, waitsUntilReady: true, note: note, $0)
                 }
             }.accepting(requestsUpTo: ApplicationCreateRequest.maximumSize),
             .serverStreaming(StellarMethods.Application.scaleStream) {
@@ -121,7 +121,6 @@ struct ApplicationService: Sendable {
                         return
                     }
                     let command = try await apps.commands.rollbackCommand(for: request.name, to: request.version)
-                    if let app = command.spec(given: nil) { try check(app, by: call.caller) }
                     try await apps.commands.run(
                         command,
                         allowsEmptyVolumes: request.allowEmptyVolumes,
@@ -136,8 +135,8 @@ struct ApplicationService: Sendable {
     private var inspections: [RPCMethodHandler] {
         [
             .unary(StellarMethods.Application.plan, checkedBy: permissions) {
-                (request: ApplicationPlanRequest, caller) in
-                if request.hasCreate { try check(AppSpec(request: request.create).app, by: caller) }
+                (request: ApplicationPlanRequest, _) in
+                if request.hasCreate { try Requester.current.checkAccess(to: AppSpec(request: request.create).app) }
                 return try await apps.plan(request)
             }.accepting(requestsUpTo: ApplicationCreateRequest.maximumSize),
             .unary(StellarMethods.Application.why) { (request: ApplicationWhyRequest, _) in
@@ -172,18 +171,22 @@ struct ApplicationService: Sendable {
     /// - Parameter note: receives hints, and a message for each way in which the deploy differs from the request.
     private func create(
         _ request: ApplicationCreateRequest,
-        by caller: Caller,
         waitsUntilReady: Bool,
         note: (String) async throws -> Void,
         _ progress: @escaping ProgressHandler
     ) async throws {
         var spec = try AppSpec(request: request)
         let app = request.keepImages ? spec.app : apps.context.store.preferringPushedImages(in: spec.app)
-        try check(app, by: caller)
+        try Requester.current.checkAccess(to: app)
         for (named, pushed) in zip(spec.app.services, app.services) where named.image != pushed.image {
             try await note("\(app.name).\(named.name) uses the pushed image \(pushed.image)")
         }
-        spec.app = app
+        spec.app = await apps.commands.confining(app)
+        if spec.app != app {
+            try await note(
+                "\(app.name) uses a network of its own, because this login was created without --networks default"
+            )
+        }
         spec.app = try await apps.addingInactiveServices(to: spec)
         let command = AppCommand(deploying: spec, keepImages: request.keepImages)
         try await apps.commands.run(
@@ -202,12 +205,6 @@ struct ApplicationService: Sendable {
         for text in command.notes(given: deployed) + deployed.imageVolumeNotes + deployed.bindMountNotes {
             try await note(text)
         }
-    }
-
-    /// Checks that the caller may deploy this app. The orchestrator checks the app that it replaces.
-    private func check(_ app: App, by caller: Caller) throws {
-        try Requester.current.checkAccess(to: app)
-        try permissions.checkHosts(of: app, among: apps.context.cache.current.apps.values, by: caller)
     }
 
     /// Runs a command for the caller, and streams its progress and then its result.

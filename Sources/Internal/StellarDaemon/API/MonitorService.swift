@@ -26,17 +26,12 @@ struct MonitorService: Sendable {
                 .unary(StellarMethods.Monitor.history) { (request: MonitorHistoryRequest, _) in
                     try await history(request)
                 },
-                .unary(StellarMethods.Monitor.risks) { (_: Google_Protobuf_Empty, caller) in
+                .unary(StellarMethods.Monitor.risks) { (_: Google_Protobuf_Empty, _) in
                     let snapshot = await monitor.snapshot()
-                    let risks = snapshot.risks.filter {
-                        caller.covers(Selection(app: String($0.subject.prefix { $0 != "." })))
-                    }
-                    return MonitorRisksResponse.with { $0.risks = risks + [snapshot.totalLossRisk] }
+                    return MonitorRisksResponse.with { $0.risks = snapshot.risks + [snapshot.totalLossRisk] }
                 },
-                .unary(StellarMethods.Monitor.alerts) { (_: Google_Protobuf_Empty, caller) in
-                    let alerts = await monitor.snapshot().alerts.filter { alert in
-                        alert.app.map { caller.covers(Selection(app: $0)) } ?? true
-                    }
+                .unary(StellarMethods.Monitor.alerts) { (_: Google_Protobuf_Empty, _) in
+                    let alerts = await monitor.snapshot().alerts
                     return MonitorAlertsResponse.with {
                         $0.alerts = alerts.map(\.message)
                         $0.receivers = monitor.receivers.all

@@ -33,24 +33,33 @@ struct ProxyService: Sendable {
                 .unary(StellarMethods.Proxy.reload) { (_: ProxyReloadRequest, _) in
                     try await proxy.reload()
                 },
-                .unary(StellarMethods.Proxy.backends) { (_: ProxyBackendRequest, _) in
+                .unary(StellarMethods.Proxy.backends) { (_: ProxyBackendRequest, caller) in
                     var response = ProxyBackendResponse()
-                    response.backends = await backends()
+                    response.backends = await backends(for: caller)
                     return response
                 },
                 .unary(StellarMethods.Proxy.config) { (_: ProxyConfigRequest, _) in
                     let configuration = try await proxy.configuration()
                     return ProxyConfigResponse.with { $0.json = configuration.redacted.text }
                 },
-                .unary(StellarMethods.Proxy.certificates) { (_: ProxyCertificatesRequest, _) in
-                    let certificates = await proxy.listCertificates()
+                .unary(StellarMethods.Proxy.certificates) { (_: ProxyCertificatesRequest, caller) in
+                    let routes = await proxy.routes
+                    let certificates = await proxy.listCertificates().filter {
+                        caller.covers(name: routes.app(serving: $0.host) ?? "")
+                    }
                     return ProxyCertificatesResponse.with { $0.certificates = certificates.map(\.message) }
                 },
                 .unary(StellarMethods.Proxy.setCertificate) { (request: ProxySetCertificateRequest, _) in
                     try await proxy.setCertificate(request.hasPem ? request.pem : nil, for: request.host.lowercased())
                 },
-                .unary(StellarMethods.Proxy.status) { (request: ProxyStatusRequest, _) in
-                    try await status(app: request.app.isEmpty ? nil : request.app)
+                .unary(StellarMethods.Proxy.status) { (request: ProxyStatusRequest, caller) in
+                    if !request.app.isEmpty { try caller.checkApps([request.app]) }
+                    var response = try await status(app: request.app.isEmpty ? nil : request.app)
+                    guard caller.isLimited else { return response }
+                    response.hosts.removeAll { !caller.covers(name: $0.app) }
+                    // No app has an empty name, so that selects only the problems of the proxy itself.
+                    response.reason = await proxy.problems(affecting: request.app).joined(separator: "; ")
+                    return response
                 },
                 .serverStreaming(StellarMethods.Proxy.logs) {
                     (request: ProxyLogsRequest, writer: RPCResponseWriter<ProxyLogsResponse>, _) in
@@ -130,8 +139,8 @@ struct ProxyService: Sendable {
         }
     }
 
-    private func backends() async -> [ProxyBackend] {
-        let routes = await proxy.routes.routes
+    private func backends(for caller: Caller) async -> [ProxyBackend] {
+        let routes = await proxy.routes.routes.filter { caller.covers(name: $0.value.app) }
         let latencies = await UpstreamCheck.latencies(
             of: Set(routes.values.flatMap(\.backends)),
             within: proxy.settings.probeLimit

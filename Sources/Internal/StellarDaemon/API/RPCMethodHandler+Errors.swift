@@ -11,7 +11,7 @@ extension RPCMethodHandler {
     ) -> RPCMethodHandler {
         .unary(method.name) { (request: Request, call: RPCServerCall) async throws -> Response in
             try await withStatus { try call.accept(request) }
-            return try await withStatus { try await body(request, call.caller) }
+            return try await withStatus { call.caller.visiblePart(of: try await body(request, call.caller)) }
         }
     }
 
@@ -35,7 +35,9 @@ extension RPCMethodHandler {
         .unary(method.name) { (request: Request, call: RPCServerCall) async throws -> Response in
             try await withStatus {
                 try call.accept(request)
-                return try await permissions.acting(for: call) { try await body(request, call.caller) }
+                return try await permissions.acting(for: call) {
+                    call.caller.visiblePart(of: try await body(request, call.caller))
+                }
             }
         }
     }

@@ -167,6 +167,7 @@ extension AppCommand {
         if request.hasCreate {
             var spec = try AppSpec(request: request.create)
             if !request.create.keepImages { spec.app = apps.context.store.preferringPushedImages(in: spec.app) }
+            spec.app = await apps.commands.confining(spec.app)
             spec.app = try await apps.addingInactiveServices(to: spec)
             self.init(deploying: spec, keepImages: request.create.keepImages)
         } else if request.hasScale {

@@ -20,6 +20,13 @@ struct CommandChecks {
         let current = context.cache.current.apps[command.app]
         try checkAccess(for: command)
         try checkVersion(of: command.app, in: current, is: version)
+        if case .scale(let name, 1...) = command, let current,
+            let service = current.app.service(named: try current.scalableService(name)),
+            !current.services.contains(where: { $0.name == service.name })
+        {
+            // Another app may have taken the host names of a service that was removed with `sctl rm`.
+            try await checkConflicts(of: App(name: command.app, services: [service]))
+        }
         guard let spec = command.spec(given: current) else { return }
         try await checkCanRun(spec)
         if stage != .beforeImport { try checkVolumesExist(of: spec, isDryRun: stage == .dryRun) }
@@ -55,7 +62,10 @@ struct CommandChecks {
         case .deploy, .update, .rollback, .changeSecret, .delete: break
         }
         let spec = command.spec(given: current)
-        if let spec { try requester.checkAccess(to: spec) }
+        if let spec {
+            try requester.checkAccess(to: spec)
+            try requester.checkClaims(of: spec, among: cache.apps)
+        }
         // The user also needs access to the app being replaced. Otherwise a rollback could run the old, privileged revision
         // on data that the user's revision wrote to the volumes.
         try requester.checkAccess(toExisting: current)
@@ -169,6 +179,7 @@ struct CommandChecks {
         }
         try await context.environment.checkProxySettings(of: app)
         let others = context.cache.current.apps.values
+        if let objection = NetworkOwners(others).objection(to: app) { throw AppError(.alreadyExists, objection) }
         if let objection = PortTable.objection(to: app, among: others, front: context.environment.proxyPorts) {
             throw AppError(.alreadyExists, objection)
         }

@@ -1,5 +1,5 @@
 import Logging
-import StellarCore
+package import StellarCore
 package import StellarState
 import StellarStore
 import StellarSystem
@@ -179,6 +179,12 @@ package struct CommandRunner: Sendable {
     package func latest(_ app: String) async -> DesiredApp? {
         await context.witnesses.catchUp(app)
         return cache.apps[app]
+    }
+
+    /// The spec that the current requester deploys in place of `app`; see `Requester.confining(_:replacing:)`.
+    package func confining(_ app: App) async -> App {
+        guard !Requester.current.apps.isEmpty else { return app }
+        return Requester.current.confining(app, replacing: await latest(app.name))
     }
 
     /// The command that cancels an app's rollout; nil if none is in progress.

@@ -45,6 +45,7 @@ package struct BearerTokens: Sendable {
             name: name
         )
         owner.apps = caller.identity?.apps ?? []
+        owner.shared = requester.shared
         let now = clock.unixSeconds
         let end = min(now + Self.sessionLifetime, caller.certificate?.expiry ?? .max)
         var link = BearerToken(kind: .link, identity: owner.uri, createdAt: now, expiresAt: end)
@@ -90,6 +91,7 @@ package struct BearerTokens: Sendable {
                 $0.name = owner.name
                 $0.role = owner.role.rawValue
                 $0.apps = owner.apps
+                $0.shared = owner.shared
                 $0.createdBy = row.value.createdBy
                 $0.created.seconds = row.value.createdAt
                 $0.expiry.seconds = row.value.expiresAt

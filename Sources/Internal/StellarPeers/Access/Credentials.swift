@@ -47,8 +47,13 @@ package struct Credentials: Sendable {
         guard request.apps.isEmpty || role != .admin else {
             throw StellarError(.invalidArgument, "an admin login cannot be limited to apps; use the role deploy")
         }
+        if let problem = request.shared.problem { throw StellarError(.invalidArgument, problem) }
+        guard request.shared.isEmpty || role == .deploy && !request.apps.isEmpty else {
+            throw StellarError(.invalidArgument, "--hosts, --networks and --ports need --role deploy and --apps")
+        }
         var owner = AccessIdentity(cluster: identity.own.cluster, role: role, name: name)
         owner.apps = request.apps
+        owner.shared = request.shared
         return owner
     }
 
@@ -63,6 +68,7 @@ package struct Credentials: Sendable {
         response.credential = .with {
             ($0.name, $0.role, $0.apps, $0.createdBy) = (owner.name, owner.role.rawValue, owner.apps, caller)
             ($0.created.seconds, $0.expiry.seconds) = (now, expiry)
+            $0.shared = owner.shared
         }
         response.cluster = identity.own.cluster
         response.authorityCertificate = authority.certificate

@@ -1,6 +1,6 @@
 import FoundationEssentials
 package import StellarAPI
-package import StellarCore
+import StellarCore
 package import StellarRPC
 package import StellarState
 import StellarSystem
@@ -26,11 +26,7 @@ package struct Permissions: Sendable {
     package func shown(_ app: ApplicationApp, to caller: Caller) -> ApplicationApp { shown([app], to: caller)[0] }
 
     package func shown(_ apps: [ApplicationApp], to caller: Caller) -> [ApplicationApp] {
-        let isTrusted = role(caller).includes(.deploy)
-        return apps.map { app in
-            guard caller.covers(Selection(app: app.name)) else { return app.withoutSecrets.withoutOutput }
-            return isTrusted ? app : app.withoutSecrets
-        }
+        role(caller).includes(.deploy) ? apps : apps.map(\.withoutSecrets)
     }
 
     /// Returns a container without the fields that the caller may not see.
@@ -39,8 +35,7 @@ package struct Permissions: Sendable {
     }
 
     package func shown(_ containers: [RuntimeContainer], to caller: Caller) -> [RuntimeContainer] {
-        let isTrusted = role(caller).includes(.deploy)
-        return containers.map { isTrusted && caller.covers(Selection($0.id)) ? $0 : $0.withoutSecrets }
+        role(caller).includes(.deploy) ? containers : containers.map(\.withoutSecrets)
     }
 
     /// An app's versions as a caller may see them. The role `view` does not get the names of secret settings either.
@@ -66,31 +61,18 @@ package struct Permissions: Sendable {
             return relayed
         }
         let name = caller.identity?.name ?? caller.user.flatMap { $0 == 0 ? nil : HostUser.name(of: $0) }
-        return Requester(name: name ?? "", role: role, apps: caller.identity?.apps ?? [], policy: policy)
+        return Requester(
+            name: name ?? "",
+            role: role,
+            apps: caller.identity?.apps ?? [],
+            shared: caller.identity?.shared ?? SharedGrant(),
+            policy: policy
+        )
     }
 
     /// Runs `body` with ``Requester/current`` set to the client of a call.
     package func acting<Result>(for call: RPCServerCall, _ body: () async throws -> Result) async throws -> Result {
         try await Requester.$current.withValue(try requester(of: call), operation: body)
-    }
-
-    /// Checks that an app does not claim a host name under the wildcard host of an app that the caller cannot access,
-    /// which would divert that app's requests. Host names that the app already serves are allowed.
-    package func checkHosts(
-        of app: App,
-        among others: some Collection<DesiredApp>,
-        by caller: Caller
-    ) throws(StellarError) {
-        func hosts(_ app: App) -> [String] { app.services.flatMap(\.endpoints).compactMap { $0.host?.lowercased() } }
-        let served = Set(others.first { $0.app.name == app.name }?.specs.flatMap(hosts) ?? [])
-        let holders = ProxyRoutes(others.filter { !caller.covers(Selection(app: $0.app.name)) }).holders
-        for host in hosts(app) where !served.contains(host) {
-            guard let holder = holders["*" + host.drop { $0 != "." }] else { continue }
-            throw StellarError(
-                .permissionDenied,
-                "\(host) is already served by the app \(holder); use a login that also covers that app"
-            )
-        }
     }
 
 }
@@ -117,17 +99,6 @@ extension ApplicationApp {
         if var visible = definition.decodedSpec {
             visible.services = visible.services.map(\.redacted)
             app.definition = ApplicationCreateRequest(visible)
-        }
-        return app
-    }
-
-    /// The app without failure reasons, which quote the output of its processes and health checks.
-    var withoutOutput: ApplicationApp {
-        var app = self
-        app.rollbackReason = ""
-        if app.hasRollout { app.rollout.reason = "" }
-        for index in app.services.indices where app.services[index].hasStatus {
-            (app.services[index].status.reason, app.services[index].status.healthReason) = ("", "")
         }
         return app
     }

@@ -121,8 +121,13 @@ package struct CaddyStorage: Sendable {
     package func remove(_ place: SharedStoragePath) { try? modify { unlink("\($0)/\(place.path)") } }
 
     /// Removes the certificates that this node's previous CA signed.
-    func removeOwnCertificates() {
-        for host in names("certificates/local") {
+    func removeOwnCertificates() { removeOwnCertificates(of: internalHosts) }
+
+    /// The hosts that have a certificate from the CA for private names.
+    var internalHosts: Set<String> { Set(names("certificates/local")) }
+
+    func removeOwnCertificates(of hosts: Set<String>) {
+        for host in hosts {
             try? modify { try Disk.removeDirectory("\($0)/certificates/local/\(host)") }
         }
     }

@@ -17,6 +17,8 @@ package struct CaddyVersion: Sendable, Hashable, Comparable, CustomStringConvert
 
     /// Whether websockets can stay open when the configuration is reloaded (`stream_close_delay`).
     package var keepsWebsocketsOnReload: Bool { self >= CaddyVersion(major: 2, minor: 7) }
+    /// Whether the cache of certificates outlives a reload.
+    var keepsCertificatesOnReload: Bool { self >= CaddyVersion(major: 2, minor: 7) }
     /// Whether Caddy can take a client's address from a trusted proxy's `X-Forwarded-For` for logs and load balancing.
     var resolvesClientAddress: Bool { self >= CaddyVersion(major: 2, minor: 8) }
     /// Whether Caddy can serve on sockets that it inherits (`fd/N`).

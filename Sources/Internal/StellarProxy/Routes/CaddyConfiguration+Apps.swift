@@ -10,6 +10,7 @@ extension CaddyConfiguration {
         var internalHosts: [String] = []
         /// Certificates supplied by users.
         package var certificates: [KeyPair] = []
+        var isolation = CertificateIsolation()
     }
 
     package struct Host: Sendable, Hashable {
@@ -42,7 +43,9 @@ extension CaddyConfiguration {
         package var certificate: String
         package var key: String
 
-        package var json: JSONNode { .dictionary([("certificate", .text(certificate)), ("key", .text(key))]) }
+        package var json: JSONNode {
+            .dictionary([("certificate", .text(certificate)), ("key", .text(key)), ("tags", .texts([tag]))])
+        }
     }
 }
 
@@ -79,6 +82,10 @@ extension CaddyConfiguration.Apps {
                 internalHosts.append(host)
             }
         }
+        isolation = CertificateIsolation(
+            proxied,
+            supplied: sources.filter { !isRejected($0.key) }.compactMapValues { keyPairs[$0] }
+        )
     }
 
     private static func isDeepPrivateName(_ host: String) -> Bool {

@@ -24,6 +24,9 @@ package struct CaddyConfiguration: Sendable, Hashable {
     /// The CA that issues certificates for public names.
     package var authority = ACMEAuthority()
     package var apps = Apps()
+    /// Hosts whose certificates leave Caddy's cache if this configuration is loaded, and then the usual one. Caddy has no API for
+    /// that, but evicts a name that a reload removes from its `automate` list.
+    var evictedHosts: Set<String> = []
 
     /// How long a client has to complete the TLS handshake, and then to send a request's headers.
     private static let headerTimeout = "15s"
@@ -118,17 +121,33 @@ package struct CaddyConfiguration: Sendable, Hashable {
         return .dictionary([("certificate_authorities", .dictionary([("local", local)]))])
     }
 
-    private var tls: JSONNode {
-        func policy(subjects: [String], issuer: JSONNode) -> JSONNode {
-            let names: [(String, JSONNode)] = subjects.isEmpty ? [] : [("subjects", .texts(subjects))]
-            return .dictionary(names + [("issuers", .list([issuer])), ("on_demand", .flag(true))])
+    /// Caddy uses the first policy that matches a name, and rejects a subject that is listed twice.
+    private var policies: [JSONNode] {
+        var listed: Set<String> = []
+        func policy(for hosts: Set<String>, issuer: JSONNode, isOnDemand: Bool = true) -> JSONNode? {
+            let subjects = hosts.sorted().filter { listed.insert($0).inserted }
+            guard !subjects.isEmpty else { return nil }
+            return .dictionary([
+                ("subjects", .texts(subjects)), ("issuers", .list([issuer])), ("on_demand", .flag(isOnDemand)),
+            ])
         }
-        // Caddy rejects a subject that is listed twice.
-        let internalSubjects = Set(Self.internalDomains + apps.internalHosts).sorted()
-        let policies = [
-            policy(subjects: internalSubjects, issuer: .dictionary([("module", .text("internal"))])),
-            policy(subjects: [], issuer: authority.issuer),
+        let ownCA = JSONNode.dictionary([("module", .text("internal"))])
+        let preloaded = apps.isolation.preloadedHosts
+        let preloadedInternal = preloaded.filter { PrivateDomain.contains($0) || apps.internalHosts.contains($0) }
+        // Caddy stores a connection's certificate selection in the policy, where it would apply to other hosts too.
+        var policies = apps.isolation.tags.keys.sorted().map { policy(for: [$0], issuer: ownCA) }
+        policies += [
+            policy(for: preloadedInternal, issuer: ownCA, isOnDemand: false),
+            policy(for: preloaded, issuer: authority.issuer, isOnDemand: false),
+            policy(for: apps.isolation.publicHosts, issuer: authority.issuer),
+            policy(for: Set(Self.internalDomains + apps.internalHosts), issuer: ownCA),
         ]
+        return policies.compactMap(\.self) + [
+            .dictionary([("issuers", .list([authority.issuer])), ("on_demand", .flag(true))])
+        ]
+    }
+
+    private var tls: JSONNode {
         let endpoint = JSONNode.text("http://\(ProxyLoopback.certificatePermission.target(port: ports.pages))/")
         let permission: (String, JSONNode) =
             version.hasPermissionModule
@@ -136,8 +155,10 @@ package struct CaddyConfiguration: Sendable, Hashable {
         let automation: JSONNode = .dictionary([
             ("on_demand", .dictionary([permission])), ("policies", .list(policies)),
         ])
-        let loaded: [(String, JSONNode)] =
+        var loaded: [(String, JSONNode)] =
             apps.certificates.isEmpty ? [] : [("load_pem", .list(apps.certificates.map(\.json)))]
+        let automated = apps.isolation.preloadedHosts.symmetricDifference(evictedHosts)
+        if !automated.isEmpty { loaded.append(("automate", .texts(automated.sorted()))) }
         return .dictionary([("automation", automation), ("certificates", .dictionary(loaded))])
     }
 
@@ -212,7 +233,7 @@ package struct CaddyConfiguration: Sendable, Hashable {
             ("routes", .list(routes + appRoutes(isTLS: isTLS))),
             ("errors", .dictionary([("routes", .list(errors))])),
         ]
-        if isTLS { members.append(("tls_connection_policies", .list([.dictionary([])]))) }
+        if isTLS { members.append(("tls_connection_policies", apps.isolation.connectionPolicies)) }
         return .dictionary(publicListeners(isTLS: isTLS) + members + trustedProxySettings(isTLS: isTLS))
     }
 

@@ -45,6 +45,15 @@ package final class Certificate {
         return String(decoding: buffer.prefix(max(0, Int(count))).map { UInt8(bitPattern: $0) }, as: UTF8.self)
     }
 
+    /// The DNS subject alternative names and the common name, in lower case.
+    package var hostNames: Set<String> {
+        var names: Set = [commonName.lowercased()]
+        for case .dns(let name) in RPCPeerCertificate(pointer)?.alternativeNames ?? [] {
+            names.insert(name.lowercased())
+        }
+        return names
+    }
+
     /// The URI subject alternative names.
     package var uris: [String] { RPCPeerCertificate(pointer)?.uris ?? [] }
 

@@ -20,17 +20,21 @@ package struct Requester: Sendable {
     package var role = AccessRole.node
     /// Name patterns of the apps that this client may access. Empty means all apps.
     package var apps: [String] = []
+    /// Not part of the ``header``, because the node that a client calls runs its deploys itself.
+    package var shared = SharedGrant()
     package var policy = PrivilegePolicy()
 
     package init(
         name: String = "",
         role: AccessRole = AccessRole.node,
         apps: [String] = [],
+        shared: SharedGrant = SharedGrant(),
         policy: PrivilegePolicy = PrivilegePolicy()
     ) {
         self.name = name
         self.role = role
         self.apps = apps
+        self.shared = shared
         self.policy = policy
     }
 
@@ -38,6 +42,8 @@ package struct Requester: Sendable {
     package static let restricted = Requester(role: .deploy)
 
     package var isAdmin: Bool { role.includes(.admin) }
+
+    func covers(app: String) -> Bool { identity.covers(app: app) }
 
     private var identity: AccessIdentity {
         var identity = AccessIdentity(cluster: "relayed", role: role, name: name.isEmpty ? "root" : name)
@@ -54,7 +60,7 @@ package struct Requester: Sendable {
     /// - Throws: `StellarError` if the client is limited to other apps, or if the app has settings that require the admin role.
     package func checkAccess(to app: App) throws(StellarError) {
         guard !isAdmin else { return }
-        guard identity.covers(app: app.name) else {
+        guard covers(app: app.name) else {
             throw StellarError(
                 .permissionDenied,
                 "the login \(identity.name) is limited to the apps \(apps.joined(separator: ", "))"
@@ -64,28 +70,6 @@ package struct Requester: Sendable {
             policy.privileges(of: service).map { "\(app.name).\(service.name): \($0)" }
         }
         if !privileges.isEmpty { try requireAdmin(because: privileges.joined(separator: "; ")) }
-        for network in app.services.flatMap(\.networks) where network.isExternal && !covers(network: network.name) {
-            throw StellarError(
-                .permissionDenied,
-                "the login \(identity.name) is limited to the apps \(apps.joined(separator: ", ")), and \(network.name) may "
-                    + "belong to another app, because it has the form APP_NETWORK; use a name without an underscore"
-            )
-        }
-        for network in app.services.flatMap(\.networks)
-        where !apps.isEmpty && network.isExternal && network.isInternal && !network.name.contains("_") {
-            throw StellarError(
-                .permissionDenied,
-                "the login \(identity.name) is limited to the apps \(apps.joined(separator: ", ")), and making the shared network "
-                    + "\(network.name) internal would affect other apps; remove \"internal\", or use a network of the app"
-            )
-        }
-    }
-
-    /// Whether a network is shared by all, or is named `APP_NAME` after an app that this client may access. The name of a
-    /// compose project can contain underscores too.
-    private func covers(network name: String) -> Bool {
-        let owners = name.indices.filter { name[$0] == "_" }.map { Name.suggestion(for: String(name[..<$0])) }
-        return owners.isEmpty || owners.contains { identity.covers(app: $0) }
     }
 
     /// Checks that this client may replace, delete or run commands in an existing app. During a rollout, the client needs

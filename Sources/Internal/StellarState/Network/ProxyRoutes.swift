@@ -178,15 +178,18 @@ package struct ProxyRoutes: Sendable, Hashable {
         return result
     }
 
+    /// The wildcard that matches a host name: `*.example.com` for `shop.example.com`.
+    package static func wildcard(above host: String) -> String { "*" + host.drop { $0 != "." } }
+
     /// The app that serves a host name, directly or through a wildcard.
-    package func app(serving host: String) -> String? { holders[host] ?? holders["*" + host.drop { $0 != "." }] }
+    package func app(serving host: String) -> String? { holders[host] ?? holders[Self.wildcard(above: host)] }
 
     /// For each host with `"tls": true`, uses an uploaded certificate instead of ACME if one matches, even by a wildcard.
     ///
     /// - Parameter added: The path of the file with the certificate and key, by host.
     package mutating func use(added: [String: String]) {
         for (place, route) in routes where route.options.tls && route.options.certificate == .automatic {
-            guard let path = added[place.host] ?? added["*" + place.host.drop { $0 != "." }] else { continue }
+            guard let path = added[place.host] ?? added[Self.wildcard(above: place.host)] else { continue }
             routes[place]?.options.certificate = .files(certificate: path, key: path)
         }
     }
@@ -242,14 +245,15 @@ extension ProxyRoutes {
     package var listed: [(place: Place, options: Endpoint.HTTP)] {
         let custom = Set(routes.filter { $0.value.options.needsRoute || $0.value.isDashboard }.keys.map(\.host))
         return routes.filter { place, _ in
-            custom.contains(place.host) || custom.contains("*" + place.host.drop { $0 != "." })
+            custom.contains(place.host) || custom.contains(Self.wildcard(above: place.host))
         }.sorted { $0.key < $1.key }.map { ($0.key, $0.value.options) }
     }
 
     /// Whether this routing table and `other` need the same Caddy configuration, so that switching between them needs no
     /// reload.
     package func hasSameSettings(as other: ProxyRoutes) -> Bool {
-        certificates == other.certificates && listed.elementsEqual(other.listed) { $0 == $1 }
+        certificates == other.certificates && publicExceptions == other.publicExceptions
+            && listed.elementsEqual(other.listed) { $0 == $1 }
     }
 
     /// The certificate source of each host that does not use a public CA.
@@ -260,6 +264,12 @@ extension ProxyRoutes {
             certificates[place.host] = route.options.certificate
         }
         return certificates
+    }
+
+    /// The hosts that need a public CA, although the wildcard above them does not use one.
+    package var publicExceptions: Set<String> {
+        let certificates = certificates
+        return publicHosts.filter { certificates[Self.wildcard(above: $0)] != nil }
     }
 
     /// The hosts that are served by HTTPS.

@@ -1,0 +1,154 @@
+import StellarAPI
+package import StellarCore
+
+extension Requester {
+    /// Checks the host names, networks, ports and host directories that a limited login adds to an app. The app keeps those
+    /// that it has.
+    ///
+    /// - Parameter all: The cluster's apps, by name.
+    package func checkClaims(of app: App, among all: [String: DesiredApp]) throws(StellarError) {
+        guard !apps.isEmpty else { return }
+        let claims = SharedClaims(
+            requester: self,
+            app: app,
+            current: all[app.name]?.specs ?? [],
+            foreign: all.values.filter { !covers(app: $0.app.name) }.sorted(by: DesiredApp.isOlder).flatMap(\.specs),
+            owners: NetworkOwners(all.values)
+        )
+        guard let refusal = claims.refusal else { return }
+        throw StellarError(
+            .permissionDenied,
+            "the login \(name) is limited to the apps \(apps.joined(separator: ", ")), and cannot \(refusal)"
+        )
+    }
+
+    /// Puts the services that name no network on a network of their app, if this client may not join the cluster's default one.
+    package func confining(_ app: App, replacing current: DesiredApp?) -> App {
+        let name = ServiceNetwork.clusterDefault.name
+        guard !apps.isEmpty, !shared.covers(network: name), current?.specs.contains(where: { $0.isOn(name) }) != true
+        else { return app }
+        var app = app
+        for (index, service) in app.services.enumerated()
+        where service.networkMode == .cluster && service.networks.isEmpty {
+            app.services[index].networks = [ServiceNetwork(name: name)]
+        }
+        return app
+    }
+}
+
+/// Compares the resources that an app wants with a login's grant. Each refusal continues the sentence "the login cannot".
+private struct SharedClaims {
+    var requester: Requester
+    var app: App
+    /// The app's deployed specs.
+    var current: [App]
+    /// The specs of the apps that the login does not cover.
+    var foreign: [App]
+    var owners: NetworkOwners
+
+    private static let deployOnce = "deploy this change once with a login that is not limited"
+
+    var refusal: String? {
+        let networks = app.services.flatMap(\.joinedNetworks)
+        return hostRefusal ?? portRefusal ?? mountRefusal ?? networks.lazy.compactMap(refusal(toJoin:)).first
+    }
+
+    private func advice(_ option: String, _ value: String) -> String {
+        "Create a login with --\(option) '\(value)' (sctl cluster access grant), or \(Self.deployOnce)"
+    }
+
+    /// Whether another app has the same name is checked later, for every role.
+    private var hostRefusal: String? {
+        let kept = Set(current.flatMap(\.domains))
+        for host in app.domains where !kept.contains(host) && !requester.shared.covers(host: host) {
+            if !requester.shared.hosts.isEmpty || host.contains("*") {
+                return "use the host name \(host). \(advice("hosts", host))"
+            }
+            let wildcard = ProxyRoutes.wildcard(above: host)
+            if let holder = foreign.first(where: { $0.domains.contains(wildcard) }) {
+                return "use \(host), which is already served by the app \(holder.name). \(advice("hosts", host))"
+            }
+        }
+        return nil
+    }
+
+    private var portRefusal: String? {
+        let kept = current.flatMap(\.services).flatMap(\.ports)
+        for port in app.services.flatMap(\.ports) {
+            let allowed = requester.shared.portRanges + kept.filter { $0.transport == port.transport }.map(\.ports)
+            if allowed.contains(where: { port.ports.clamped(to: $0) == port.ports }) { continue }
+            return "publish port \(port.nodePorts). \(advice("ports", String(port.nodePorts.prefix { $0 != "/" })))"
+        }
+        return nil
+    }
+
+    private var mountRefusal: String? {
+        for directory in requester.policy.allowedMounts {
+            func mounts(_ app: App) -> Bool {
+                app.services.flatMap(\.mounts).contains { $0.source.pathParts == directory.pathParts }
+            }
+            guard mounts(app), !current.contains(where: mounts), let user = foreign.first(where: mounts) else {
+                continue
+            }
+            return "mount \(directory), which the app \(user.name) uses. Use a volume, or \(Self.deployOnce)"
+        }
+        return nil
+    }
+
+    private func refusal(toJoin network: ServiceNetwork) -> String? {
+        let name = network.clusterName(in: app.name)
+        let neighbors = foreign.filter { $0.isOn(name) }
+        let isOwn = owners[name].map(requester.covers(app:)) ?? (neighbors.isEmpty && network.isNamed(after: app.name))
+        guard isOwn || requester.shared.covers(network: name) || current.contains(where: { $0.isOn(name) }) else {
+            return "join the network \(name). \(advice("networks", name))"
+        }
+        // The default network has no short names or aliases, and cannot be internal.
+        guard !neighbors.isEmpty, name != ServiceNetwork.clusterDefault.name else { return nil }
+        if network.isInternal, !isOwn,
+            !(current + neighbors).flatMap({ $0.memberships(of: name) }).contains(where: \.isInternal)
+        {
+            return "make the shared network \(name) internal, which would affect other apps. Remove \"internal\""
+        }
+        return nameRefusal(on: name, neighbors: neighbors)
+    }
+
+    /// Refuses a new DNS name that would divert the connections of other apps.
+    private func nameRefusal(on network: String, neighbors: [App]) -> String? {
+        let added = app.names(on: network).subtracting(current.flatMap { $0.names(on: network) })
+        let taken = neighbors.map { $0.names(on: network) }
+        for name in added.sorted() {
+            if name.contains("."), !requester.shared.covers(host: name) {
+                return "use the alias \(name) on the shared network \(network). \(advice("hosts", name))"
+            }
+            // An app that has the name itself always reaches its own service.
+            let isDiverted = taken.contains { $0.contains(name) } && !taken.allSatisfy { $0.contains(name) }
+            if isDiverted || neighbors.contains(where: { $0.hasContainer(named: name) }) {
+                return
+                    "use the name \(name), which another app has on the network \(network). Rename the service or alias, or \(Self.deployOnce)"
+            }
+        }
+        return nil
+    }
+}
+
+extension App {
+    fileprivate func memberships(of network: String) -> [ServiceNetwork] {
+        services.flatMap(\.joinedNetworks).filter { $0.clusterName(in: name) == network }
+    }
+
+    fileprivate func isOn(_ network: String) -> Bool { !memberships(of: network).isEmpty }
+
+    /// The service names and aliases that the app has on a network, in lower case.
+    fileprivate func names(on network: String) -> Set<String> {
+        let members = services.filter { $0.joinedNetworks.contains { $0.clusterName(in: name) == network } }
+        let names: [String] = members.flatMap { [$0.name] + $0.aliases } + memberships(of: network).flatMap(\.aliases)
+        return Set(names.map { $0.lowercased() })
+    }
+
+    /// Whether Docker Compose would give this name, such as `shop-web-1`, to one of the app's containers.
+    fileprivate func hasContainer(named container: String) -> Bool {
+        let words = container.split { $0 == "-" || $0 == "_" }
+        let prefix = words.dropLast().joined(separator: "-")
+        return words.last.flatMap { Int($0) } != nil && services.contains { "\(name)-\($0.name)" == prefix }
+    }
+}
