@@ -52,7 +52,17 @@ extension StellarCluster.Node {
 
     /// Logs in on this host, which has no daemon, with a role that `node` grants.
     func logIn(through node: StellarCluster.Node, apps: String) async throws {
-        let login = try await node.sctl("cluster", "access", "grant", "ci", "--role", "deploy", "--apps", apps, "--ports=8080")
+        let login = try await node.sctl(
+            "cluster",
+            "access",
+            "grant",
+            "ci",
+            "--role",
+            "deploy",
+            "--apps",
+            apps,
+            "--ports=8080"
+        )
         let result = try await asUser("sctl login \(try file("ci.login", login))")
         try #require(result.status == 0, "\(result)")
     }
