@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # test-small-server.sh [BINARIES]: deploys the tutorial's app many times to a server of servers.sh with 1 GiB of memory and a small
 # disk, beside an app that leaks memory and one that floods its log (`make soak`). No deploy or request may fail, and disk use and
-# the daemon's memory must level off. Then it exhausts the memory and the inodes, and crashes the proxy.
+# the daemon's memory must level off. Then it exhausts the memory and the inodes, and floods and crashes the proxy.
 #
 # BINARIES (default: bin) has release builds of stellar and sctl. The environment can set:
 #   DEPLOYS=200   the number of deploys. A run of fewer than 30 does not check that usage levels off.
@@ -152,6 +152,29 @@ recovers_from_running_out_of_inodes() {
     signs Edsger
 }
 
+# hold_requests N PROTOCOL COUNT: opens connections from 203.0.113.N, and prints how many of them the server has kept.
+hold_requests() {
+    "$machines" router ip address add "203.0.113.$1/24" dev internet
+    "$machines" router scripts/test/hold-requests.py "203.0.113.$1" 203.0.113.7 "${url#https://}" "$2" "$3"
+}
+
+# Without a limit, either flood would need more memory than the server has.
+keeps_serving_during_connection_floods() {
+    local streams connections
+    system_processes > "$SERVERS_DIR/processes"
+    starts_a_visitor
+    # An office is not limited while the server has room.
+    [ "$(hold_requests 200 http/1.1 300)" = 300 ]
+    streams=$(hold_requests 201 h2 800)
+    connections=$(hold_requests 202 http/1.1 8000)
+    echo "      kept $streams of 800 HTTP/2 connections, and $connections of 8000 others" >&3
+    laptop systemctl stop visitor
+    has 'limiting the clients' on 1 journalctl -u stellar
+    system_processes | diff "$SERVERS_DIR/processes" -
+    laptop grep -q Ada /var/log/visits
+    ! laptop grep 'failed at' /var/log/visits
+}
+
 reports_a_proxy_crash() {
     has 431 laptop curl -s --http1.1 -w '%{http_code}' -H "X: $(printf '%040000d' 0)" $url
     on 1 'kill -9 $(pidof caddy)'
@@ -178,4 +201,5 @@ memory_use_levels_off() { levels_off 2 4096; }
 "$machines" shrink 1 1024 "$disk" 3>&-
 steps runs_the_tutorials_app starts_a_visitor starts_a_leak_and_a_log_flood accepts_every_deploy answered_every_request kept_its_processes
 [ "$deploys" -lt 30 ] || steps disk_use_levels_off memory_use_levels_off
-steps kills_the_app_that_fills_memory_with_files recovers_from_running_out_of_inodes reports_a_proxy_crash
+steps kills_the_app_that_fills_memory_with_files recovers_from_running_out_of_inodes
+steps keeps_serving_during_connection_floods reports_a_proxy_crash

@@ -123,7 +123,7 @@ private func fuzzForwarding(
         _ = try? NetlinkAcknowledgement(message)
         _ = try? NetlinkParser.attributes(in: message.payload)
         _ = try? ConnectionTracking.Flow(message.payload)
-        _ = HostConnections.socket(in: message.payload)
+        _ = HostConnections.socket(in: message.payload)?.peer.group.description
         _ = try? Link(message)
         _ = try? InterfaceAddress(message)
         _ = try? Route(message)

@@ -62,6 +62,9 @@ package actor NodeProxy {
     private let supervisor: Controller
     /// Separate from ``supervisor``, so that a slow resolver cannot delay a restart of Caddy.
     private let lookups: Controller
+    /// Separate too, because ``supervisor`` waits for an overloaded Caddy.
+    private let loadChecks: Controller
+    private let limiter: ClientLimiter
 
     private let runner: CaddyRunner
     private let inFlight: ProxyRequests
@@ -111,6 +114,13 @@ package actor NodeProxy {
             logger: logger
         )
         lookups = Controller(failure: "cannot resolve the proxy's host names", clock: clock, logger: logger)
+        loadChecks = Controller(failure: "cannot limit the proxy's clients", clock: clock, logger: logger)
+        limiter = ClientLimiter(
+            httpPort: settings.httpPort,
+            httpsPort: settings.httpsPort,
+            trusted: settings.trustedProxies,
+            logger: logger
+        )
         table = RouteTable(process: process, logger: logger)
         log = CaddyLog(directory: process.logDirectory)
     }
@@ -190,6 +200,7 @@ package actor NodeProxy {
             let hostChanges = cache.store.changes(in: Tables.dashboardHost)
             group.addTask { await dashboard.run(on: [hostChanges], waitsFirst: true) { await self.updateDashboard() } }
             group.addTask { await self.supervise() }
+            group.addTask { await self.loadChecks.run(waitsFirst: true) { try await self.checkLoad() } }
             group.addTask { await self.lookups.run(waitsFirst: true) { await self.resolveNames() } }
             group.addTask {
                 await self.certificates.follow(clock: self.clock, logger: self.logger) {
@@ -211,6 +222,12 @@ package actor NodeProxy {
             await passOnErrors()
             await scheduleCheck()
         }
+    }
+
+    private func checkLoad() async throws {
+        let pid: Int32? = if case .running(let pid) = status { pid } else { nil }
+        if let load = ProxyLoad(pid: pid) { try await limiter.check(load, now: clock.now) }
+        if let delay = await limiter.delay(isProxyRunning: pid != nil) { loadChecks.wake(after: delay) }
     }
 
     /// Tells the nameserver which public host names containers should reach at this node.
@@ -498,6 +515,7 @@ package actor NodeProxy {
         let isCurrent = (try? hasConfiguration()) ?? false
         // If its routes are unknown, their files stay until it has loaded ours.
         state.started(pid: caddy.pid, with: isCurrent ? table.checked.apps : .init(), now: clock.now)
+        loadChecks.wake()
         logger.info("proxy started", metadata: ["pid": "\(caddy.pid)"])
         if !isCurrent { await loadIfNew(always: true) }
         // Other nodes may be waiting for its CA.

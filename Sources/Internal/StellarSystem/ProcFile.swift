@@ -65,3 +65,15 @@ package enum ProcFile {
         return String(text.unicodeScalars[end...].dropFirst()).split(separator: " ")
     }
 }
+
+extension ProcFile {
+    /// Reads the number that follows the first occurrence of a label, such as `MemTotal:` in `/proc/meminfo`.
+    package static func number(after label: String = "", in path: String) -> Int? {
+        guard let bytes = bytes(path), let start = label.isEmpty ? 0 : bytes.firstRange(of: label.utf8)?.upperBound
+        else {
+            return nil
+        }
+        let space = UInt8(ascii: " ")
+        return Int(String(decoding: bytes[start...].drop { $0 <= space }.prefix { $0 > space }, as: UTF8.self))
+    }
+}

@@ -4,7 +4,7 @@ import StellarSystem
 
 /// An IPv6 address without a zone.
 struct IPv6Address: Sendable, Hashable, CustomStringConvertible {
-    private var rawValue: UInt128
+    var rawValue: UInt128
 
     static let loopback = IPv6Address(rawValue: 1)
     /// The containers' router, fe80::1. It exists only in their neighbour tables.

@@ -2,8 +2,16 @@ import CStellarLinux
 import Glibc
 import StellarCore
 
-/// Closes TCP connections of the host's processes, like `ss --kill` (sock_diag(7), linux/inet_diag.h).
+/// Lists and closes TCP connections of the host's processes, like `ss --kill` (sock_diag(7), linux/inet_diag.h).
 enum HostConnections {
+    struct Connection: Sendable {
+        var family: Int32
+        /// A `struct inet_diag_sockid`.
+        var id: [UInt8]
+        var localPort: Int
+        var peer: ProxyClient
+    }
+
     /// `SOCK_DESTROY` in linux/sock_diag.h.
     private static let destroy = 21
     /// The size of `struct inet_diag_sockid`.
@@ -15,32 +23,52 @@ enum HostConnections {
     ///
     /// - Throws: `EOPNOTSUPP` if the kernel was built without `CONFIG_INET_DIAG_DESTROY`.
     static func close(to subnets: [IPv4Subnet]) throws {
-        var session = NetlinkSession(try KernelNetlinkSocket(protocol: Int32(NETLINK_SOCK_DIAG)))
-        let list = request(type: Int(SOCK_DIAG_BY_FAMILY), socketID: repeatElement(0, count: socketIDBytes))
-        for message in try session.dump(list, "list TCP connections") {
-            guard let (id, peer) = socket(in: message.payload), subnets.contains(where: { $0.contains(peer) }) else {
-                continue
+        try close(
+            list(families: [AF_INET]).filter { connection in
+                connection.peer.ipv4.map { peer in subnets.contains { $0.contains(peer) } } ?? false
             }
+        )
+    }
+
+    /// Lists the open connections of sockets with these address families. Blocks.
+    static func list(families: [Int32]) throws -> [Connection] {
+        var session = NetlinkSession(try KernelNetlinkSocket(protocol: Int32(NETLINK_SOCK_DIAG)))
+        return try families.flatMap { family in
+            let list = request(
+                type: Int(SOCK_DIAG_BY_FAMILY),
+                family: family,
+                socketID: repeatElement(0, count: socketIDBytes)
+            )
+            return try session.dump(list, "list TCP connections").compactMap { socket(in: $0.payload) }
+        }
+    }
+
+    /// Closes these connections, like ``close(to:)``.
+    static func close(_ connections: [Connection]) throws {
+        var session = NetlinkSession(try KernelNetlinkSocket(protocol: Int32(NETLINK_SOCK_DIAG)))
+        for connection in connections {
             do {
-                try session.execute(request(type: destroy, socketID: id), "close a connection to \(peer)")
+                let message = request(type: destroy, family: connection.family, socketID: connection.id)
+                try session.execute(message, "close a TCP connection")
             } catch let error as SystemCallError where error.number == ENOENT || error.number == ESTALE {
                 continue  // Already closed.
             }
         }
     }
 
-    /// Reads the socket's ID and its remote address from a `struct inet_diag_msg`.
-    static func socket(in payload: ArraySlice<UInt8>) -> (id: ArraySlice<UInt8>, peer: IPv4Address)? {
-        let id = payload.dropFirst(4).prefix(socketIDBytes)
+    /// Reads a `struct inet_diag_msg`.
+    static func socket(in payload: ArraySlice<UInt8>) -> Connection? {
+        let id = Array(payload.dropFirst(4).prefix(socketIDBytes))
+        guard id.count == socketIDBytes, let family = payload.first.map({ Int32($0) }) else { return nil }
         // The remote address follows the two ports and the 16-byte local address.
-        guard id.count == socketIDBytes, let peer = IPv4Address(octets: id.dropFirst(20).prefix(4)) else { return nil }
-        return (id, peer)
+        let peer = ProxyClient(octets: id.dropFirst(20).prefix(family == AF_INET ? 4 : 16))
+        return Connection(family: family, id: id, localPort: Int(id[0]) << 8 | Int(id[1]), peer: peer)
     }
 
     /// Builds a `struct inet_diag_req_v2`.
-    private static func request(type: Int, socketID: some Sequence<UInt8>) -> NetlinkMessageBuilder {
+    private static func request(type: Int, family: Int32, socketID: some Sequence<UInt8>) -> NetlinkMessageBuilder {
         var message = NetlinkMessageBuilder(type: type)
-        message.append(UInt8(AF_INET))
+        message.append(UInt8(family))
         message.append(UInt8(IPPROTO_TCP))
         message.append(UInt16(0))  // extensions, padding
         message.append(openStates)

@@ -1,3 +1,5 @@
+import StellarSystem
+
 /// The nftables rules that keep one container's connections from exhausting its node.
 ///
 /// Connections to the node itself cost the proxy and other host processes memory. All connections take an entry in the
@@ -10,6 +12,9 @@ struct ConnectionLimit {
     private static let samples = 256
     /// A quarter of the conntrack table of a 1 GB server.
     private static let minimum = 2048
+
+    /// The size of this host's conntrack table; 0 if it is unknown or unlimited.
+    static var tableSize: Int { ProcFile.number(in: "/proc/sys/net/netfilter/nf_conntrack_max") ?? 0 }
 
     var name: String
     var hook: String

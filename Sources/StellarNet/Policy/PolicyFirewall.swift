@@ -146,8 +146,7 @@ actor PolicyFirewall {
 
     /// This is a separate transaction, so that a kernel without `nft_connlimit` still gets the policy.
     private func limitConnections() async {
-        let text = ProcFile.read("/proc/sys/net/netfilter/nf_conntrack_max") ?? ""
-        let size = Int(text.prefix { $0 != "\n" }) ?? 0
+        let size = ConnectionLimit.tableSize
         let commands = ConnectionLimit.all(tableSize: size).flatMap { $0.commands(bridge: bridge) }
         do { try await commit(commands) } catch {
             logger.warning("cannot limit the connections of containers", metadata: ["reason": "\(error)"])

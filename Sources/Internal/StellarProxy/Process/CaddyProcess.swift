@@ -88,6 +88,8 @@ package struct CaddyProcess: Sendable {
         var environment = user.environment
         // Caddy has a small heap and allocates a lot for each request. With Go's default of 100 it collects garbage all the time.
         environment["GOGC"] = getenv("GOGC").map { String(cString: $0) } ?? "200"
+        // Garbage alone must not make the node limit its clients.
+        environment["GOMEMLIMIT"] = ProxyLoad(pid: nil).map { "\($0.maximumMemory)" }
         let arguments = user.shellArguments(running: [caddy.path, "run", "--config", "-"])
         unlink(outputFile)
         let process = try DetachedProcess.start(
