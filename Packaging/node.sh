@@ -11,6 +11,7 @@ export LC_ALL=C PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bi
 
 binary=/usr/local/bin/stellar
 client=/usr/local/bin/sctl
+caddy=/usr/local/bin/stellar-caddy
 unit=/etc/systemd/system/stellar.service
 config=/etc/stellar.json
 firewall_profile=/etc/ufw/applications.d/stellar
@@ -65,6 +66,7 @@ facts() {
         echo cluster=unknown
     fi
     if has stellar; then echo "binary=$(checksum "$(command -v stellar)")"; fi
+    if [ -e "$(command -v stellar)-caddy" ]; then echo "caddy=$(checksum "$(command -v stellar)-caddy")"; fi
     if [ "$(command -v stellar)" = /usr/bin/stellar ]; then echo packaged=yes; fi
     for service in caddy stellar stellar-upgrade; do
         if systemctl -q is-active $service || systemctl -q is-enabled $service; then echo "service=$service"; fi 2> /dev/null
@@ -73,10 +75,13 @@ facts() {
     cat $config 2> /dev/null || true
 }
 
+# A release brings its own Caddy, as an upload or in its Debian package. Other builds need the distribution's.
+lacks_caddy() { [ ! -e stellar-caddy ] && [ ! -e /usr/bin/stellar-caddy ] && ! has caddy; }
+
 # Checks for binaries, not packages, because installing Debian's containerd would remove Docker's containerd and Docker.
 # containerd uses unpigz if it is installed, which almost halves the time to unpack an image.
 missing_packages() {
-    for pair in bwrap:bubblewrap caddy:caddy containerd:containerd iptables:iptables nft:nftables ping:iputils-ping rsync:rsync \
+    for pair in bwrap:bubblewrap containerd:containerd iptables:iptables nft:nftables ping:iputils-ping rsync:rsync \
         restic:restic runc:runc ssh:openssh-client tini:tini unpigz:pigz wg:wireguard-tools zstd:zstd; do
         has "${pair%:*}" || echo "${pair#*:}"
     done
@@ -84,6 +89,7 @@ missing_packages() {
         libsqlite3.so.0:libsqlite3-0 libssl.so.3:libssl3; do
         has_library "${pair%:*}" || echo "${pair#*:}"
     done
+    ! lacks_caddy || echo caddy
     [ -x /usr/lib/cni/bridge ] || [ -x /opt/cni/bin/bridge ] || echo containernetworking-plugins
     [ -e /etc/ssl/certs/ca-certificates.crt ] || echo ca-certificates
     [ -e /usr/share/zoneinfo/UTC ] || echo tzdata
@@ -115,12 +121,12 @@ install_packages() {
         sleep 5
     done
     cat update.log >> $log
-    if ! has caddy && [ -z "$(apt-cache search --names-only '^caddy$')" ]; then
+    if lacks_caddy && [ -z "$(apt-cache search --names-only '^caddy$')" ]; then
         fail "apt has no caddy package, which Stellar needs as its proxy" "$(grep '^[EW]:' update.log | tail -n 5)" \
             "Fix apt's sources, or put Caddy 2.6 or later in /usr/local/bin. Then run this command again."
     fi
     # Otherwise the package would start its own service.
-    has caddy || mask_caddy
+    ! lacks_caddy || mask_caddy
     apt-get install --yes --no-install-recommends --no-remove -o DPkg::Lock::Timeout=600 $packages >> $log 2>&1 9>&- ||
         fail "apt-get could not install the packages; its output is in $log on the host" "$(grep '^[EW]:' $log | tail -n 5)"
 }
@@ -151,7 +157,7 @@ open_firewall() {
 
 # The uploaded binaries are large, /tmp may be in memory, and an sctl that was killed or cut off cannot remove them.
 discard_binaries_on_exit() {
-    trap 'rm -f stellar sctl' EXIT
+    trap 'rm -f stellar sctl stellar-caddy' EXIT
     trap 'exit 1' HUP INT PIPE TERM
 }
 
@@ -178,8 +184,9 @@ verify() {
     [ "$(checksum stellar)" = "$1" ] || fail "the uploaded binary has the wrong checksum; run the command again"
 }
 
+# check_that_it_runs BINARY [ARGUMENT]
 check_that_it_runs() {
-    output=$("$1" --version 2>&1) || fail "the new binary does not run on this host; it may be damaged" "$output"
+    output=$("$1" "${2:---version}" 2>&1) || fail "the new binary does not run on this host; it may be damaged" "$output"
 }
 
 # Lets the SSH user open the daemon's socket.
@@ -191,7 +198,7 @@ grant() {
     fi
 }
 
-# install [CHECKSUM]: installs the dependencies and, with a checksum, the uploaded binary and unit.
+# install [CHECKSUM]: installs the dependencies and, with a checksum, the uploaded binaries and unit.
 install_node() {
     discard_binaries_on_exit
     lock
@@ -201,6 +208,10 @@ install_node() {
     [ $# != 0 ] || return 0
     put stellar 755 $binary
     check_that_it_runs $binary
+    if [ -e stellar-caddy ]; then
+        put stellar-caddy 755 $caddy
+        check_that_it_runs $caddy version
+    fi
     put stellar.service 644 $unit
     install_client
     systemctl daemon-reload
@@ -333,6 +344,10 @@ upgrade() {
     shift
     for node in "$@"; do echo "node $node"; done > $work/offline
     check_that_it_runs $work/stellar
+    if [ -e stellar-caddy ]; then
+        install stellar-caddy $work
+        check_that_it_runs $work/stellar-caddy version
+    fi
     status=0
     systemd-run --quiet --wait --collect --unit stellar-upgrade sh -c "sh $work/node.sh replace > $work/result 2>&1" || status=1
     cat $work/result
@@ -348,6 +363,8 @@ switch_to() {
         systemctl daemon-reload
     fi
     put "$1" 755 $binary
+    # The daemon restarts the proxy whenever this file is replaced.
+    if [ -e "$1-caddy" ] && ! cmp -s "$1-caddy" $caddy; then put "$1-caddy" 755 $caddy; fi
     systemctl reset-failed stellar 2> /dev/null || true
     systemctl restart stellar || true
 }
@@ -355,6 +372,7 @@ switch_to() {
 replace() {
     cp $binary previous
     cp $unit previous.service
+    [ ! -e $caddy ] || cp $caddy previous-caddy
     before=$(health ./previous)
     # Check the new daemon's health with the previous binary, which is known to work.
     judge=./previous
@@ -362,6 +380,7 @@ replace() {
     switch_to stellar
     ! await_daemon $judge 10 "$before" || return 0
     evidence=$(printf '%s\n' "$now" | sed -n 's/^problem: //p'; recent_log)
+    [ -e previous-caddy ] || rm -f $caddy
     switch_to previous
     outcome="the previous version is running again"
     await_daemon ./previous 0 || outcome="the previous version does not start either"
@@ -433,7 +452,7 @@ uninstall() {
     if [ -e $firewall_profile ]; then ufw delete allow Stellar > /dev/null || true; fi
     if [ -e $caddy_mark ]; then systemctl -q unmask caddy && { systemctl -q disable caddy 2> /dev/null || true; }; fi
     has_users_client || rm -f $client
-    rm -f $binary $unit $unit.bak $firewall_profile $caddy_mark
+    rm -f $binary $caddy $unit $unit.bak $firewall_profile $caddy_mark
     groupdel stellar 2> /dev/null || true
     systemctl daemon-reload
 }

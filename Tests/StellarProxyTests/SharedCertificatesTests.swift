@@ -171,6 +171,58 @@ import Testing
         }
     }
 
+    @Test(
+        arguments: [
+            ("", 60 * 86400), (#""_selectedTime": "0001-01-01T00:00:00Z""#, 60 * 86400),
+            (#""_selectedTime": "1970-01-02T00:00:00Z""#, 86400 - 600),
+            (
+                #""_selectedTime": "1970-01-02T00:00:00Z", "_retryAfter": "1970-01-01T07:00:00.123456789+01:00""#,
+                6 * 3600
+            ),
+        ] as [(String, Int64)]
+    )
+    func aNodeIsElectedBeforeCaddyCanOrder(fields: String, firstOrder: Int64) {
+        let metadata = #"{"issuer_data": {"renewal_info": {\#(fields)}}}"#
+        #expect(
+            RenewalSchedule(start: 0, expiry: 90 * 86400, metadata: Array(metadata.utf8)).election == firstOrder - 60
+        )
+    }
+
+    /// One node rewrites the old certificate's metadata just after another has renewed it.
+    @Test(arguments: [[0, 1, 0], [1, 0, 1]]) func theLaterCertificateWins(order: [Int]) async throws {
+        let key = try #require(GossipKey(Array(0..<16)))
+        try await TemporaryDirectory.with { directory in
+            let database = try await Database.open(path: "\(directory)/db")
+            let store = try await ReplicatedStore.alone(database, node: "n")
+            let storages = ["old", "new"].map { CaddyStorage(directory: "\(directory)/\($0)") }
+            let authority = try await TestAuthority(directory: directory)
+            var written = WallClock.nanoseconds()
+            for storage in storages {
+                // A certificate's start has a resolution of one second.
+                try await Task.sleep(for: .seconds(1))
+                let path = try await authority.issue("shop", for: .server).certificate
+                let texts = ["shop.org.crt": ProcFile.read(path) ?? "", "shop.org.key": "x", "shop.org.json": "{}"]
+                written -= 1000
+                try storage.write(SharedFiles(written: written, texts: texts), to: Self.host)
+            }
+            let renewed = try #require(storages[1].read(Self.host)).texts
+            let nodes = storages.map {
+                SharedCertificates(
+                    storage: $0,
+                    store: store,
+                    keys: { [key] },
+                    nodes: { ["n"] },
+                    logger: Logger(label: "test")
+                )
+            }
+            for index in order { _ = await nodes[index].synchronize() }
+            #expect(storages.allSatisfy { $0.read(Self.host)?.texts == renewed })
+            for isRequested in [true, false] { await expectEqual(nodes[0].takeRestartRequest(), isRequested) }
+            await expectEqual(nodes[1].takeRestartRequest(), false)
+            await database.close()
+        }
+    }
+
     @Test func aRehearsalKeepsCaddyFromOrdering() async throws {
         let key = try #require(GossipKey(Array(0..<16)))
         try await TemporaryDirectory.with { directory in

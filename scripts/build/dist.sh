@@ -4,6 +4,7 @@
 #
 #   STELLAR_RELEASE_URL   where the files in OUTPUT will be published, such as https://HOST/stellar/v0.4.0
 #   STELLAR_SIGNING_KEY   the private key that signs them. To create one: ssh-keygen -t ed25519 -f FILE
+#   STELLAR_CADDY_PINS    the checksums and URLs of the Caddy to include (default: Packaging/caddy.pins)
 #
 # The release has the packages of package.sh, install.sh, a Homebrew formula, the licences, SHA256SUMS and its signature.
 set -euo pipefail
@@ -21,6 +22,8 @@ url=${url%/}
 [ -z "$(ls -A "$1" 2> /dev/null)" ] || fail "$1 is not empty; remove it first"
 root=$(realpath "$(dirname "$0")/../..")
 "$root/scripts/build/packages.sh" package
+STELLAR_CADDY_PINS=$(realpath "${STELLAR_CADDY_PINS:-$root/Packaging/caddy.pins}")
+export STELLAR_CADDY_PINS
 key=$(ssh-keygen -y -f "$STELLAR_SIGNING_KEY" | cut -d' ' -f1,2)
 version=$("$2/stellar" --version | cut -d' ' -f3)
 

@@ -7,6 +7,7 @@
 #   stellar_VERSION_CPU.deb            the same as a Debian package
 #
 # If BINARIES is for another platform, NATIVE must have the same version for this machine, which generates the manual pages.
+# If STELLAR_CADDY_PINS names a file such as Packaging/caddy.pins, the daemon comes with that Caddy, as stellar-caddy.
 set -euo pipefail
 source "$(dirname "$0")/../lib.sh"
 help_if_requested "$@"
@@ -39,6 +40,7 @@ licences() {
     printf '/usr/share/common-licenses/Apache-2.0, and archives have it in LICENSE-Apache-2.0.\n'
     printf '\nSwift: Apache License 2.0 with Runtime Library Exception\n'
     printf '\nlibstdc++ and libgcc: GNU GPL 3 (/usr/share/common-licenses/GPL-3) with the GCC Runtime Library Exception\n'
+    [ -z "${STELLAR_CADDY_PINS:-}" ] || printf '\nCaddy (stellar-caddy), by Matthew Holt and the Caddy Authors: Apache License 2.0\n'
     printf '\nlibyaml:\n'
     cat /usr/share/doc/libyaml-dev/copyright
     if [ $system = darwin ]; then
@@ -93,6 +95,11 @@ glibc=$(readelf --version-info "$bin/stellar" "$bin/sctl" | sed -n 's/GLIBC_ABI_
 dpkg --compare-versions "$glibc" le 2.35 || { echo "package: the binaries need glibc $glibc, but Ubuntu 22.04 has 2.35" >&2; exit 1; }
 
 add_program stellar
+if [ -n "${STELLAR_CADDY_PINS:-}" ]; then
+    scripts/build/fetch-caddy.sh "$STELLAR_CADDY_PINS" $architecture "$work/caddy"
+    install "$work/caddy/caddy" "$root/usr/bin/stellar-caddy"
+    put "$share/doc/stellar/LICENSE-Caddy" < "$work/caddy/LICENSE"
+fi
 install -D -t "$share/stellar" Packaging/node.sh
 archive stellar Packaging/stellar.service Packaging/stellar.json
 

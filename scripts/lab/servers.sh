@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# servers.sh COMMAND: runs bare Debian 12 servers as system containers, and a laptop that reaches them over SSH. Each machine has
+# servers.sh COMMAND: runs bare Debian servers as system containers, and a laptop that reaches them over SSH. Each machine has
 # its own filesystem and systemd. For test-servers.sh and `make lab SERVERS=2`.
 #
 #   up [COUNT]        starts the laptop and COUNT (2) new servers: server1 at 203.0.113.7, server2 at 203.0.113.8, and so on
@@ -37,6 +37,7 @@
 #
 # SERVERS_DIR (/var/tmp/stellar-servers) holds the disks. To run a second set of servers, give it a SERVERS_DIR with a different
 # base name. SERVERS_DIR/work is shared with the laptop. See `server-image.sh --help` for the users and packages.
+# SERVERS_SUITE is bookworm (Debian 12, the default) or trixie (Debian 13).
 set -euo pipefail
 source "$(dirname "$0")/../lib.sh"
 help_if_requested "$@"
@@ -45,7 +46,9 @@ scripts=$(realpath "$(dirname "$0")/..")
 dir=$(realpath --canonicalize-missing --no-symlinks "${SERVERS_DIR:-/var/tmp/stellar-servers}")
 lab=$(basename "$dir")
 more_packages='buildah docker.io jq wireguard-go'
-image=$(dirname "$scripts")/.build/servers/$(cat "$scripts/lab/server-image.sh" - <<< "$more_packages" | sha256sum | cut -c1-12)
+image=$(dirname "$scripts")/.build/servers/$(cat "$scripts/lab/server-image.sh" - <<< "$more_packages" | sha256sum | cut -c1-12)${SERVERS_SUITE:+-$SERVERS_SUITE}
+# A running lab keeps the image that it started with.
+[ ! -e "$dir/image" ] || [ "${1:-}" = image ] || image=$(< "$dir/image")
 gateway=203.0.113.1
 
 fail() { echo "servers: $*" >&2; exit 1; }
@@ -63,7 +66,7 @@ build_image() (
     rm -rf "$image.new"
     # The image has setuid programs that get no security updates, so other users must not reach them.
     mkdir -m 700 "$image.new"
-    MORE_PACKAGES=$more_packages "$scripts/lab/server-image.sh" bookworm "$image.new/root"
+    MORE_PACKAGES=$more_packages "$scripts/lab/server-image.sh" "${SERVERS_SUITE:-bookworm}" "$image.new/root"
     # These units would change the kernel, which belongs to this machine.
     quietly chroot "$image.new/root" systemctl mask apparmor.service systemd-binfmt.service proc-sys-fs-binfmt_misc.automount \
         systemd-modules-load.service getty.target
@@ -265,6 +268,7 @@ up() {
     umask 022
     mkdir -m 700 "$dir"
     touch "$dir/.stellar-lab"
+    echo "$image" > "$dir/image"
     mkdir "$dir/router" "$dir/work"
     ssh-keygen -q -t ed25519 -N '' -f "$dir/key"
     create_network
@@ -320,7 +324,8 @@ case $command in
     release)
         rm -rf "$dir/router/release"
         [ -e "$dir/signing-key" ] || ssh-keygen -q -t ed25519 -N '' -f "$dir/signing-key"
-        STELLAR_RELEASE_URL=http://$gateway:8000 STELLAR_SIGNING_KEY=$dir/signing-key \
+        "$scripts/test/pin-caddy.sh" "$dir/caddy"
+        STELLAR_CADDY_PINS=$dir/caddy/caddy.pins STELLAR_RELEASE_URL=http://$gateway:8000 STELLAR_SIGNING_KEY=$dir/signing-key \
             quietly "$scripts/build/dist.sh" "$dir/router/release" "${1:?name a directory with stellar and sctl}"
         echo "http://$gateway:8000"
         ;;

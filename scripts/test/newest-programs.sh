@@ -1,10 +1,12 @@
 #!/usr/bin/env bash
-# newest-programs.sh DIRECTORY: unpacks Caddy, containerd, the CNI plugins, Docker and Compose from Debian testing into DIRECTORY.
+# newest-programs.sh DIRECTORY: unpacks Caddy, containerd, the CNI plugins, Docker, Compose and Pebble from Debian testing into DIRECTORY.
 #
 # Nothing is installed, and the machine's apt configuration stays as it is. The packages come from the Debian mirror that apt
 # already uses, and are cached in .build/newest. To run tests with them:
 #
 #     STELLAR_NEWEST=DIRECTORY PATH=DIRECTORY/usr/bin:$PATH swift test --filter ProxyTests
+#
+# If STELLAR_CADDY_PINS names a file such as Packaging/caddy.pins, that Caddy replaces Debian's.
 set -euo pipefail
 source "$(dirname "$0")/../lib.sh"
 help_if_requested "$@"
@@ -15,8 +17,9 @@ fail() { echo "newest-programs: $*" >&2; exit 1; }
 mkdir -p "$1"
 target=$(realpath "$1")
 cd "$(dirname "$0")/../.."
+checkout=$PWD
 cache=$PWD/.build/newest
-packages=(caddy containerd containernetworking-plugins docker-buildx docker-cli docker-compose docker.io)
+packages=(caddy containerd containernetworking-plugins docker-buildx docker-cli docker-compose docker.io pebble)
 
 command -v apt-get > /dev/null || fail "cannot download the packages: this machine has no apt-get"
 mirror=$(debian_mirror) || fail "cannot download the packages: apt's sources have no Debian mirror"
@@ -48,6 +51,11 @@ quietly "${apt[@]}" download "${packages[@]}" || fail "cannot download ${package
 for file in *.deb; do
     if grep -qxF "$file" <<< "$files"; then dpkg-deb --extract "$file" "$target"; else rm "$file"; fi
 done
+# Pebble's options have changed, so keep it out of PATH. Only the test of early renewal needs this version.
+mv "$target"/usr/bin/pebble* "$target/usr/libexec"
+if [ -n "${STELLAR_CADDY_PINS:-}" ]; then
+    (cd "$checkout" && scripts/build/fetch-caddy.sh "$STELLAR_CADDY_PINS" "$(dpkg --print-architecture)" "$target/usr/bin")
+fi
 
 # check PACKAGE OLDEST COMMAND...: checks that the package is at least version OLDEST (as documented), and that COMMAND runs.
 check() {
@@ -61,4 +69,5 @@ check caddy 2.11 "$target/usr/bin/caddy" version
 check containerd 2.1 "$target/usr/bin/containerd" --version
 check containernetworking-plugins 1.9 env CNI_COMMAND=VERSION "$target/usr/lib/cni/bridge" < /dev/null
 check docker-compose 2.30 "$target/usr/bin/docker-compose" version
+check pebble 2.10 "$target/usr/libexec/pebble" -version
 check docker.io 28 "$target/usr/sbin/dockerd" --version

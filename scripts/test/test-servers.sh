@@ -6,7 +6,7 @@
 #   installer   sudo, firewalls and a dropped connection (`make soak`)
 #   lifecycle   Docker on a node, upgrades under load, and removing a node (`make soak`)
 #
-# KEEP=1 leaves the machines running for scripts/lab/servers.sh.
+# SERVERS_SUITE=trixie uses Debian 13. KEEP=1 leaves the machines running for scripts/lab/servers.sh.
 set -euo pipefail
 source "$(dirname "$0")/../lib.sh"
 help_if_requested "$@"
@@ -84,9 +84,11 @@ leaves_the_server_alone_if_the_download_is_damaged() {
     refuses_damaged "$archive" laptop /home/bob/.local/bin/sctl cluster init root@server1
 }
 
+# A daemon that was built from source needs the distribution's Caddy.
 refuses_a_server_without_caddy() {
+    write_other_binary
     on 1 'mv /etc/apt/sources.list /root && touch /etc/apt/sources.list'
-    refused 'apt has no caddy' laptop /home/bob/.local/bin/sctl cluster init root@server1
+    refused 'apt has no caddy' laptop /home/bob/.local/bin/sctl cluster init root@server1 --binary "$work/other"
     on 1 'mv /root/sources.list /etc/apt && [ ! -L /etc/systemd/system/caddy.service ]'
 }
 
@@ -108,6 +110,7 @@ serves_the_page_over_https() {
     has https://hello.example.com sctl deploy
     eventually has 'Welcome to nginx' page 1
     has 'issuer: CN=Pebble' laptop curl -fsSv -m 10 --location http://hello.example.com
+    on 1 'pgrep -x stellar-caddy && ! command -v caddy'
 }
 
 adds_a_second_server() {
@@ -295,15 +298,34 @@ under_load() {
 }
 
 deploys_while_versions_are_mixed() {
-    under_load has 'Upgraded 1 node' sctl cluster upgrade server2
+    # The daemon alone, because a change of Caddy restarts the proxy.
+    cp "$bin/stellar" "$work/current"
+    under_load has 'Upgraded 1 node' sctl cluster upgrade --binary "$work/current" server2
     sed -i 's/stop_grace_period: 1s/&\n    environment: {VERSION: two}/' compose.yaml
     sctl deploy
     serves
 }
 
 upgrades_under_load() {
-    under_load has 'Upgraded 1 node' sctl cluster upgrade
+    under_load has 'Upgraded 1 node' sctl cluster upgrade --binary "$work/current"
     for number in 1 2; do has "$(sha256sum < "$bin/stellar" | cut -c1-64)" on $number 'sha256sum /usr/local/bin/stellar'; done
+}
+
+# This Caddy reports its version, but does not serve.
+rolls_back_a_broken_caddy() {
+    local before
+    before=$(on 1 'sha256sum /usr/local/bin/stellar*')
+    install -D -t "$work/bad-caddy" "$bin/stellar"
+    echo 'int main(int count, char **words) { return count != 2; }' | clang -x c -o "$work/bad-caddy/stellar-caddy" -
+    refused 'the previous version is running again' sctl cluster upgrade --binary "$work/bad-caddy/stellar"
+    [ "$(on 1 'sha256sum /usr/local/bin/stellar*')" = "$before" ]
+    serves
+}
+
+switches_to_the_caddy_of_the_release() {
+    has 'Upgraded 2 nodes' sctl cluster upgrade
+    serves
+    for number in 1 2; do on $number 'pgrep -x stellar-caddy && ! pgrep -x caddy'; done
     has 'Nothing to upgrade' sctl cluster upgrade
 }
 
@@ -333,7 +355,7 @@ removes_a_node_with_its_volume() {
     sctl deploy
     has 'server1 uninstalled' sctl node remove server1 --uninstall
     eventually has first post 2 after-removal
-    on 1 '! { command -v stellar || command -v sctl || pgrep -ax "stellar.*|caddy|containerd-shim.*" || ip link | grep stellar || nft list ruleset | grep -i stellar; }'
+    on 1 '! { ls /usr/local/bin/stellar* || command -v stellar || command -v sctl || pgrep -ax "stellar.*|caddy|containerd-shim.*" || ip link | grep stellar || nft list ruleset | grep -i stellar; }'
     on 1 'ls /var/lib/stellar/removed-*/stellar.db'
 }
 
@@ -353,6 +375,7 @@ keeps_an_sctl_that_root_installed() {
 lifecycle() {
     prepare_laptop
     steps installs_an_older_version deploys_behind_ufw works_beside_docker deploys_while_versions_are_mixed upgrades_under_load \
+        rolls_back_a_broken_caddy switches_to_the_caddy_of_the_release \
         rolls_back_a_broken_binary upgrades_an_offline_node_later_through_its_tunnel removes_a_node_with_its_volume \
         refuses_a_node_of_another_cluster keeps_an_sctl_that_root_installed never_crashed
 }

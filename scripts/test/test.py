@@ -48,6 +48,8 @@ FULL_MINUTES = 88
 SOAK_PARTS = 6
 # The default and the maximum for each randomized test, which leaves half of its job's 20 minutes for the rest.
 SOAK_MINUTES = 10
+# The README recommends Debian 13 for servers. The soak journeys cover Debian 12.
+DEBIAN_13 = "env SERVERS_SUITE=trixie"
 SOAK_JOURNEYS = [
     *(f"scripts/test/test-servers.sh {journey}" for journey in ("installer", "lifecycle")),
     *(f"scripts/test/test-nat.sh {journey}" for journey in ("replace", "hidden", "relay")),
@@ -221,9 +223,9 @@ def full(runner):
     newest = downloads.by_tag["needsNewest"]
     if os.environ.get("STELLAR_REQUIRE_NEWEST") != "1":
         newest.on_failure = downloads.by_tag["needsS3"].on_failure = "skip"
-    beside = [*lint(), *downloads.by_tag.values(), script("scripts/lab/servers.sh image"), script("scripts/test/test-embedding.sh")]
+    beside = [*lint(), *downloads.by_tag.values(), script(f"{DEBIAN_13} scripts/lab/servers.sh image"), script("scripts/test/test-embedding.sh")]
     build = Build(runner, all_targets(), is_release=True, beside=beside)
-    jobs = [script("scripts/test/test-servers.sh readme"), script("scripts/test/test-demo.sh"), script("scripts/test/test-checks.sh")]
+    jobs = [script(f"{DEBIAN_13} scripts/test/test-servers.sh readme"), script("scripts/test/test-demo.sh"), script("scripts/test/test-checks.sh")]
     jobs += [script("scripts/lint/check-tail-calls.sh", f"{build.products}/stellar", f"{build.products}/sctl")]
     jobs += [script("scripts/generate/docs.sh")]
     if not newest.skipped and not newest.failed:

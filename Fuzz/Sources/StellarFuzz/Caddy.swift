@@ -14,5 +14,6 @@ func fuzzCaddyOutput(_ input: [UInt8]) {
         }
     }
     _ = CaddyBinary.errorMessage(in: input)
+    _ = RenewalSchedule(start: 0, expiry: 1, metadata: input).election
     _ = CaddyVersion(String(decoding: input, as: UTF8.self))
 }

@@ -139,6 +139,16 @@ package actor NodeProxy {
         return general.compactMap { $0 } + table.checked.problems(of: routes) + [certificate].compactMap { $0 }
     }
 
+    /// Warns if an outdated Caddy faces the internet.
+    package var warnings: [String] {
+        guard let version, version.isOutdated, cache.store.addresses(of: cache.store.node)?.public.isEmpty == false
+        else { return [] }
+        return [
+            "caddy \(version) lacks security fixes, so any visitor may be able to overload the proxy; install a release "
+                + "of Stellar, or copy a current Caddy to /usr/local/bin/stellar-caddy"
+        ]
+    }
+
     private var dashboardHost: String? { cache.store.get(.only, from: Tables.dashboardHost) }
 
     private var isNeeded: Bool { dashboardHost != nil || cache.received.apps.values.contains(where: \.app.hasHost) }
@@ -449,8 +459,10 @@ package actor NodeProxy {
         isStarting = true
         defer { isStarting = false }
         if let caddy = process.running {
-            if let version = try? await runner.installedCaddy().version, version != process.startedVersion {
-                await stop(caddy, reason: "it is restarting with caddy \(version)")
+            if let installed = try? await runner.installedCaddy(), !process.wasStarted(from: installed) {
+                await stop(caddy, reason: "it is restarting with caddy \(installed.version)")
+            } else if await certificates.shared.takeRestartRequest() {
+                await stop(caddy, reason: "it is restarting to use a certificate that was renewed early")
             }
         } else if state.isRunning {
             let reason = runner.exitReason

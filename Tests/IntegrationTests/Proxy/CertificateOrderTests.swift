@@ -192,6 +192,46 @@ struct CertificateOrderTests {
         }
     }
 
+    /// Both nodes have visitors when the CA asks for an early renewal.
+    @Test(.tags(.needsNewest), .enabled(if: NewestPrograms.directory != nil, "needs STELLAR_NEWEST"))
+    func oneNodeRenewsEarly() async throws {
+        let pebble = try #require(NewestPrograms.directory) + "/usr/libexec/pebble"
+        try await StellarCluster.with(2, containerd: .shared) { cluster in
+            let image = try await cluster.push("busybox", .busybox())
+            let (first, second) = (cluster.nodes[0], cluster.nodes[1])
+            let authority = try await Pebble(cluster, names: ["shop.org": first.address], program: pebble)
+            defer { authority.stop() }
+            first.flags = ["--proxy-acme-directory", authority.directory, "--proxy-acme-roots", authority.roots]
+            second.flags = first.flags + ["--peer", first.address]
+            for node in cluster.nodes { try await node.start() }
+            try await first.sctl("apps", "create", "-f", first.file("shop.json", Self.app("shop", image)))
+            func common() async throws -> String? {
+                async let other = certificate("shop.org", second)
+                let own = try await certificate("shop.org", first)
+                return try await other == own ? own : nil
+            }
+            let old = try await eventually("both nodes serve the host", within: .seconds(200)) { try await common() }
+            let issued = authority.issued()
+            // Another node is elected every quarter of an hour, which must not happen during the order.
+            let untilElection = 900 - Int(Date().timeIntervalSince1970) % 900
+            if untilElection < 45 { try await Task.sleep(for: .seconds(untilElection)) }
+
+            // Caddy would ask the CA again in six hours. It reads that time from the storage after a restart.
+            try await authority.requestRenewal(of: old)
+            let edit = #"s/"_retryAfter": *"[^"]*"/"_retryAfter": "\#((Date() + 12).formatted(.iso8601))"/"#
+            for node in cluster.nodes {
+                let search = ["\(node.dataDirectory)/proxy/storage/certificates", "-name", "shop.org.json"]
+                try await ChildProcess.check("find", search + ["-exec", "sed", "-i", edit, "{}", "+"])
+                let pid = try String(contentsOfFile: "\(node.stateDirectory)/proxy/caddy.pid", encoding: .utf8)
+                try await ChildProcess.check("kill", [String(pid.prefix { $0 != " " })])
+            }
+            try await eventually("both nodes serve the next certificate", within: .seconds(200)) {
+                try await common() ?? old != old
+            }
+            #expect(authority.issued() == issued + 1)
+        }
+    }
+
     /// Checks that the private key in a file appears in no log, backup or response of the node.
     private func expectSecret(_ path: String, on node: StellarCluster.Node) async throws {
         // Search for a part of the key that no output format escapes.

@@ -285,11 +285,12 @@ struct ProxyProtocolTests {
         }
     }
 
-    @Test func nodeWorksWithoutUsableCaddy() async throws {
+    @Test func nodeFollowsTheInstalledCaddy() async throws {
         try await StellarCluster.with(1, containerd: .shared) { cluster in
             let (image, node) = (try await cluster.push("webapp", WebApp.image()), cluster.nodes[0])
             // Debian installs Caddy in /usr/bin, so leave that out of PATH.
             node.useSandbox(["env", "PATH=\(node.directory):/usr/sbin"])
+            node.flags += ["--public-addr", node.address]
             try await node.start()
             func says(_ text: String) async throws {
                 try await eventually(text) {
@@ -303,6 +304,23 @@ struct ProxyProtocolTests {
             try await ChildProcess.check("chmod", ["+x", node.file("caddy", "#!/bin/sh\necho v2.5.0\n")])
             try await expectStatus(node.run("apps", "scale", "web", "2"), 10)
             try await says("2.5.0 is too old")
+
+            // The second copy has the same version number, like a distribution's security update.
+            let pidFile = "\(node.stateDirectory)/proxy/caddy.pid"
+            for _ in 0..<2 {
+                let before = try? String(contentsOfFile: pidFile, encoding: .utf8)
+                let install = #"cp "$(command -v caddy)" "$0.new" && mv "$0.new" "$0""#
+                try await ChildProcess.check("sh", ["-c", install, "\(node.directory)/stellar-caddy"])
+                try await eventually("a new Caddy runs", within: .seconds(120)) {
+                    (try? String(contentsOfFile: pidFile, encoding: .utf8)) != before
+                }
+                try await serves("https://web.test/", on: node)
+            }
+            let isOutdated = try await ChildProcess.check("caddy", ["version"]).contains("2.6.")
+            try await expectEqual(node.request("https://web.test/", "-I").contains("h3="), !isOutdated)
+            try await eventually("only an outdated Caddy causes a warning") {
+                try await "\(node.run("cluster", "health"))".contains("lacks security fixes") == isOutdated
+            }
         }
     }
 }

@@ -242,7 +242,7 @@ struct ProxyRequestTests {
         }
     }
 
-    @Test func hostIsBlockedUntilPasswordIsLoaded() async throws {
+    @Test(.tags(.alsoNewest)) func hostIsBlockedUntilPasswordIsLoaded() async throws {
         try await TemporaryDirectory.with { directory in
             let roots = try await TestAuthority(directory: directory).certificate
             try await withLab(flags: ["--proxy-acme-roots", roots]) { lab in
@@ -276,7 +276,14 @@ struct ProxyRequestTests {
                         $0.hasSuffix(" 400")
                     }
                 }
-                for path in ["/admin;/x", "/;a%2fb/admin", "/admin%5cx", "//x/admin", "/%5cx/admin"] {
+                // Neither the case of a letter nor that of its escape avoids the password (CVE-2026-27587).
+                for path in ["/ADMIN", "/%41dmin", "/ad%6Din", "/AD%4dIN/x", "/ADMIN%2Fx", "/Admin%2fx"] {
+                    try await expectValue(lab.curl("http://b.test\(path)"), "\(path)") { $0.hasSuffix(" 401") }
+                }
+                for path in [
+                    "/ADMIN%5Cx", "/Admin%3B/x", "/admin/%2E%2e/x", "/admin;/x", "/;a%2fb/admin", "/admin%5cx",
+                    "//x/admin", "/%5cx/admin",
+                ] {
                     try await expectValue(lab.curl("http://b.test\(path)"), "\(path)") { $0.hasSuffix(" 400") }
                 }
                 try await expectValue(lab.curl("http://b.test/login;jsessionid=1")) { $0.hasSuffix(" 200") }

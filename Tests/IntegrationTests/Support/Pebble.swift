@@ -16,12 +16,14 @@ struct Pebble {
     ///   - validity: The lifetime of issued certificates, in seconds.
     ///   - isLimited: Whether the server responds slowly and rejects orders until ``endLimit()`` is called.
     ///   - resolver: The address and port of a DNS server to use instead of `names`.
+    ///   - program: The ACME server's binary.
     init(
         _ cluster: StellarCluster,
         names: [String: String],
         validity: Int = 90 * 86_400,
         isLimited: Bool = false,
-        resolver: String? = nil
+        resolver: String? = nil,
+        program: String = "pebble"
     ) async throws {
         let (folder, hub) = (cluster.directory, Self.hub)
         let authority = try await TestAuthority(directory: folder, name: "pebble-ca")
@@ -51,7 +53,7 @@ struct Pebble {
         processes =
             front + [
                 try start("pebble-challtestsrv", none + answers),
-                try start("pebble", ["-config", "\(folder)/pebble.json", "-dnsserver", dnsServer]),
+                try start(program, ["-config", "\(folder)/pebble.json", "-dnsserver", dnsServer]),
             ]
         (directory, roots) = ("https://\(hub):\(isLimited ? 14001 : 14000)/dir", authority.certificate)
         self.cluster = cluster
@@ -74,6 +76,15 @@ struct Pebble {
     func saveIssuerRoot(to path: String) async throws {
         let request = ["curl", "-sf", "--cacert", roots, "-o", path, "https://\(Self.hub):15000/roots/0"]
         try await ChildProcess.check("nsenter", ["--net=/run/netns/\(cluster.hub)"] + request)
+    }
+
+    /// Moves a certificate's renewal window (RFC 9773) into the past, as a CA does before a revocation. Needs Pebble 2.10.
+    func requestRenewal(of certificate: String) async throws {
+        let window = #"{"suggestedWindow": {"start": "2020-01-01T00:00:00Z", "end": "2020-01-02T00:00:00Z"}}"#
+        let body = try JSONEncoder().encode(["Certificate": certificate, "ARIResponse": window])
+        let request = ["curl", "-sf", "--cacert", roots, "-d", String(decoding: body, as: UTF8.self)]
+        let url = "https://\(Self.hub):15000/set-renewal-info/"
+        try await ChildProcess.check("nsenter", ["--net=/run/netns/\(cluster.hub)"] + request + [url])
     }
 
     func endLimit() throws { try TemporaryDirectory.write([], to: "\(cluster.directory)/unlimited") }

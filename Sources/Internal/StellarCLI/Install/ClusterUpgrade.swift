@@ -131,7 +131,7 @@ struct ClusterUpgrade: Verb {
         }
         try Self.checkOverlay(facts.configuration["Overlay"], of: node.id)
         let binary = try binaries.binary(for: facts)
-        guard facts.checksum != binary.checksum else { return nil }
+        guard !binary.isInstalled(on: facts) else { return nil }
         guard !facts.isPackaged else {
             throw Failure("\(host.name) has Stellar's Debian package; upgrade it there with apt", status: .conflict)
         }

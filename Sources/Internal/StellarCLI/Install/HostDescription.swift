@@ -36,6 +36,8 @@ struct HostDescription {
     var cluster: String? { self["cluster"] }
     /// The SHA-256 of the installed `stellar`.
     var checksum: String? { self["binary"] }
+    /// The SHA-256 of the `stellar-caddy` next to it.
+    var caddyChecksum: String? { self["caddy"] }
     /// Whether `stellar` comes from the Debian package.
     var isPackaged: Bool { self["packaged"] != nil }
     /// Whether `caddy.service` is running, or starts at boot.

@@ -73,6 +73,8 @@ struct NodeBinary {
     let architecture: Architecture
     /// The `sctl` in the same directory, if it runs on the same nodes.
     let client: [UInt8]?
+    /// The `stellar-caddy` in the same directory. A build from source has none.
+    let caddy: [UInt8]?
 
     /// - Throws: ``Failure`` if the file is not a Linux executable, or does not match the `.sha256` file next to it.
     init(path: String, name: String? = nil) throws {
@@ -90,7 +92,16 @@ struct NodeBinary {
             throw Failure("\(path) does not match the checksum in \(path).sha256; download it again")
         }
         let directory = path.lastIndex(of: "/").map { path[...$0] } ?? ""
-        let client = FileBytes.read("\(directory)sctl", beside: path, limit: Self.maximumBytes)
-        self.client = client.flatMap { Architecture(executable: $0) == architecture ? $0 : nil }
+        func sibling(_ name: String) -> [UInt8]? {
+            FileBytes.read("\(directory)\(name)", beside: path, limit: Self.maximumBytes)
+                .flatMap { Architecture(executable: $0) == architecture ? $0 : nil }
+        }
+        client = sibling("sctl")
+        caddy = sibling("stellar-caddy")
+    }
+
+    /// Whether the host has this daemon, and the Caddy that comes with it.
+    func isInstalled(on host: HostDescription) -> Bool {
+        host.checksum == checksum && caddy.map { Digest.sha256($0).hexadecimal == host.caddyChecksum } != false
     }
 }

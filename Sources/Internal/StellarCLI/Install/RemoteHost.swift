@@ -118,10 +118,12 @@ final class RemoteHost {
 
     /// Uploads the daemon, its systemd unit and `sctl`, for the commands `install` and `upgrade`.
     func upload(_ binary: NodeBinary) throws {
-        let size = binary.bytes.count + (binary.client?.count ?? 0)
-        let files = binary.client == nil ? binary.name : "\(binary.name) and sctl"
+        let size = binary.bytes.count + (binary.client?.count ?? 0) + (binary.caddy?.count ?? 0)
+        let files =
+            binary.name + (binary.client == nil ? "" : " and sctl") + (binary.caddy == nil ? "" : ", with Caddy")
         Console.current.note("Uploading \(files) (\(HumanSize.format(UInt64(size))))")
         if let client = binary.client { try upload(client, as: "sctl") }
+        if let caddy = binary.caddy { try upload(caddy, as: "stellar-caddy") }
         try upload(binary.bytes, as: "stellar")
         try upload(Array(String(cString: stellar_service_unit()).utf8), as: "stellar.service")
     }
@@ -142,7 +144,7 @@ final class RemoteHost {
         let reason =
             result.status == Self.uploadIncomplete
             ? "the upload stalled or was cut short; check the connection"
-            : "cannot write to /tmp; make sure that it has 100 MB free"
+            : "cannot write to /tmp; make sure that it has 200 MB free"
         throw Failure("\(name): \(reason), and try again")
     }
 

@@ -4,6 +4,7 @@ import StellarAPI
 import StellarBackup
 import StellarCore
 import StellarNet
+import StellarProxy
 import StellarRPC
 import StellarRuntime
 import StellarState
@@ -143,9 +144,12 @@ struct HostExaminer: Sendable {
             (Self.ssh, "/usr/bin:/bin", "apt-get install openssh-client"),
             (Self.zstd, "/usr/bin:/bin", "apt-get install zstd"),
         ].map { name, folders, remedy in
-            let isThere = ProgramSearch.path(of: String(name.prefix { $0 != " " }), in: folders) != nil
+            let path =
+                name == Self.proxy
+                ? configuration.caddyProcess.caddyPath()
+                : ProgramSearch.path(of: String(name.prefix { $0 != " " }), in: folders)
             let isOptional = [Self.proxy, Self.rsync, Self.restic, Self.ssh, Self.zstd].contains(name)
-            return .init(name: name, remedy: remedy, isThere: isThere, isOptional: isOptional)
+            return .init(name: name, remedy: remedy, isThere: path != nil, isOptional: isOptional)
         }
     }
 

@@ -175,6 +175,7 @@ struct DaemonParts: Sendable {
             logger: context.logger("proxy")
         )
         context.problems.register(.node) { await proxy.problems() }
+        context.warnings.register(.node) { await proxy.warnings }
         return proxy
     }
 }

@@ -246,7 +246,7 @@ struct Scheduler {
             guard let conflict = await context.environment.firstConflict(with: ports, on: nodes) else { continue }
             // The conflict checks have ruled out other apps' endpoints, so a running proxy serves this app.
             let isOwnProxy =
-                conflict.process.hasPrefix("caddy") && previous?.app.services.contains { !$0.endpoints.isEmpty } == true
+                conflict.process.contains("caddy") && previous?.app.services.contains { !$0.endpoints.isEmpty } == true
             let advice =
                 isOwnProxy
                 ? "if that is Stellar's proxy, first deploy without the app's endpoints (x-ports), and then publish the port"

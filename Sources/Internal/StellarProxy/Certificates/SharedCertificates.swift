@@ -43,6 +43,9 @@ package actor SharedCertificates {
     private var keepsAuthority = true
     /// The generation of the CA for private names; empty until the first rotation.
     private var generation = ""
+    /// Whether Caddy may have a certificate in memory that another node has replaced early.
+    private var hasStaleCertificate = false
+    private var lastRestart: ContinuousClock.Instant?
 
     package init(
         storage: CaddyStorage,
@@ -113,6 +116,10 @@ package actor SharedCertificates {
         for (place, date) in here where place.kind == .authority && shared[place] == date {
             if storage.read(place) != files(of: place, keys) { here[place] = date + 1 }
         }
+        for (place, date) in here where place.kind == .certificate {
+            guard let common = shared[place], common != date else { continue }
+            here[place] = try preferLaterCertificate(at: place, keys: keys) ?? date
+        }
         var changes: [StoreChange] = []
         for step in SharingStep.steps(here: here, shared: shared, now: WallClock.nanoseconds()) {
             switch step {
@@ -132,6 +139,39 @@ package actor SharedCertificates {
         }
         if !changes.isEmpty { try await store.write(changes) }
         return hasNewAuthority
+    }
+
+    /// Makes the certificate that was issued later win. Modification times do not tell, because Caddy also rewrites an old
+    /// certificate's metadata whenever it has asked the CA when to renew.
+    ///
+    /// - Returns: The new modification time of this node's files; nil if they are unchanged.
+    private func preferLaterCertificate(at place: SharedStoragePath, keys: [GossipKey]) throws -> Int64? {
+        guard var ownFiles = storage.read(place), let sharedFiles = files(of: place, keys),
+            let own = RenewalSchedule(ownFiles), let shared = RenewalSchedule(sharedFiles)
+        else { return nil }
+        if own.start < shared.start {
+            try storage.write(sharedFiles, to: place)
+            if own.isReplacedEarly(by: shared) { hasStaleCertificate = true }
+            return sharedFiles.written
+        }
+        guard own.start > shared.start, ownFiles.written < sharedFiles.written else { return nil }
+        ownFiles.written = sharedFiles.written &+ 1
+        try storage.write(ownFiles, to: place)
+        return ownFiles.written
+    }
+
+    /// The minimum time between restarts for stale certificates, because a CA may revoke many at once.
+    private static let restartPause = Duration.seconds(600)
+
+    /// Returns true once if Caddy must restart to drop a certificate that was replaced early. A reload keeps Caddy's cache, and
+    /// Caddy would apply the new certificate's renewal time to the old one.
+    func takeRestartRequest() -> Bool {
+        guard hasStaleCertificate, lastRestart.map({ clock.now - $0 >= Self.restartPause }) ?? true else {
+            return false
+        }
+        hasStaleCertificate = false
+        lastRestart = clock.now
+        return true
     }
 
     /// Makes all nodes discard the CA for private names. Their proxies restart and agree on a new one.
@@ -234,6 +274,7 @@ package actor SharedCertificates {
         // Any order in progress was lost when the previous Caddy process exited.
         retry()
         _ = await synchronize()
+        hasStaleCertificate = false
         guard !(await keys().isEmpty) else { return }
         let end = clock.now + Self.authorityLimit
         while !storage.hasAuthority, clock.now < end {
@@ -303,21 +344,15 @@ package actor SharedCertificates {
         keepsAuthority = false
     }
 
-    /// Returns the time after which Caddy orders a certificate for a host name, in seconds since 1970.
+    /// Returns the time after which Caddy may order a certificate for a host name, in seconds since 1970.
     private func renewal(of host: String, _ authority: String) -> Int64 {
         guard let place = SharedStoragePath("certificates/\(authority)/\(host)"), let written = storage.date(of: place)
         else {
             return 0
         }
         if let known = renewals[host], known.written == written { return known.date }
-        let date = CertificateFile("\(storage.directory)/\(place.path)/\(host).crt")?.renewal ?? 0
+        let date = RenewalSchedule(storage.read(place))?.election ?? 0
         renewals[host] = (written, date)
         return date
     }
-}
-
-extension CertificateFile {
-    /// One minute before the last third of the lifetime, when Caddy renews the certificate. The minute leaves time to
-    /// elect a node.
-    fileprivate var renewal: Int64 { expiry - (expiry - start) / 3 - 60 }
 }

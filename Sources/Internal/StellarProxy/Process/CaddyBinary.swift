@@ -13,6 +13,15 @@ struct CaddyBinary: Sendable {
     var path: String
     var version: CaddyVersion
     var user: CaddyUser
+    /// The value of ``stamp(of:)`` when the version was read.
+    let stamp: String
+
+    /// Identifies a file's content. The version does not, because a distribution's security updates keep it.
+    static func stamp(of path: String) -> String {
+        var file = stat()
+        guard stat(path, &file) == 0 else { return "missing" }
+        return "\(file.st_ino) \(file.st_size) \(file.st_mtim.tv_sec) \(file.st_mtim.tv_nsec)"
+    }
 
     /// Asks the Caddy at `path` for its version.
     ///
@@ -20,7 +29,10 @@ struct CaddyBinary: Sendable {
     init(path: String, user: CaddyUser) async throws {
         self.path = path
         self.user = user
-        guard case .ended(_, let output, _) = try await Self.run(path, ["version"], environment: [:], input: []) else {
+        stamp = Self.stamp(of: path)
+        guard
+            case .ended(.exited(0), let output, _) = try await Self.run(path, ["version"], environment: [:], input: [])
+        else {
             throw StellarError(.unavailable, "cannot run \(path) version; check your Caddy installation")
         }
         version = CaddyVersion(String(decoding: output, as: UTF8.self)) ?? .newestKnown

@@ -35,9 +35,19 @@ package struct CaddyProcess: Sendable {
     package var table: ProxyTable { ProxyTable(directory: "\(stateDirectory)/hosts") }
     package var storage: CaddyStorage { CaddyStorage(directory: "\(dataDirectory)/storage") }
 
-    /// The path of the `caddy` binary, if it is installed.
-    func caddyPath() -> String? {
-        ProgramSearch.path(of: "caddy", in: getenv("PATH").map { String(cString: $0) } ?? Self.searchPath)
+    /// The path of the Caddy that came with Stellar's release, or else of the distribution's; nil if there is neither.
+    package func caddyPath() -> String? {
+        let directories = getenv("PATH").map { String(cString: $0) } ?? Self.searchPath
+        return ProgramSearch.path(of: "stellar-caddy", in: directories)
+            ?? ProgramSearch.path(of: "caddy", in: directories)
+    }
+
+    /// Whether the running Caddy was started from this file, with its present content.
+    func wasStarted(from caddy: CaddyBinary) -> Bool {
+        let fields = (versionLines.last ?? "").split(separator: " ", maxSplits: 1)
+        if fields.count == 2 { return fields[1] == caddy.stamp }
+        // Stellar 0.4.0 recorded no stamp. This test alone would restart a Caddy behind a wrapper script forever.
+        return running.map { CaddyBinary.stamp(of: "/proc/\($0.pid)/exe") } == caddy.stamp
     }
 
     /// The version of the Caddy that was started last. It differs from the installed one after a package upgrade.
@@ -48,7 +58,7 @@ package struct CaddyProcess: Sendable {
         versionLines.dropLast().elementsEqual(configuration.inheritedSockets.map(\.socket.name))
     }
 
-    /// Caddy's inherited sockets, and then its version. After a rollback, Stellar 0.4.0 cannot reconfigure a Caddy with such
+    /// Caddy's inherited sockets, and then its version and stamp. After a rollback, Stellar 0.4.0 cannot reconfigure a Caddy with such
     /// sockets. It finds no version in the first line, and therefore restarts Caddy.
     private var versionLines: [String] { (ProcFile.read(versionFile) ?? "").split(separator: "\n").map(String.init) }
 
@@ -84,7 +94,8 @@ package struct CaddyProcess: Sendable {
     func start(_ caddy: CaddyBinary, configuration: CaddyConfiguration, sockets: [ProxySocket: Int32]) throws {
         try Disk.replace(configurationFile, with: configuration.text, mode: 0o600)
         let inherited = configuration.inheritedSockets
-        try Disk.replace(versionFile, with: inherited.map { "\($0.socket.name)\n" }.joined() + "\(caddy.version)\n")
+        let names = inherited.map { "\($0.socket.name)\n" }.joined()
+        try Disk.replace(versionFile, with: "\(names)\(caddy.version) \(caddy.stamp)\n")
         var environment = user.environment
         // Caddy has a small heap and allocates a lot for each request. With Go's default of 100 it collects garbage all the time.
         environment["GOGC"] = getenv("GOGC").map { String(cString: $0) } ?? "200"

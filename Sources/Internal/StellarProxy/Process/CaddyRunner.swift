@@ -13,8 +13,7 @@ actor CaddyRunner {
     private let settings: NodeProxy.Settings
     private let process: CaddyProcess
     private let clock: HostClock
-    /// The installed Caddy, and the change time of its binary when it was inspected.
-    private var installed: (caddy: CaddyBinary, changed: [Int])?
+    private var installed: CaddyBinary?
 
     init(settings: NodeProxy.Settings, process: CaddyProcess, clock: HostClock) {
         self.settings = settings
@@ -24,17 +23,15 @@ actor CaddyRunner {
     }
 
     func installedCaddy() async throws -> CaddyBinary {
-        var file = stat()
-        guard let path = process.caddyPath(), stat(path, &file) == 0 else {
+        guard let path = process.caddyPath() else {
             throw StellarError(
                 .failedPrecondition,
                 "caddy is not installed on this node; install it: apt install caddy"
             )
         }
-        let changed = [file.st_ctim.tv_sec, file.st_ctim.tv_nsec]
-        if let installed, installed.caddy.path == path, installed.changed == changed { return installed.caddy }
+        if let installed, installed.path == path, installed.stamp == CaddyBinary.stamp(of: path) { return installed }
         let caddy = try await CaddyBinary(path: path, user: process.user)
-        installed = (caddy, changed)
+        installed = caddy
         return caddy
     }
 

@@ -15,6 +15,8 @@ package struct CaddyVersion: Sendable, Hashable, Comparable, CustomStringConvert
     /// Assumed for custom builds, which do not print a version number.
     static let newestKnown = CaddyVersion(major: 2, minor: 11, patch: 4)
 
+    /// Whether visitors can exploit known denial-of-service flaws, several of them in HTTP/3 (such as CVE-2025-64702).
+    var isOutdated: Bool { self < CaddyVersion(major: 2, minor: 11) }
     /// Whether websockets can stay open when the configuration is reloaded (`stream_close_delay`).
     package var keepsWebsocketsOnReload: Bool { self >= CaddyVersion(major: 2, minor: 7) }
     /// Whether the cache of certificates outlives a reload.

@@ -234,6 +234,7 @@ package struct CaddyConfiguration: Sendable, Hashable {
             ("errors", .dictionary([("routes", .list(errors))])),
         ]
         if isTLS { members.append(("tls_connection_policies", apps.isolation.connectionPolicies)) }
+        if version.isOutdated { members.append(("protocols", .texts(["h1", "h2"]))) }
         return .dictionary(publicListeners(isTLS: isTLS) + members + trustedProxySettings(isTLS: isTLS))
     }
 

@@ -66,6 +66,12 @@ package final class Certificate {
     /// A 20-byte hash of the public key, in hexadecimal. Verifiers need it to choose between CAs that have the same name.
     var keyIdentifier: String { String(Digest.sha256(publicKey).hexadecimal.prefix(40)) }
 
+    /// The start of the validity period in seconds since 1970, or 0 if the date is invalid.
+    package var validFrom: Int64 {
+        var time = tm()
+        return ASN1_TIME_to_tm(X509_get0_notBefore(pointer), &time) == 1 ? Int64(timegm(&time)) : 0
+    }
+
     /// The expiry time in seconds since 1970, or 0 if the date is invalid.
     package var expiry: Int64 { RPCPeerCertificate(pointer)?.expiry ?? 0 }
 
