@@ -183,7 +183,7 @@ final class FakeNodes: Sendable {
         let (one, other) = (try self[one], try self[other])
         let buckets = [
             StoreBucket.apps, StoreBucket.rollouts, StoreBucket.placements, StoreBucket.confirmed, StoreBucket.history,
-            StoreBucket.amendments, StoreBucket.choices,
+            StoreBucket.amendments, StoreBucket.choices, StoreBucket.removals,
             StoreBucket.files, StoreBucket.nodes, StoreBucket.volumes,
         ]
         try await other.store.take(one.store.everything.filter { buckets.contains($0.key.bucket) })

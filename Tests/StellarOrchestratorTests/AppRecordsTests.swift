@@ -227,7 +227,7 @@ struct AppRecordsTests {
             #expect(ObsoleteRecords(in: b) == expected)
             // A status that arrives before its command is not obsolete.
             try await a.take([try await write(status(0, .provisional, "2", of: later), to: b)])
-            #expect(ObsoleteRecords(in: a) == ObsoleteRecords())
+            #expect(ObsoleteRecords(in: a) == ObsoleteRecords(awaitsWrites: true))
             try await a.take([later])
             #expect(ObsoleteRecords(in: a) == ObsoleteRecords() && ObsoleteRecords(in: b) == expected)
             // Placements go with their app.

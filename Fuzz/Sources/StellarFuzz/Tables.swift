@@ -17,6 +17,7 @@
     }
     check(Tables.replicas)
     check(Tables.jobRuns)
+    check(Tables.removals)
     check(Tables.nodeLabels)
     check(Tables.nodeGroups)
     check(Tables.volumes)

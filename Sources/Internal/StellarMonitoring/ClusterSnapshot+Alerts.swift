@@ -141,7 +141,24 @@ extension ClusterSnapshot {
         }
     }
 
-    private var deployAlerts: [Alert] { failedDeploys.compactMap(alert) + lostDeploys.map(alert(aboutLost:)) }
+    private var deployAlerts: [Alert] {
+        failedDeploys.compactMap(alert) + lostDeploys.map(alert(aboutLost:)) + removalAlerts
+    }
+
+    private var removalAlerts: [Alert] {
+        lostRemovals.sorted(by: <).map { app, node in
+            Alert(
+                kind: Alert.removalLost,
+                subject: app,
+                severity: .warning,
+                summary:
+                    "\(app) was removed on \(node), but still exists. Another node changed the app later, without knowing about that. "
+                    + "Remove it again, or deploy it to keep it.",
+                hint: "sctl history \(app)",
+                app: app
+            )
+        }
+    }
 
     private func alert(aboutLost revision: Revision) -> Alert {
         let app = revision.app.name
@@ -306,6 +323,8 @@ extension Alert {
     /// Warning. A deploy or rollback was displaced by a concurrent one, for example during a network partition. Clears at
     /// the next deploy or rollback.
     static let deployLost = "deploy_lost"
+    /// Warning. An app was removed, but a concurrent deploy has kept it. Clears at the next deploy, rollback or removal.
+    static let removalLost = "removal_lost"
     /// Warning. A job's last run failed. If the job has no schedule, the alert clears after 24 hours.
     static let jobFailed = "job_failed"
     /// Warning. A scheduled run is over 2 minutes late.

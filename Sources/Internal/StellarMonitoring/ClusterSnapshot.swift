@@ -74,6 +74,8 @@ package struct ClusterSnapshot: Sendable {
     var failedDeploys: [FailedDeploy] = []
     /// The newest version of each app that a concurrent command has displaced.
     var lostDeploys: [Revision] = []
+    /// For each app that has survived its deletion, the node that deleted it.
+    var lostRemovals: [String: String] = [:]
     /// The notifications about tags that have moved. They are not problems, so ``alerts`` leaves them out.
     var imageUpdates: [Alert] = []
     /// The record of each node, by `app.service`.
@@ -171,6 +173,7 @@ extension ClusterSnapshot {
         }
         let history = AppHistory(of: app, in: store)
         lostDeploys += history.lost(in: desired).prefix(1)
+        lostRemovals[app] = AppRemoval.lost(in: desired, store: store).last?.origin
         if let rollout = desired.rollout, rollout.state == .paused, !rollout.reason.isEmpty {
             failedDeploys.append(FailedDeploy(app: app, isPaused: true, time: now))
         } else if !desired.rollbackReason.isEmpty, !desired.isRollbackRequested {

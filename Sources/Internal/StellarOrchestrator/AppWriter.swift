@@ -33,6 +33,7 @@ struct AppWriter {
         var changes: [StoreChange]
         if var next = desired {
             var related = recordPlacement(in: &next) + recordHistory(of: command, in: &next, after: previous)
+            next.recreatedAfter = previous == nil ? records?.revision.stamp : previous?.recreatedAfter
             next.choices = previous?.choices ?? storedChoices(of: name)
             if allowsChoices, let previous { related += try recordChoices(of: command, in: &next, after: previous) }
             next.confirmed = context.store.entry(name, in: Tables.confirmed).map { AppVersion.Write($0) }
@@ -41,6 +42,9 @@ struct AppWriter {
             desired = next
         } else {
             changes = [Tables.apps.delete(name)] + AppHistory.removal(of: name, in: context.store)
+            if allowsChoices, let previous, let records {
+                changes += AppRemoval.record(previous, at: records.revision.stamp, in: context.store)
+            }
         }
         if desired == nil, let previous, !previous.volumes.claims.isEmpty {
             changes.append(Tables.imageUpdates.put(ImageUpdates(removing: previous), at: name))
@@ -58,6 +62,35 @@ struct AppWriter {
         // Return the revision just written. The cache may already hold a later command that arrived during the write.
         guard amendment != nil, let records else { return AppRecords(revision: written[0], others: []) }
         return AppRecords(revision: records.revision, others: [written[0]])
+    }
+
+    /// Applies a command that needs no new images to the app's current state, and writes the result. Retries after a conflict.
+    func commit(
+        _ command: AppCommand
+    ) async throws -> (previous: DesiredApp?, desired: DesiredApp?, records: AppRecords) {
+        let name = command.app
+        for _ in 0..<Self.maximumAttempts {
+            let placement =
+                if case .delete = command { PlacementInput(nodes: []) } else {
+                    await context.scheduler.input(for: name)
+                }
+            try CommandChecks(context: context).checkAccess(for: command)
+            let cache = context.cache.current
+            let inputs = AppCommand.Inputs(
+                digests: [:],
+                placement: placement,
+                now: context.clock.unixSeconds,
+                isRestricted: false
+            )
+            let desired = try command.apply(to: cache.apps[name], with: inputs)
+            // `cache.basis` throws if the app's records cannot be decoded. Bypass it for a delete, so that a corrupt app can
+            // be removed.
+            let basis = try desired == nil ? cache.versions[name] : cache.basis(name).version
+            if let records = try await write(desired, for: command, after: basis) {
+                return (cache.apps[name], desired, records)
+            }
+        }
+        throw AppError.tooManyConflicts(name)
     }
 
     /// Returns nil if the app does not exist.
@@ -138,19 +171,14 @@ struct AppWriter {
     /// - Parameter isWatched: whether a user is waiting for the rollout. An outcome shown to a user is recorded as final.
     func writeStatus(_ desired: DesiredApp, after basis: AppVersion, isWatched: Bool) async throws {
         let name = desired.app.name
-        let allowsChoices = FeatureLevel.hasLevelOne(among: await context.members())
-        let previous = context.cache.current.apps[name]
         var rank: RolloutStatusKey.Rank = desired.hasSucceeded ? .succeeded : .provisional
         if isWatched, desired.rollout?.state != .running { rank = .reported }
         let key = RolloutStatusKey(app: name, command: basis.command, rank: rank)
-        var desired = desired
-        var changes = claimNewVolumes(of: &desired, isCommand: false)
         let succeeded = rank == .reported && desired.hasSucceeded ? context.store.records(of: name) : nil
-        if allowsChoices, desired.rollbackReason.isEmpty, !desired.app.secretVersions.isEmpty,
-            let replaced = succeeded?.replacedSpec
-        {
-            changes += record(desired.app.secretChanges(since: replaced), in: &desired)
-        }
+        let secrets = await secretChoices(of: desired, succeeding: succeeded)
+        let previous = context.cache.current.apps[name]
+        var desired = desired
+        var changes = claimNewVolumes(of: &desired, isCommand: false) + record(secrets, in: &desired)
         changes.append(Tables.rollouts.put(desired, at: key))
         if let succeeded, succeeded.amendment?.decidesVersion != false {
             changes.append(Tables.confirmed.put(desired, at: name))
@@ -165,6 +193,17 @@ struct AppWriter {
         guard try await write(changes, of: name, after: basis) != nil else { return }
         logEvents(from: previous, to: desired)
         if previous?.rollout != nil, desired.rollout == nil, desired.rollbackReason.isEmpty { logSuccess(of: name) }
+    }
+
+    /// The choices of the secrets that a rollout has changed.
+    ///
+    /// - Parameter records: the rollout's records; nil unless it has just succeeded.
+    private func secretChoices(of desired: DesiredApp, succeeding records: AppRecords?) async -> [AppChoice.Change] {
+        guard let records, desired.rollbackReason.isEmpty, !desired.app.secretVersions.isEmpty,
+            let changes = records.replacedSpec.map(desired.app.secretChanges), !changes.isEmpty,
+            FeatureLevel.hasLevelOne(among: await context.members())
+        else { return [] }
+        return changes
     }
 
     /// Logs that a rollout, or a deploy that needed none, has succeeded.

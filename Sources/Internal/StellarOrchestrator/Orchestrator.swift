@@ -179,8 +179,7 @@ package final class OrchestratorContext: Sendable {
             return try await jobs.perform { [self] in
                 try await locks.withUncancelledLock(app) {
                     try await agent.holding(app) {
-                        await witnesses.catchUp(app)
-                        return try await body()
+                        try await witnesses.reading(app, body)
                     }
                 }
             }

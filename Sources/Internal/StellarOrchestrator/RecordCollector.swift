@@ -29,12 +29,13 @@ struct RecordCollector {
         let feeds = [
             store.changes(in: Tables.apps), store.changes(in: Tables.rollouts), store.changes(in: Tables.placements),
             store.changes(in: Tables.confirmed), store.changes(in: Tables.history),
-            store.changes(in: Tables.amendments), store.changes(in: Tables.choices),
+            store.changes(in: Tables.amendments), store.changes(in: Tables.choices), store.changes(in: Tables.removals),
         ]
         let files = FileCollector()
         await controller.run(on: feeds) {
             try await context.clock.sleep(for: Self.delay)
             try await correctHistory()
+            if try await !settleRemovals() { controller.wake() }
             let expired = files.expired(in: store, now: context.clock.now) + expiredRestorePoints
             if !expired.isEmpty { try await store.write(expired.map { StoreChange($0, nil) }, durability: .lazy) }
             if files.isWaiting { controller.wake(after: FileCollector.checkInterval) }
@@ -57,12 +58,45 @@ struct RecordCollector {
     private func collect() async throws -> Bool {
         let store = context.store
         let obsolete = ObsoleteRecords(in: store)
-        guard !obsolete.entries.isEmpty else { return true }
-        let nodes = await store.waitConverged(obsolete.command, within: Self.confirmationTimeout)
-        guard nodes.allSatisfy({ $0.state == .reached }) else { return false }
+        guard !obsolete.entries.isEmpty else { return !obsolete.awaitsWrites }
+        guard await allNodesHaveWrites(upTo: obsolete.command) else { return false }
         let unchanged = obsolete.entries.filter { store.entry($0.key.bucket, $0.key.key) == $0 }
         try await store.write(unchanged.map { StoreChange($0.key, nil) }, durability: .lazy)
-        return true
+        return !obsolete.awaitsWrites
+    }
+
+    private func allNodesHaveWrites(upTo stamp: StoreStamp) async -> Bool {
+        await context.store.waitConverged(stamp, within: Self.confirmationTimeout).allSatisfy { $0.state == .reached }
+    }
+
+    /// Gives an app its history back if its deletion was lost, and forgets the deletions that can no longer be lost.
+    ///
+    /// The node that deleted the app does this, or any node if that one was removed.
+    ///
+    /// - Returns: false if a node may still have a deploy that overrides a deletion.
+    private func settleRemovals() async throws -> Bool {
+        let store = context.store
+        let machines = store.machines
+        let own = store.entries(in: Tables.removals).filter { $0.origin == store.node || !machines.contains($0.origin) }
+        var isSettled = true
+        for app in Set(own.compactMap { Tables.removals.key(of: $0)?.parent }).sorted() {
+            let entries = own.filter { Tables.removals.key(of: $0)?.parent == app }
+            let stamp = entries.filter { $0.origin == store.node }.map(\.stamp).max() ?? .zero
+            isSettled = isSettled && store.hasSynced && store.absentMembers.isEmpty
+            if isSettled { isSettled = await allNodesHaveWrites(upTo: stamp) }
+            if isSettled { isSettled = await context.witnesses.confirmUpToDate(app) }
+            var obsolete = isSettled ? entries : []
+            var changes: [StoreChange] = []
+            context.cache.refresh(app)
+            if let desired = context.cache.current.apps[app] {
+                let lost = AppRemoval.overridden(by: desired, in: store).filter { entries.contains($0.entry) }
+                changes = AppRemoval.restoreHistory(from: lost, of: desired, in: store)
+                obsolete.removeAll(where: lost.map(\.entry).contains)
+            }
+            changes += obsolete.map { StoreChange($0.key, nil) }
+            if !changes.isEmpty { try await store.write(changes) }
+        }
+        return isSettled
     }
 
     /// Clears the failure mark in the app history for a revision whose rollout succeeded. A node on the other side of a
@@ -83,6 +117,8 @@ struct ObsoleteRecords: Sendable, Hashable {
     /// The stamp of the latest command that made ``entries`` obsolete. Every node must have received this node's writes up
     /// to this stamp before the entries are deleted.
     var command = StoreStamp.zero
+    /// Whether more records may turn out to be obsolete once the writes of another node have arrived.
+    var awaitsWrites = false
 }
 
 extension ObsoleteRecords {
@@ -124,14 +160,27 @@ extension ObsoleteRecords {
         in store: some StoreBackend,
         isReplacedBy: (StoreEntry) -> Bool
     ) {
+        // Ask first, because the command may arrive between two reads.
+        let hasArrived = store.hasWrites(of: earlier.origin, upTo: earlier.stamp)
         guard let revision = store.entry(app, in: Tables.apps) else {
             // The app's tombstone has been purged, so the node that deleted the app is unknown. The node that wrote the
             // obsolete record deletes it instead.
             if entry.origin == store.node, store.hasSynced { entries.append(entry) }
             return
         }
-        guard revision.origin == store.node, earlier < AppVersion.Write(revision), isReplacedBy(revision) else {
-            return
+        let current = AppVersion.Write(revision)
+        guard revision.origin == store.node, earlier != current, isReplacedBy(revision) else { return }
+        if earlier > current {
+            // The command is a valid amendment, a void one, or has not arrived yet. A node may have overwritten its amendment.
+            let isValid = store.entries(in: Tables.amendments, prefix: app + "/").contains {
+                $0.origin == earlier.origin && $0.stamp >= earlier.stamp
+                    && Tables.amendments.key(of: $0)?.revision ?? current >= current
+            }
+            guard !isValid else { return }
+            guard hasArrived else {
+                awaitsWrites = true
+                return
+            }
         }
         entries.append(entry)
         command = max(command, revision.stamp)

@@ -16,6 +16,12 @@ struct Witnesses {
     /// How long to wait for a nearby node that the quorum does not need.
     private static let optionalLimit = Duration.seconds(2)
 
+    /// How long the read at the start of a command counts as current. It covers scheduling, but not a pull or a backup.
+    private static let readLifetime = Duration.milliseconds(250)
+
+    /// Set while a command runs whose first read was complete.
+    @TaskLocal private static var completeRead: (app: String, time: ContinuousClock.Instant)?
+
     private enum Event<Result: Sendable> {
         /// The result is nil if the call failed.
         case response(node: String, result: Result?)
@@ -28,7 +34,7 @@ struct Witnesses {
     /// Fetches an app's latest records into the local store.
     ///
     /// - Parameter limit: when to give up on the witnesses, instead of waiting for their calls to fail and asking all nodes.
-    /// - Returns: whether every node that it asked has responded.
+    /// - Returns: whether all nodes are alive, and every node that it asked has responded.
     @discardableResult
     func catchUp(_ app: String, within limit: Duration? = nil) async -> Bool {
         await context.agent.waitForInitialSync()
@@ -64,12 +70,24 @@ struct Witnesses {
             await context.store.sync(with: [latest.origin])
         }
         context.cache.refresh(app)
-        return isComplete
+        return isComplete && context.members(among: nodes).allSatisfy(\.isAlive)
     }
 
-    /// Fetches an app's latest records, and returns false if a node may have confirmed a command that they lack.
+    /// Fetches an app's latest records, and then runs a command.
+    func reading<Result>(_ app: String, _ command: () async throws -> Result) async throws -> Result {
+        let start = context.clock.now
+        let isComplete = await catchUp(app)
+        return try await Self.$completeRead.withValue(isComplete ? (app, start) : nil) { try await command() }
+    }
+
+    /// Fetches an app's latest records, unless the current command has just done so.
+    ///
+    /// - Returns: false if a node may have confirmed a command that they lack.
     func confirmUpToDate(_ app: String) async -> Bool {
         guard await context.members().allSatisfy(\.isAlive) else { return false }
+        if let read = Self.completeRead, read.app == app, context.clock.now - read.time < Self.readLifetime {
+            return true
+        }
         return await catchUp(app, within: Self.optionalLimit)
     }
 

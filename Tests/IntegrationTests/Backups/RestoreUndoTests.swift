@@ -84,6 +84,9 @@ struct RestoreUndoTests {
         let registry = try #require(cluster.registry).storage
         try await ChildProcess.check("rm", ["-r", "\(registry)/docker/registry/v2/repositories/dropped"])
 
+        try await expectValue(node.run("backups", "restore", "notes", "--dry-run")) {
+            $0.errors.contains("notes.db cannot get its image")
+        }
         let errors = try await node.run("backups", "restore", "notes", "--yes").errors
         let advice = try #require(errors.firstMatch(of: /restore notes.data --at (\w+); sctl start notes/), "\(errors)")
         try await deploy(replacement)

@@ -54,6 +54,12 @@ struct AppNetworkFaultTests {
         try await expectValue(third.run("apps", "scale", "gone", "2")) {
             $0.status == 0 && $0.errors.contains("can reach only 1 of 3 nodes")
         }
+        // One of these succeeds, and the other is refused.
+        for command in [["node", "uncordon", third.name], ["volumes", "delete", "gone.data"]] {
+            try await expectValue(third.run(command[0], command[1], command[2])) {
+                $0.errors.contains("can reach only 1 of 3 nodes")
+            }
+        }
         try await first.write("one", "of the majority")
         try await third.write("other", "of the other")
         try await second.write("twice", "majority")

@@ -46,6 +46,8 @@ import Testing
         Case(majority: [.deploy("2")], isolated: [.deploy("bad"), .scale(3)], running: "222k"),
         Case(majority: [.deploy("2")], isolated: [.rollBack], running: "22k", lost: ["0"]),
         Case(majority: [.deploy("2")], isolated: [.deploy("3")], running: "33k", lost: ["2"]),
+        Case(majority: [.deploy("1", replicas: 3)], isolated: [.deploy("2")], running: "22k", lost: ["1"]),
+        Case(majority: [.deploy("1", replicas: 3)], isolated: [.deploy("2", replicas: 3)], running: "222k"),
     ]
 
     private static func shop(_ version: String, replicas: Int) throws -> App {
@@ -141,6 +143,41 @@ import Testing
             return counts + [history?.revisions.count { $0.wasLost == true }]
         }
         #expect(found == [1, 0, 1])
+    }
+
+    @Test(arguments: [false, true]) func aLostRemovalAlertsAndKeepsTheHistory(isCreatedAgain: Bool) async throws {
+        let found: [[String]] = try await ClusterSimulation.with(1) { cluster in
+            func alerts() -> [String] {
+                Self.snapshot(of: cluster)?.alerts.map(\.kind).filter { $0.hasSuffix("_lost") }.sorted() ?? []
+            }
+            let majority = isCreatedAgain ? [Self.delete, .deploy("4")] : [Self.delete]
+            Self.run(Case(majority: majority, isolated: [.deploy("2")], running: ""), in: cluster)
+            cluster.run(for: .seconds(120))
+            let history = cluster.lives[1]?.daemon.map { AppHistory(of: "shop", in: $0.store).revisions } ?? []
+            let before = alerts()
+            Self.perform([.rollBack], on: 0, in: cluster)
+            return [
+                before, history.flatMap { $0.app.service(named: "web")?.process.args ?? [] }, cluster.versions,
+                alerts(),
+            ]
+        }
+        #expect(found[0] == (isCreatedAgain ? [Alert.deployLost, Alert.removalLost] : [Alert.removalLost]))
+        #expect(found[1].joined() == (isCreatedAgain ? "4210" : "210"))
+        #expect(found[2].joined() == "11k")
+        #expect(found[3].isEmpty)
+    }
+
+    @Test func aRemovalThatHoldsLeavesNoRecords() async throws {
+        let left: [String]? = try await ClusterSimulation.with(1) { cluster in
+            Self.run(Case(majority: [Self.delete], isolated: [.rollBack], running: ""), in: cluster)
+            cluster.run(for: .seconds(180))
+            return cluster.lives[1]?.daemon.map { daemon in
+                [StoreBucket.removals, StoreBucket.rollouts, StoreBucket.amendments].flatMap {
+                    daemon.store.entries($0)
+                }.map(\.key.key)
+            }
+        }
+        #expect(left == [])
     }
 
     @Test func aBackupWithoutStampsKeepsTheCommandsOfBothSides() async throws {

@@ -129,6 +129,23 @@ struct DaemonChecksTests {
         #expect(found == [.lost])
     }
 
+    @Test(arguments: [StoreBucket.amendments, StoreBucket.choices]) func detectsLostAmendment(
+        bucket: String
+    ) async throws {
+        let found = try await violations { cluster in
+            cluster.cutOff(2)
+            cluster.run(for: .seconds(60))
+            cluster.give(.scale(service: "web", replicas: 4), about: "shop", on: 0)
+            cluster.run(for: .seconds(30))
+            cluster.reconnect()
+            for entry in cluster.lives[0]?.daemon?.store.entries(bucket) ?? [] {
+                Self.write(StoreChange(entry.key, nil), cluster)
+            }
+            cluster.run(for: .seconds(120))
+        }
+        #expect(found.contains(.lost))
+    }
+
     @Test func detectsRecordWithoutCommand() async throws {
         let found = try await violations { cluster in
             Self.write(StoreChange(StoreBucket.apps, "shop", nil), cluster)

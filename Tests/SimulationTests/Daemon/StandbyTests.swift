@@ -47,6 +47,18 @@ struct StandbyTests {
         }
     }
 
+    @Test func aShorterIntervalAppliesAtOnce() async throws {
+        try await DatabaseCluster.with(
+            DatabaseCluster.shop { $0.standby = StandbyPolicy(copies: 2, every: .seconds(3600)) }
+        ) { test in
+            test.wait(60)
+            let copied = test.writes(on: 1)
+            test.deploy(Self.shop(copies: 2))
+            test.wait(30)
+            test.expect(test.writes(on: 1) > copied, true)
+        }
+    }
+
     @Test func anOldPrimaryThatBootsAloneTakesNoWrites() async throws {
         try await DatabaseCluster.with { test in
             test.run(.copy("shop.data", to: "n1"))

@@ -173,7 +173,7 @@ extension ClusterSimulation {
     private func recordDifferences(_ app: String, _ record: AppRecords?) -> [Violation] {
         let commands = ledger.commands.filter { $0.app == app }
         let held = quarantined(app)
-        let kept = commands.filter { !$0.isGone && !$0.mayBeAmendment }.compactMap(\.version).filter { version in
+        let kept = commands.filter { !$0.isGone && !$0.isAmendment }.compactMap(\.version).filter { version in
             !held.contains { version <= $0 }
         }.max()
         // Treat an old tombstone as no record. It can come from a node that was offline while a newer one was purged.
@@ -196,6 +196,12 @@ extension ClusterSimulation {
                     detail: "\(app): \(version.short) is older than \(kept.short)\(ledger.history(of: app))"
                 )
             ]
+        }
+        // After months, an amendment may be in quarantine.
+        if passed == 0, let store = lives[0]?.daemon?.store,
+            let lost = ledger.lostAmendments(of: record, in: store).first
+        {
+            return [Violation(rule: .lost, time: time, detail: "\(app): \(lost.description)\(ledger.history(of: app))")]
         }
         let desired = try? record.merged()
         let withoutChoices = record.entries.filter { Tables.choices.key(of: $0) == nil }
@@ -309,15 +315,29 @@ extension ClusterSimulation {
     }
 
     /// Returns a violation for each record that should have been garbage-collected: rollout statuses and amendments of
-    /// earlier revisions, and the placements and choices of a deleted app.
+    /// earlier revisions, any record of a deleted app, and the records of a deletion that was not lost.
     private func leakedRecords(_ index: Int, _ daemon: SimulatedDaemon) -> [Violation] {
-        collectable(in: daemon.store).compactMap { app, entry, command in
-            if let revision = daemon.store.entry(app, in: Tables.apps) {
-                if let command, command >= AppVersion.Write(revision) { return nil }
-                let outlivesRevisions = [StoreBucket.placements, StoreBucket.choices].contains(entry.key.bucket)
-                if outlivesRevisions, revision.value != nil { return nil }
+        let store = daemon.store
+        let obsolete = collectable(in: store).filter { app, entry, command in
+            guard let revision = store.entry(app, in: Tables.apps), revision.value != nil else { return true }
+            guard let command, entry.key.bucket != StoreBucket.placements, command != AppVersion.Write(revision) else {
+                return false
             }
-            return Violation(rule: .leak, time: time, detail: "node \(index): obsolete record \(entry.key.key)")
+            // The status of an amendment stays for as long as its node has one of the current revision.
+            return command < AppVersion.Write(revision)
+                || !store.entries(in: Tables.amendments).contains {
+                    $0.origin == command.origin && Tables.amendments.key(of: $0)?.revision == AppVersion.Write(revision)
+                }
+        }
+        let alerts = daemon.reconciler.cache.current.apps.values.flatMap { AppRemoval.lost(in: $0, store: store) }.map(
+            \.entry
+        )
+        return (obsolete.map(\.entry) + store.entries(in: Tables.removals).filter { !alerts.contains($0) }).map {
+            Violation(
+                rule: .leak,
+                time: time,
+                detail: "node \(index): obsolete record \($0.key.key) in \($0.key.bucket)"
+            )
         }
     }
 

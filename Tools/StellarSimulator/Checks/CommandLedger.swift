@@ -44,8 +44,12 @@ struct CommandLedger {
         /// Whether the command may run again, because its node was restored from a disk on which it may still be
         /// pending.
         var mayRepeat = false
-        /// Whether the command may have been stored as an amendment, which gives way to a deploy or delete that it missed.
-        var mayBeAmendment = false
+        /// Whether the command was stored as an amendment, which gives way to a deploy or delete that it missed.
+        var isAmendment = false
+        /// The amendment and the choices that the command wrote.
+        var entries: [StoreEntry] = []
+        /// When the app that the command changed was created.
+        var appCreatedAt: Int64?
 
         /// Whether this command may have left the app deleted.
         ///
@@ -229,11 +233,20 @@ struct CommandLedger {
         commands[number].report = report
     }
 
-    /// Notes which revision the app had when a command ended.
-    mutating func noteRevision(_ revision: AppVersion.Write?, after number: Int) {
+    /// Notes how a command that has just ended was stored.
+    mutating func noteRecords(of number: Int, in store: ReplicatedStore) {
+        let app = commands[number].app
         switch commands[number].kind {
-        case .create, .delete: break
-        default: commands[number].mayBeAmendment = commands[number].version != revision
+        case .create, .delete: return
+        default: break
+        }
+        guard let version = commands[number].version, let records = store.records(of: app) else { return }
+        commands[number].isAmendment = AppVersion.Write(records.revision) < version
+        commands[number].appCreatedAt = (try? records.merged())?.createdAt
+        commands[number].entries = store.entries(in: Tables.amendments).filter { AppVersion.Write($0) == version }
+        guard records.version.command == version else { return }
+        commands[number].entries += store.entries(in: Tables.choices, under: app).filter {
+            $0.origin == version.origin && $0.stamp > version.stamp
         }
     }
 
@@ -243,12 +256,12 @@ struct CommandLedger {
 
     /// Records that a node's disk was lost or replaced with an older copy.
     ///
-    /// `isHeld` returns whether another disk has the given version of an app's record, or a newer one.
-    mutating func lostDisk(of node: Int, isHeld: (_ app: String, _ version: AppVersion.Write) -> Bool) {
+    /// `isHeld` returns whether another disk has the version that a command wrote, or a newer one.
+    mutating func lostDisk(of node: Int, isHeld: (Command, AppVersion.Write) -> Bool) {
         hasLostRecords = true
         for number in commands.indices where commands[number].node == node { commands[number].mayRepeat = true }
         for number in commands.indices {
-            guard let version = commands[number].version, !isHeld(commands[number].app, version) else { continue }
+            guard let version = commands[number].version, !isHeld(commands[number], version) else { continue }
             commands[number].isGone = true
         }
     }

@@ -178,9 +178,12 @@ enum DaemonFault: Sendable, Hashable {
 extension ClusterSimulation {
     /// Tells the ledger that commands whose records exist only on this node are allowed to be lost.
     func forgetCommands(of node: Int) {
-        ledger.lostDisk(of: node) { app, version in
+        ledger.lostDisk(of: node) { command, version in
             lastDaemons.enumerated().contains { index, daemon in
-                guard index != node, let records = daemon?.store.records(of: app) else { return false }
+                guard index != node, let store = daemon?.store, let records = store.records(of: command.app) else {
+                    return false
+                }
+                if command.isAmendment { return command.entries.allSatisfy(store.holds) }
                 return AppVersion.Write(records.revision) >= version
             }
         }

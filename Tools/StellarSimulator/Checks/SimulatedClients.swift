@@ -97,10 +97,7 @@ extension ClusterSimulation {
             }
             let report = Self.report(of: kind, outcome, app: app, daemon.apps.context.cache.current)
             self.ledger.end(number, outcome, at: self.time, report: report)
-            self.ledger.noteRevision(
-                daemon.store.entry(app, in: Tables.apps).map { AppVersion.Write($0) },
-                after: number
-            )
+            self.ledger.noteRecords(of: number, in: daemon.store)
         }
     }
 

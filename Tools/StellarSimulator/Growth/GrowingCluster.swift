@@ -171,9 +171,12 @@ final class GrowingCluster: @unchecked Sendable {  // why: one thread runs a sim
         let lost = model.merge(entries)
         try settle()
         try checks.checkUndisturbed(untouched)
-        // A deploy needs no alert if its own side has replaced or deleted it since.
-        for (app, entries) in Dictionary(grouping: lost, by: \.app) {
-            if case .deploy? = entries.last?.change { try checks.checkLostDeployIsReported(of: app) }
+        for (index, entry) in lost.enumerated() {
+            let later = lost.dropFirst(index + 1).filter { $0.app == entry.app }
+            // A deploy needs no alert of its own if its side has abandoned it, or deleted the app.
+            let isWithdrawn = later.contains { if case .delete = $0.change { true } else { $0.interrupts } }
+            if case .deploy = entry.change, !isWithdrawn { try checks.checkLostDeployIsReported(of: entry.app) }
+            if case .delete = entry.change { try checks.checkLostRemovalIsReported(of: entry.app) }
         }
     }
 

@@ -170,4 +170,18 @@ struct GrowthChecks {
         guard AppHistory(of: app, in: store).lost(in: desired).isEmpty else { return }
         throw Violation(text: "a deploy of \(app) was lost without an alert")
     }
+
+    /// Checks that an app that has survived its deletion reports that, and gets its history back.
+    func checkLostRemovalIsReported(of app: String) throws {
+        guard let store = cluster.lives[0]?.daemon?.store, let desired = apps(on: 0)[app] else { return }
+        guard !AppRemoval.lost(in: desired, store: store).isEmpty else {
+            throw Violation(text: "the removal of \(app) was lost without an alert")
+        }
+        let hasHistory = cluster.run(within: .seconds(60)) {
+            cluster.lives.compactMap { $0?.daemon?.store }.allSatisfy {
+                AppHistory(of: app, in: $0).revisions.count >= min(desired.latestRevision, AppHistory.limit)
+            }
+        }
+        guard hasHistory else { throw Violation(text: "the lost removal of \(app) erased its history") }
+    }
 }

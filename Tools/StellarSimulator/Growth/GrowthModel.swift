@@ -105,8 +105,6 @@ struct GrowthModel {
         }
         func isLost(_ entry: Entry) -> Bool { entry.change.rank != nil && winners[entry.app]?.side != entry.side }
         for entry in entries where !isLost(entry) { apply(entry.change, to: entry.app, interrupts: entry.interrupts) }
-        // Even a delete that loses has erased the app's earlier versions.
-        for entry in entries { if case .delete = entry.change { apps[entry.app]?.previous = nil } }
         return entries.filter(isLost)
     }
 

@@ -17,7 +17,7 @@ extension AppRestore {
         summary.stopping = (plan.definition == nil ? running.intersection(affectedServices) : running).sorted()
             .map { "\(plan.name).\($0)" }
         summary.changes = await serviceChanges + secretChanges + placementChanges()
-        summary.warnings = plan.warnings + dataWarnings
+        summary.warnings = await plan.warnings + dataWarnings + imageWarnings()
         let replaced = undone?.volumes.map(\.id) ?? plan.volumes
         summary.discardsWrites =
             replaced.contains { catalog.claims(of: $0).contains(where: \.hasData) }
@@ -32,6 +32,14 @@ extension AppRestore {
             summary.changes.append("An undo goes back to \(WallClock.rfc3339(point.time)), before the first attempt.")
         }
         return summary
+    }
+
+    private func imageWarnings() async -> [String] {
+        guard let definition = plan.definition else { return [] }
+        let included = saved == nil ? [] : manifest?.images.flatMap(\.images.keys) ?? []
+        return await apps.missingImages(of: definition, besides: Set(included)).sorted(by: <).map { service, reason in
+            "the restore cannot finish, because \(plan.name).\(service) cannot get its image: \(reason)"
+        }
     }
 
     /// The places where the restored version would find data that the backup does not have.

@@ -81,7 +81,9 @@ package enum SctlMain {
                 globals.map { $0.style.printing(to: console, quiet: $0.quiet) } ?? console
             ) {
                 if var command = command as? any AsyncParsableCommand {
-                    try await command.run()
+                    try await DaemonWarning.$current.withValue(DaemonWarning(console: .current)) {
+                        try await command.run()
+                    }
                 } else {
                     try command.run()
                 }

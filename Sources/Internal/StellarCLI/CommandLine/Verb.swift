@@ -38,6 +38,7 @@ extension Verb {
         if endpoint == nil, let client = Connection.current { return try await body(client) }
         var configuration = ClusterClient.connectionSettings
         configuration.userAgent = "sctl/\(BuildInformation.version)"
+        configuration.trailerObserver = { [warning = DaemonWarning.current] in warning?.print(from: $0) }
         return try await ClusterConnection.with(
             try endpoint ?? globals.endpoint(),
             configuration: configuration,

@@ -1,7 +1,9 @@
 import StellarAPI
 import StellarHost
+import StellarOrchestrator
 import StellarPeers
 import StellarRPC
+import StellarRPCProtobuf
 import StellarRuntime
 import StellarState
 import StellarSystem
@@ -19,6 +21,7 @@ struct ClusterService: Sendable {
     /// The source of the volumes' health; nil reports only the nodes.
     var cache: LiveAppCache?
     var tunnels: NodeTunnels?
+    var orchestrator: OrchestratorContext?
     /// Additional methods that depend on the orchestrator.
     var others: [RPCMethodHandler] = []
 
@@ -156,9 +159,15 @@ struct ClusterService: Sendable {
             .unary(StellarMethods.Cluster.evict) { (request: ClusterEvictRequest, _) in
                 try await cluster.evict(request.node)
             },
-            .unary(StellarMethods.Cluster.forget) { (request: ClusterForgetRequest, _) in
+            .unary(StellarMethods.Cluster.forget.name) {
+                (request: ClusterForgetRequest, call: RPCServerCall) -> ClusterForgetResponse in
                 var response = ClusterForgetResponse()
-                response.nodes = try await cluster.forget(request.node).map(ClusterNodeOutcome.init)
+                response.nodes = try await withStatus {
+                    try call.accept(request)
+                    return try await cluster.forget(request.node).map(ClusterNodeOutcome.init)
+                }
+                // Only now does the removed node no longer count.
+                await orchestrator?.warnIfInMinority(call)
                 return response
             },
             .unary(StellarMethods.Cluster.peers) { (_: ClusterPeersRequest, _) in

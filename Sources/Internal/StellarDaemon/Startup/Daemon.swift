@@ -5,6 +5,7 @@ import StellarAgent
 import StellarBackup
 import StellarCore
 import StellarHost
+import StellarOrchestrator
 import StellarPeers
 import StellarRuntime
 import StellarSystem
@@ -97,6 +98,7 @@ package struct Daemon: Sendable {
     private func start(_ parts: DaemonParts, _ context: DaemonContext) async throws -> [any ServiceLifecycle.Service] {
         let services = parts.services.map { [retirement = parts.backups?.retirement] in
             $0.freeingSpace(with: context.reserve).checkingChanges { try await retirement?.checkAcceptsChanges() }
+                .warningInMinority(of: parts.apps.context)
         }
         let api = try await APIArea.bind(services, rule: parts.control.authorizer, context)
         await parts.runtime.guards.sockets.serve(

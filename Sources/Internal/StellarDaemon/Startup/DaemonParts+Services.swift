@@ -3,6 +3,7 @@ import StellarBackup
 import StellarCore
 import StellarHost
 import StellarMonitoring
+import StellarOrchestrator
 import StellarPeers
 import StellarProxy
 import StellarRPC
@@ -54,6 +55,7 @@ extension DaemonParts {
                 permissions: control.permissions,
                 cache: self.runtime.reconciler.cache,
                 tunnels: tunnels,
+                orchestrator: apps.context,
                 others: NodeMaintenanceMethods(
                     apps: apps,
                     urls: URLCheck(proxy: traffic.proxy, cluster: operations)

@@ -492,30 +492,9 @@ package struct CommandRunner: Sendable {
         _ command: AppCommand,
         _ progress: ProgressHandler
     ) async throws -> (previous: DesiredApp?, desired: DesiredApp?, records: AppRecords) {
-        let name = command.app
-        for _ in 0..<AppWriter.maximumAttempts {
-            let placement =
-                if case .delete = command { PlacementInput(nodes: []) } else {
-                    await context.scheduler.input(for: name)
-                }
-            try checks.checkAccess(for: command)
-            let cache = cache
-            let inputs = AppCommand.Inputs(
-                digests: [:],
-                placement: placement,
-                now: context.clock.unixSeconds,
-                isRestricted: false
-            )
-            let desired = try command.apply(to: cache.apps[name], with: inputs)
-            // `cache.basis` throws if the app's records cannot be decoded. Bypass it for a delete, so that a corrupt app can
-            // be removed.
-            let basis = try desired == nil ? cache.versions[name] : cache.basis(name).version
-            if let records = try await context.writer.write(desired, for: command, after: basis) {
-                await context.announcePorts(from: cache.apps[name], to: desired, progress)
-                return (cache.apps[name], desired, records)
-            }
-        }
-        throw AppError.tooManyConflicts(name)
+        let result = try await context.writer.commit(command)
+        await context.announcePorts(from: result.previous, to: result.desired, progress)
+        return result
     }
 
     /// Deletes an app, service or replica, and returns once every reachable node has removed the affected containers.

@@ -72,6 +72,21 @@ extension Orchestrator {
         try await context.scheduler.checkPorts(of: desired, since: context.cache.current.apps[desired.app.name])
     }
 
+    /// Returns why each service could not get its image, without pulling any. A registry that is down does not count.
+    ///
+    /// - Parameter saved: the images that the backup has.
+    package func missingImages(of desired: DesiredApp, besides saved: Set<String>) async -> [String: String] {
+        let placed = Set(desired.assignment.entries.map(\.slot.service))
+        return await withTaskGroup(of: (String, String?).self) { [context] group in
+            for service in desired.pinned.services where placed.contains(service.name) {
+                for image in service.requiredImages where !saved.contains(image) {
+                    group.addTask { (service.name, await ImageResolver(context: context).whyMissing(image)) }
+                }
+            }
+            return await group.reduce(into: [:]) { $0[$1.0] = $0[$1.0] ?? $1.1 }
+        }
+    }
+
     /// Pulls an app's images on its nodes, and returns why each service cannot get its own.
     package func pullImages(of desired: DesiredApp) async throws -> [String: String] {
         try await context.scheduler.pullFailures(of: desired)

@@ -106,6 +106,21 @@ struct ImageResolver {
         return known
     }
 
+    /// Why neither a node nor the registry has an image; nil if one has it, or the registry is down.
+    func whyMissing(_ image: String) async -> String? {
+        let isPushed = ImageReference(image)?.isPushed == true
+        do {
+            _ = try await context.agent.resolve(image, isPushed ? .never : .missing)
+            return nil
+        } catch {
+            let cause = StellarError(of: error)
+            guard cause.code == .notFound,
+                await firstDigest(of: image, .never, on: context.nodes().filter(\.isReachable)) == nil
+            else { return nil }
+            return isPushed ? "no reachable node has \(image)" : cause.message
+        }
+    }
+
     private func digest(ofPushed image: String, isPrivileged: Bool) throws(AppError) -> String {
         guard let pushed = context.store.get(image, from: Tables.pushedImages) else {
             throw AppError(.notFound, "image \(image) is not in the cluster; deploy with a build, or push it first")

@@ -11,6 +11,8 @@ actor StandbyController {
         var node: String
         /// The group's claims. A restore changes them, which makes the copy due at once.
         var claims: [VolumeClaim]
+        /// The time between updates. A change also makes the copy due at once.
+        var interval: Duration
     }
 
     /// How often to check whether a standby copy needs updating, while any volume on this node has a standby policy.
@@ -62,9 +64,14 @@ actor StandbyController {
                 done.formUnion(tied)
                 var missing = policy.copies
                 for node in targets(for: group, of: desired, among: nodes) where missing > 0 {
-                    let copy = Copy(volume: report.volume, node: node, claims: group.compactMap(\.primary))
+                    let copy = Copy(
+                        volume: report.volume,
+                        node: node,
+                        claims: group.compactMap(\.primary),
+                        interval: policy.every
+                    )
                     wanted.insert(copy)
-                    await update(copy, of: group.map(\.volume), every: policy.every)
+                    await update(copy, of: group.map(\.volume))
                     // The next node takes the place of one that has no room.
                     if !VolumeTransfer.isLackOfRoom(failures[copy], on: node) { missing -= 1 }
                 }
@@ -112,7 +119,8 @@ actor StandbyController {
         return groups.flatMap { group in nodes.filter { store.group(of: $0) == group } }
     }
 
-    private func update(_ copy: Copy, of volumes: [VolumeID], every interval: Duration) async {
+    private func update(_ copy: Copy, of volumes: [VolumeID]) async {
+        let interval = copy.interval
         let start = context.clock.now
         let maxFreeze = context.cache.current.apps[copy.volume.app]?.maxFreeze(of: volumes)
         if let backoff = backoffs[copy], backoff.maxFreeze != maxFreeze {

@@ -11,9 +11,6 @@ extension VolumeCommands {
         var notes: [String] = []
     }
 
-    /// A write conflicts only if the rescheduler moves a replica at the same moment.
-    private static let maximumAttempts = 3
-
     /// The whole app follows its data to another group if all nodes of its own are down or draining.
     func relocation(of volumes: [VolumeID], to node: String) async -> Relocation {
         guard let app = volumes.first?.app, let desired = context.cache.current.apps[app] else { return Relocation() }
@@ -35,25 +32,13 @@ extension VolumeCommands {
     /// Records the app's new group, once its volumes have arrived.
     func finish(_ relocation: Relocation, of app: String) async throws {
         guard let group = relocation.group else { return }
-        let command = AppCommand.changeGroup(app, group: group)
         try await context.witnesses.publishing(app) {
             try await context.withApp(app) {
-                for _ in 0..<Self.maximumAttempts {
-                    let placement = await context.scheduler.input(for: app)
-                    guard case (let current?, let version) = try context.cache.current.basis(app) else { return }
-                    let inputs = AppCommand.Inputs(
-                        digests: [:],
-                        placement: placement,
-                        now: context.clock.unixSeconds,
-                        isRestricted: current.isRestricted
-                    )
-                    let next = try command.apply(to: current, with: inputs)
-                    if try await context.writer.write(next, for: command, after: version) != nil { return }
+                guard context.cache.current.apps[app] != nil else { return }
+                do { _ = try await context.writer.commit(.changeGroup(app, group: group)) } catch let error as AppError
+                {
+                    throw AppError(error.code, "the data has moved, but \(app) keeps its group: \(error.message)")
                 }
-                throw AppError(
-                    .aborted,
-                    "the data has moved, but \(app) changed meanwhile and keeps its group; see: sctl why \(app)"
-                )
             }
         }
     }

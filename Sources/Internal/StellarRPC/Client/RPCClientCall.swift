@@ -11,6 +11,7 @@ public final class RPCClientCall: Sendable {
     private let initial = Eventually<RPCMetadata>()
     private let trailing = Eventually<RPCMetadata>()
     private let mailbox: LoopMailbox<ClientCommand>
+    private let trailerObserver: (@Sendable (RPCMetadata) -> Void)?
     let expectsSingleResponse: Bool
 
     init(
@@ -26,6 +27,7 @@ public final class RPCClientCall: Sendable {
         self.options = options
         self.mailbox = mailbox
         self.expectsSingleResponse = expectsSingleResponse
+        trailerObserver = configuration.trailerObserver
         // A timeout far below zero would overflow into a far deadline.
         deadline = options.timeout.map { .now() + TimeAmount(max($0, .zero)) }
         gate = SendGate(limit: configuration.sendBufferLimit)
@@ -72,6 +74,7 @@ public final class RPCClientCall: Sendable {
     }
 
     func end(_ error: RPCError?, trailers: RPCMetadata) {
+        trailerObserver?(trailers)
         // A trailers-only response has no initial metadata; that is not an error.
         initial.set(error.map { .failure($0) } ?? .success([:]))
         trailing.set(.success(trailers))

@@ -14,6 +14,9 @@ public struct RPCClientConfiguration: Sendable {
     /// The server's name in error messages, instead of its address.
     package var displayName: String?
 
+    /// Receives the trailers of each call before its caller gets the result. It runs on the event loop.
+    package var trailerObserver: (@Sendable (RPCMetadata) -> Void)?
+
     /// The value of the `user-agent` header.
     public var userAgent = "stellar-rpc/1"
 

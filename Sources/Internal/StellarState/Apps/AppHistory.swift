@@ -25,6 +25,8 @@ package struct Revision: StoredValue {
     package var failure = ""
     /// Whether more than secret values changed; nil if version 0.4.0 wrote the entry.
     var changesCode: Bool?
+    /// The replica counts that the app file changed, by service; nil if it changed none.
+    var resized: [String: Int]?
     /// True if the entry was among ``AppHistory/lost(in:)``, and the user has chosen a version since.
     package var wasLost: Bool?
 
@@ -33,6 +35,11 @@ package struct Revision: StoredValue {
     /// Whether a rollback to this revision would change nothing. A rollback keeps the current values of secrets.
     package func hasSameCode(as desired: DesiredApp) -> Bool {
         desired.hasSameCode(as: app, images: images)
+    }
+
+    /// Whether the app file of `desired` agrees with the counts that this revision changed.
+    fileprivate func hasReplicaCounts(of desired: DesiredApp) -> Bool {
+        (resized ?? [:]).allSatisfy { desired.replicasInFile(of: $0.key) == $0.value }
     }
 
     /// Hashes an app's spec and image digests, ignoring replica counts. For internal use only: the hash covers secrets in
@@ -44,7 +51,8 @@ package struct Revision: StoredValue {
     }
 }
 
-/// The recent revisions of one app. Each command that changes the app's spec or images adds an entry, including a rollback.
+/// The recent revisions of one app. Each command that changes the app's spec, its images or the replica counts in
+/// its file adds an entry, including a rollback.
 package struct AppHistory {
     /// The number of entries kept for each app.
     package static let limit = 10
@@ -61,14 +69,20 @@ package struct AppHistory {
 
     /// The entry of the app's desired state.
     package func current(in desired: DesiredApp) -> Revision? {
+        let hash = desired.revisionHash
+        // A lost deploy has the same hash if it changed only replica counts.
+        let own = revisions.first { $0.hash == hash && $0.failure.isEmpty && $0.hasReplicaCounts(of: desired) }
         // A secret that was changed on the other side of a network partition gives a state that no command has recorded.
-        revision(withHash: desired.revisionHash)
+        return own ?? revision(withHash: hash)
             ?? revisions.first { $0.failure.isEmpty && $0.hasSameCode(as: desired) }
     }
 
     /// The versions that a concurrent command has displaced, until the next deploy or rollback. Newest first.
     package func lost(in desired: DesiredApp) -> [Revision] {
-        unknown(to: desired).filter { $0.changesCode == true && $0.failure.isEmpty && !$0.hasSameCode(as: desired) }
+        unknown(to: desired).filter { revision in
+            let hasOtherCode = revision.changesCode == true && !revision.hasSameCode(as: desired)
+            return revision.failure.isEmpty && (hasOtherCode || !revision.hasReplicaCounts(of: desired))
+        }
     }
 
     /// The entries that did not lead to `desired`.
@@ -85,7 +99,7 @@ package struct AppHistory {
     /// Continues the lineage of `previous` in `next`. Call it before ``record(_:replacing:node:time:)``.
     ///
     /// - Parameter choosesVersion: whether the command settles which version should run.
-    /// - Returns: the writes that mark the versions that were lost.
+    /// - Returns: the writes that mark the versions that were lost, and that forget the deletions that were.
     package func inheritLineage(
         _ next: inout DesiredApp,
         from previous: DesiredApp?,
@@ -97,11 +111,13 @@ package struct AppHistory {
         next.lineage = inherited.dropLast(Self.limit).filter { keys.contains($0) } + inherited.suffix(Self.limit)
         guard choosesVersion, let previous else { return [] }
         next.lineage?.append(contentsOf: unknown(to: previous).map(\.key.child))
-        return lost(in: previous).map { revision in
-            var revision = revision
-            revision.wasLost = true
-            return Tables.history.put(revision, at: revision.key)
-        }
+        let removals = AppRemoval.lost(in: previous, store: store).map { Tables.removals.delete($0.key) }
+        return removals
+            + lost(in: previous).map { revision in
+                var revision = revision
+                revision.wasLost = true
+                return Tables.history.put(revision, at: revision.key)
+            }
     }
 
     /// The last revision that was fully deployed before the current one, and differs from it in more than secret values.
@@ -129,7 +145,8 @@ package struct AppHistory {
     ) -> [StoreChange] {
         next.latestRevision = max(previous?.latestRevision ?? 0, revisions.first?.number ?? 0)
         let hash = next.revisionHash
-        guard hash != previous?.revisionHash else { return [] }
+        let resized = previous.flatMap(next.resizedServices)
+        guard hash != previous?.revisionHash || resized != nil else { return [] }
         // Only the first step of a restore is a new version. A rollback must not return to one of the others.
         if let hold = previous?.restore, next.restore?.id ?? hold.id == hold.id { return [] }
         next.latestRevision = min(next.latestRevision, .max - 1) + 1
@@ -152,7 +169,8 @@ package struct AppHistory {
             hash: hash,
             predecessor: predecessor,
             changes: previous.map(next.changeSummary) ?? [],
-            changesCode: previous?.hasSameCode(as: next.app, images: next.images) != true
+            changesCode: previous?.hasSameCode(as: next.app, images: next.images) != true,
+            resized: resized
         )
         next.lineage?.append(entry.key.child)
         // Keep the rollback target, however many deploys have failed since.
@@ -178,6 +196,24 @@ package struct AppHistory {
         store.entries(in: Tables.history, prefix: name + "/").map { StoreChange($0.key, nil) }
     }
 
+    /// The writes that bring back the deleted entries that led to `desired`.
+    func restore(_ deleted: [Revision], leadingTo desired: DesiredApp) -> [StoreChange] {
+        var latest = (revisions + deleted).map(\.number).reduce(desired.latestRevision, max)
+        var missing = Set(desired.lineage ?? [])
+        var restored: [Revision] = []
+        for revision in deleted where missing.remove(revision.key.child) != nil {
+            if var other = revisions.first(where: { $0.key == revision.key }) {
+                guard other.hash != revision.hash else { continue }
+                // The app was created again after its deletion, and counted from 1. That deploy is lost too.
+                latest = min(latest, .max - 1) + 1
+                other.number = latest
+                restored.append(other)
+            }
+            restored.append(revision)
+        }
+        return restored.map { Tables.history.put($0, at: $0.key) }
+    }
+
     /// The newest entry with this hash, preferring those that did not fail.
     private func revision(withHash hash: String) -> Revision? {
         let matches = revisions.filter { $0.hash == hash }
@@ -201,6 +237,26 @@ extension DesiredApp {
             }
             return fields.isEmpty ? nil : "\(name): \(fields.joined(separator: ", "))"
         }
+    }
+
+    /// A service's replica count without the effects of `scale` and `stop`; nil if it has none, or it is unknown.
+    fileprivate func replicasInFile(of service: String) -> Int? {
+        guard app.service(named: service)?.isGlobal == false else { return nil }
+        if let declaredReplicas { return declaredReplicas[service] ?? 1 }
+        return scaled.contains(service) ? nil : wantedReplicas(of: service)
+    }
+
+    /// The ``Revision/resized`` of this state.
+    fileprivate func resizedServices(since earlier: DesiredApp) -> [String: Int]? {
+        guard declaredReplicas != earlier.declaredReplicas else { return nil }
+        var counts: [String: Int] = [:]
+        for name in app.services.map(\.name) {
+            guard let old = earlier.replicasInFile(of: name), let new = replicasInFile(of: name), new != old else {
+                continue
+            }
+            counts[name] = new
+        }
+        return counts.nonEmpty
     }
 
     private static func fields(of new: Service, since old: Service) -> [String] {

@@ -10,6 +10,8 @@ package struct DesiredApp: StoredValue {
     package var group: String?
     /// When the app was created, in seconds since 1970.
     package var createdAt: Int64
+    /// The stamp of the tombstone that the app replaced when it was created, if there was one.
+    package var recreatedAfter: StoreStamp?
     /// The latest command, for display only: `create`, `scale demo.web to 3`.
     package var command = ""
     /// The user who issued the latest command; see ``Requester/name``.

@@ -14,7 +14,7 @@ package enum Tables {
     /// each table's owner and restore policy here.
     package static let all: [TableLayout] = [
         apps.layout, rollouts.layout, confirmed.layout, placements.layout, history.layout, files.layout,
-        amendments.layout, choices.layout, pendingCommands(of: Never.self).layout,
+        amendments.layout, choices.layout, removals.layout, pendingCommands(of: Never.self).layout,
         secrets.layout, secretValues.layout, secretSalts.layout, pushedImages.layout, registryLogins.layout,
         nodeInfo.layout, nodeNetwork.layout, nodeProxy.layout, nodeSchedule.layout, nodeTrouble.layout,
         nodeAddresses.layout, nodeTunnels.layout, nodeGroups.layout,
@@ -82,6 +82,13 @@ package enum Tables {
         isCached: true,
         restore: .replace,
         rebuild: .fromChosenBackup
+    )
+    /// By app, time, index and node.
+    package static let removals = Table<NestedKey<String>, AppRemoval>(
+        "app removals",
+        bucket: StoreBucket.removals,
+        codec: .json,
+        restore: .replace
     )
     /// Uploaded files, by app and upload. The digest is in the value, because it would confirm a guess of the content.
     package static let files = Table<NestedKey<String>, StoredFile>(

@@ -7,6 +7,8 @@ package enum StoreBucket {
     package static let amendments = "stellar.v1.amendments"
     /// Operator choices: replica counts, stopped and removed services, and secret versions.
     package static let choices = "stellar.v1.choices"
+    /// Deletions of apps that a concurrent deploy may override.
+    package static let removals = "stellar.v1.removals"
     /// The status of rollouts.
     package static let rollouts = "stellar.v1.rollouts"
     /// The last state of each app that a user was told had succeeded.
