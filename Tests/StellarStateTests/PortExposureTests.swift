@@ -74,6 +74,12 @@ struct PortExposureTests {
         #expect(desired.globalReplicas(leaving: node, for: [server]).isEmpty)
     }
 
+    @Test func findsThePortsThatALostVersionHadClosed() throws {
+        let (closed, open) = try (app(), app(mode: .mesh))
+        #expect(open.servicesExposed(unlike: closed.app, among: all) == ["home.web"])
+        #expect(closed.servicesExposed(unlike: open.app, among: all).isEmpty)
+    }
+
     @Test func noPortClosesOnARemovedNode() throws {
         let new = try app()
         var old = new
@@ -95,6 +101,11 @@ struct PortExposureTests {
         var desired = try app("53:53/udp", mode: .host)
         let expected = "Port 53/udp of home.web becomes public on vps, whenever a replica runs there."
         #expect(opened(desired, byAdding: neighbor).map(\.message) == [expected])
+        let before = PortExposure([desired], nodes: home + [neighbor]).withoutMoves
+        var moved = desired
+        moved.assignment[ContainerID(app: "home", service: "web", replica: 0)] = "vps"
+        let after = PortExposure([moved], nodes: home + [neighbor]).withoutMoves
+        #expect(after.opened(since: before).map(\.message) == ["Port 53/udp of home.web becomes public on vps."])
         desired.app.services[0].ports = []
         desired.app.services[0].networkMode = .host
         #expect(opened(desired, byAdding: neighbor).map(\.subject) == [.hostNetwork])

@@ -162,6 +162,8 @@ extension ClusterSnapshot {
 
     private func alert(aboutLost revision: Revision) -> Alert {
         let app = revision.app.name
+        let exposed = exposedByLoss[app, default: []].joined(separator: ", ")
+        let ports = exposed.isEmpty ? "" : "Unlike in that version, ports of \(exposed) are public (see: sctl ports). "
         return Alert(
             kind: Alert.deployLost,
             subject: app,
@@ -169,7 +171,7 @@ extension ClusterSnapshot {
             summary:
                 "Version \(revision.number) of \(app), from a deploy or rollback on \(revision.node), was lost. "
                 + "Another node changed the app without knowing about it. "
-                + "Deploy the version that you want.",
+                + "\(ports)Deploy the version that you want.",
             hint: "sctl history \(app)",
             app: app
         )

@@ -74,6 +74,8 @@ package struct ClusterSnapshot: Sendable {
     var failedDeploys: [FailedDeploy] = []
     /// The newest version of each app that a concurrent command has displaced.
     var lostDeploys: [Revision] = []
+    /// The services of each app whose ports are public only because a version was lost.
+    var exposedByLoss: [String: [String]] = [:]
     /// For each app that has survived its deletion, the node that deleted it.
     var lostRemovals: [String: String] = [:]
     /// The notifications about tags that have moved. They are not problems, so ``alerts`` leaves them out.
@@ -102,8 +104,8 @@ extension ClusterSnapshot {
         let store = cache.store
         self.init(node: members.first?.id ?? "", now: now, certificates: certificates)
         // After a restart, gossip does not know the nodes that were already down.
-        let names = Set(members.filter { !$0.address.isEmpty }.map(\.id) + store.machines)
-        let views = names.sorted().map { name in members.first { $0.id == name } ?? .unknown(name) }
+        let seen = members.filter { !$0.address.isEmpty || store.contains($0.id, in: Tables.nodeInfo) }
+        let views = (seen + store.unseenNodes(besides: members)).sorted { $0.id < $1.id }
         let up = Set(
             members.filter { $0.isAvailable || $0.status == .left && $0.lastSeen < NodeView.leaveGrace }.map(\.id)
         )
@@ -125,6 +127,9 @@ extension ClusterSnapshot {
         let reporting = up.subtracting(members.filter { $0.statusFault != nil }.map(\.id))
         let apps = cache.current.apps
         for (_, desired) in apps.sorted(by: { $0.key < $1.key }) { add(desired, reporting: reporting, store: store) }
+        for lost in lostDeploys.map(\.app) {
+            exposedByLoss[lost.name] = apps[lost.name]?.servicesExposed(unlike: lost, among: store.portNodes(members))
+        }
         volumes = cache.volumeReports(nodes: members).map { ($0, apps[$0.volume.app]?.standby(of: $0.volume)) }
         for name in up.sorted() {
             proxyCrashes[name] = store.get(name, from: Tables.proxyCrashes)

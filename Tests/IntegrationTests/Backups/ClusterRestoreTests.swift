@@ -105,6 +105,11 @@ struct ClusterRestoreTests {
         #expect(result.status != 0 && result.errors.contains("only a rehearsal"), "\(result)")
     }
 
+    private func rehearse(_ url: String, onPublic node: StellarCluster.Node) async throws {
+        try await requireEqual(restore(url, on: node, rehearsal: true), "exposes shop.web")
+        try await requireEqual(restore(url, on: node, rehearsal: true, allowsPublicPorts: true), "")
+    }
+
     /// The old server comes back for a while, and makes another backup.
     private func restoreWithInterruption(
         _ url: String,
@@ -179,8 +184,7 @@ struct ClusterRestoreTests {
 
             let listing = ["sh", "-c", "find \(url)/data \(url)/index \(url)/snapshots -type f | sort"]
             let files = try await old.inside(listing).output
-            try await requireEqual(restore(url, on: copy, rehearsal: true), "exposes shop.web")
-            try await requireEqual(restore(url, on: copy, rehearsal: true, allowsPublicPorts: true), "")
+            try await rehearse(url, onPublic: copy)
             try await expectEqual(contents(of: copy), original)
             try await expectValue(copy.run("backups", "run").errors) { $0.contains("rehearsal") }
             try await expectEqual(old.inside(listing).output, files)

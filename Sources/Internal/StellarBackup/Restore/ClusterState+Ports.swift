@@ -9,7 +9,7 @@ extension ClusterState {
         for service in old.app.services {
             new.assignment[ContainerID(app: app, service: service.name, replica: 0)] = node.id
         }
-        let before = PortExposure([old], nodes: portNodes)
+        let before = PortExposure([old], nodes: portNodes).withoutMoves
         return PortExposure([new], nodes: [node]).opened(since: PortExposure([], nodes: [])).map { change in
             var change = change
             if before.isPublic(change) { change.wasPrivate = false }

@@ -160,7 +160,8 @@ struct ApplicationService: Sendable {
                     moved in
                     .with {
                         ($0.slot, $0.node, $0.action) = (moved.id.description, moved.to, "move")
-                        $0.note = "currently on \(moved.from)"
+                        let ports = moved.ports.map(\.message).joined(separator: " ")
+                        $0.note = "currently on \(moved.from)" + (ports.isEmpty ? "" : ". \(ports)")
                     }
                 }
                 return response

@@ -22,6 +22,8 @@ package struct NodeMaintenance: Sendable {
         package var id: ContainerID
         package var from: String
         package var to: String
+        /// The ports that follow the replica to a public node.
+        package var ports: [PortChange] = []
     }
 
     let context: OrchestratorContext
@@ -125,6 +127,7 @@ package struct NodeMaintenance: Sendable {
         if !name.isEmpty { _ = try cache.desired(name) }
         var apps = cache.apps
         var moved: [Rebalanced] = []
+        let portNodes = context.store.portNodes(nodes)
         for (app, desired) in cache.apps.sorted(by: { $0.key < $1.key }) where name.isEmpty || name == app {
             guard desired.rollout == nil, desired.movesUnderWay.isEmpty, let version = cache.versions[app] else {
                 continue
@@ -140,8 +143,12 @@ package struct NodeMaintenance: Sendable {
                 guard written != nil else { continue }
             }
             apps[app] = next
+            let before = PortExposure([desired], nodes: portNodes).withoutMoves
+            let opened = PortExposure([next], nodes: portNodes).withoutMoves.opened(since: before)
             moved += next.movesUnderWay.keys.sorted().map { id in
-                Rebalanced(id: id, from: desired.assignment[id] ?? "", to: next.assignment[id] ?? "")
+                let target = next.assignment[id] ?? ""
+                let ports = opened.filter { $0.service == "\(app).\(id.service)" && $0.nodes.contains(target) }
+                return Rebalanced(id: id, from: desired.assignment[id] ?? "", to: target, ports: ports)
             }
         }
         return moved

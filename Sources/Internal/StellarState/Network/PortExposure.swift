@@ -116,10 +116,16 @@ package struct PortExposure: Sendable {
         }.sorted { ($0.service, $0.message) < ($1.service, $1.message) }
     }
 
-    /// Whether the subject of a change is open on a public node already, and not only after a move.
+    /// The exposure without the nodes on which a port would open only after a move.
+    package var withoutMoves: PortExposure {
+        var exposure = self
+        for (key, reach) in reaches { exposure.reaches[key]?.publicNodes.formIntersection(reach.openNodes) }
+        return exposure
+    }
+
+    /// Whether the subject of a change is public on some node.
     package func isPublic(_ change: PortChange) -> Bool {
-        guard let reach = reaches[Key(service: change.service, subject: change.subject)] else { return false }
-        return !reach.publicNodes.isDisjoint(with: reach.openNodes)
+        reaches[Key(service: change.service, subject: change.subject)]?.publicNodes.isEmpty == false
     }
 
     /// The ports that are still published, but that some nodes no longer forward. These nodes need not be public.
@@ -132,5 +138,16 @@ package struct PortExposure: Sendable {
                 + "cannot run. To open it on every node, give it \"mode: ingress\" (\"mesh\" outside Compose)."
             return PortChange(service: key.service, subject: key.subject, nodes: nodes, message: message)
         }.sorted { ($0.service, $0.message) < ($1.service, $1.message) }
+    }
+}
+
+extension DesiredApp {
+    /// The services with public ports that another version of the app would keep private, as `app.service`.
+    package func servicesExposed(unlike version: App, among nodes: [PortNode]) -> [String] {
+        var other = self
+        other.app = version
+        other.rollout = nil
+        let opened = PortExposure([self], nodes: nodes).opened(since: PortExposure([other], nodes: nodes))
+        return Set(opened.filter(\.wasPrivate).map(\.service)).sorted()
     }
 }
