@@ -55,6 +55,16 @@ struct StartTests {
         }
     }
 
+    @Test func aUsedDirectoryThatCannotBeWrittenIsNotGivenUp() async throws {
+        try await TemporaryDirectory.with { directory in
+            var used = configuration(in: directory)
+            used.dataDirectory = directory
+            mkdir("\(directory)/lock", 0o700)
+            let error = #expect(throws: StartError.self) { try HostClaims(used) }
+            #expect(error?.description.contains("make the disk writable again") == true)
+        }
+    }
+
     @Test func directoryErrorNamesPathAndFlag() async throws {
         try await TemporaryDirectory.with { directory in
             var wrong = configuration(in: directory)

@@ -1,5 +1,6 @@
 import StellarAPI
 import StellarCore
+import StellarStore
 import StellarTestKit
 import Synchronization
 import Testing
@@ -76,6 +77,18 @@ struct HistoryTests {
             #expect(error?.code == .invalidArgument)
             try await nodes["n1"].apps.rollback("demo", to: "") { _ in }
             try expectEqual(environment(nodes), ["VERSION=1"])
+        }
+    }
+
+    @Test func whyNamesALostRemoval() async throws {
+        try await FakeNodes.with { nodes in
+            let node = try nodes["n1"]
+            try await node.apps.create(app(1)) { _ in }
+            let desired = try node.reconciler.cache.current.desired("demo")
+            try await node.store.write(AppRemoval.record(desired, at: .zero, in: node.store))
+            try await expectValue(node.view.why("demo").joined()) { !$0.contains("was lost") }
+            try await node.store.write([Tables.apps.put(desired, at: "demo")])
+            try await expectValue(node.view.why("demo").joined()) { $0.contains("The removal of demo on n1 was lost") }
         }
     }
 

@@ -435,6 +435,9 @@ public nonisolated struct NetworkServicePort: Sendable {
   /// The nodes that open the port on a public address, sorted by name.
   public var publicNodes: [String] = []
 
+  /// The number of the service's replicas whose state is unknown. They may be among `replicas`.
+  public var unknownReplicas: UInt32 = 0
+
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
   public init() {}
@@ -1358,7 +1361,7 @@ nonisolated extension NetworkPortPreview: SwiftProtobuf.Message, SwiftProtobuf._
 
 nonisolated extension NetworkServicePort: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".ServicePort"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}port\0\u{1}service\0\u{1}mode\0\u{1}nodes\0\u{1}replicas\0\u{1}problem\0\u{3}is_limited\0\u{3}public_nodes\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}port\0\u{1}service\0\u{1}mode\0\u{1}nodes\0\u{1}replicas\0\u{1}problem\0\u{3}is_limited\0\u{3}public_nodes\0\u{3}unknown_replicas\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -1374,6 +1377,7 @@ nonisolated extension NetworkServicePort: SwiftProtobuf.Message, SwiftProtobuf._
       case 6: try { try decoder.decodeSingularStringField(value: &self.problem) }()
       case 7: try { try decoder.decodeSingularBoolField(value: &self.isLimited) }()
       case 8: try { try decoder.decodeRepeatedStringField(value: &self.publicNodes) }()
+      case 9: try { try decoder.decodeSingularUInt32Field(value: &self.unknownReplicas) }()
       default: break
       }
     }
@@ -1404,6 +1408,9 @@ nonisolated extension NetworkServicePort: SwiftProtobuf.Message, SwiftProtobuf._
     if !self.publicNodes.isEmpty {
       try visitor.visitRepeatedStringField(value: self.publicNodes, fieldNumber: 8)
     }
+    if self.unknownReplicas != 0 {
+      try visitor.visitSingularUInt32Field(value: self.unknownReplicas, fieldNumber: 9)
+    }
     try unknownFields.traverse(visitor: &visitor)
   }
 
@@ -1416,6 +1423,7 @@ nonisolated extension NetworkServicePort: SwiftProtobuf.Message, SwiftProtobuf._
     if lhs.problem != rhs.problem {return false}
     if lhs.isLimited != rhs.isLimited {return false}
     if lhs.publicNodes != rhs.publicNodes {return false}
+    if lhs.unknownReplicas != rhs.unknownReplicas {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }

@@ -31,6 +31,7 @@ extension NetworkServicePort: JSONMessage {
         [
             "port": port, "service": service, "mode": mode, "nodes": nodes,
             "replicas": replicas, "problem": problem, "is_limited": isLimited, "public_nodes": publicNodes,
+            "unknown_replicas": unknownReplicas,
         ]
     }
 }

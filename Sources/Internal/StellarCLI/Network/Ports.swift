@@ -30,7 +30,8 @@ struct Ports: Verb {
             let isEverywhere = port.mode == PublishedPort.Mode.mesh.rawValue && !port.isLimited
             let exposed = port.publicNodes.joined(separator: ", ")
             let nodes = isEverywhere ? "all" : port.nodes.joined(separator: ", ")
-            table.add(port.port, port.service, port.mode, nodes.isEmpty ? "none" : nodes, "\(port.replicas)", exposed)
+            let replicas = "\(port.replicas)" + (port.unknownReplicas == 0 ? "" : " (\(port.unknownReplicas) unknown)")
+            table.add(port.port, port.service, port.mode, nodes.isEmpty ? "none" : nodes, replicas, exposed)
         }
         return table.text
     }

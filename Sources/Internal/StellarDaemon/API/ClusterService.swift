@@ -67,6 +67,9 @@ struct ClusterService: Sendable {
                         .health
                     response.problems = volumes.problems
                     response.warnings = volumes.warnings
+                    response.warnings += cache.current.apps.flatMap {
+                        AppHistory(of: $0.key, in: cache.store).lossWarnings(for: $0.value)
+                    }.sorted()
                     response.problems += cache.current.apps.values.compactMap { $0.restore?.explanation }.sorted()
                     if cluster.store.isRehearsal {
                         response.backups = "This cluster is a rehearsal, and makes no backups."

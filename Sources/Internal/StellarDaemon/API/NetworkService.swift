@@ -118,6 +118,10 @@ struct NetworkService: Sendable {
         .unary(StellarMethods.Network.ports) { (request: NetworkPortsRequest, _) in
             let taken = await traffic.ports.taken
             let nodes = traffic.cache.store.portNodes(await traffic.nodes())
+            let reporting = Set(await traffic.nodes().filter { $0.whyStateIsUnknown == nil }.map(\.id))
+            let unknown = traffic.cache.current.apps.values.flatMap(\.assignment.entries).filter {
+                !reporting.contains($0.node)
+            }.map { "\($0.slot.app).\($0.slot.service)" }
             var response = NetworkPortsResponse()
             if request.hasChange { response.preview = try request.change.preview(among: nodes, cache: traffic.cache) }
             response.ports = await traffic.ports.all(on: nodes).map { entry, replicas in
@@ -129,6 +133,7 @@ struct NetworkService: Sendable {
                     message.nodes = entry.mode == .host || message.isLimited ? entry.nodes.sorted() : []
                     message.publicNodes = open.filter { $0.exposes(entry.port.place) }.map(\.id).sorted()
                     message.replicas = UInt32(clamping: replicas)
+                    message.unknownReplicas = UInt32(clamping: unknown.count { $0 == entry.service })
                     message.problem = taken[entry.port] ?? ""
                 }
             }

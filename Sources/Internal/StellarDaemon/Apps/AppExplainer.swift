@@ -86,7 +86,9 @@ struct AppExplainer {
                 return Array(state.prefix(1)) + remedy(for: id, on: node) + state.dropFirst()
             }
             let total = containers.isEmpty ? [] : [summary(containers)]
-            let problems = stopped + refusedHosts() + rollout(desired) + undecodable + outOfMemoryKills(now: now)
+            let losses = AppHistory(of: selection.app, in: picture.store).lossWarnings(for: desired)
+            let problems =
+                losses + stopped + refusedHosts() + rollout(desired) + undecodable + outOfMemoryKills(now: now)
             let parts =
                 isVerbose
                 ? [total, problems, record(desired, now), networks(), placement(desired), replicas, going.map(removal)]

@@ -47,9 +47,12 @@ final class HostClaims {
         let path = "\(directory)/lock"
         let descriptor = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0o600)
         guard descriptor >= 0 else {
-            throw StartError(
-                "\(member): cannot write \(path): \(Errno(rawValue: errno)); set another one with \(flag)"
-            )
+            let error = Errno(rawValue: errno)
+            // With another directory, a node that has run before would lose its identity and its volumes.
+            let advice =
+                access(path, F_OK) == 0
+                ? "make the disk writable again (for disk errors, see: dmesg)" : "set another one with \(flag)"
+            throw StartError("\(member): cannot write \(path): \(error); \(advice)")
         }
         descriptors.append(descriptor)
         guard flock(descriptor, LOCK_EX | LOCK_NB) == 0 else {

@@ -472,6 +472,12 @@ package struct CommandRunner: Sendable {
         let outcome = await context.dispatcher.apply(records, plan, on: Set(plan.nodes), occasion, progress)
         try context.dispatcher.checkNotSuperseded(outcome, app: records.app)
         guard let error = SlotFailure.error(outcome.failures, withLog: true) else { return outcome.unreachable }
+        for step in plan.steps
+        where step.action == .remove && outcome.failures.contains(where: { $0.id == step.slot.id }) {
+            let warning =
+                "\(step.slot.id) may still run on \(step.node). The change is saved, and Stellar will keep trying to remove it"
+            progress(SlotProgress(.warning(warning), app: records.app))
+        }
         let hasRun =
             outcome.failures.count < plan.steps.count { $0.action == .create }
             || outcome.failures.contains(where: \.hasRun)

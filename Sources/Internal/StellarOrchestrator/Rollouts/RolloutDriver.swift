@@ -123,7 +123,7 @@ struct RolloutDriver {
                         watcher?.command.isRollback == true
                         ? "The rollback continues when the node is back. To keep the newer version instead, deploy it again"
                         : "The deploy continues when the node is back, and rolls back if it fails then. "
-                            + "If that node cannot have migrated any data, you can cancel it: sctl rollback \(name)"
+                            + "The new version may already have migrated data there. If you are sure that it has not, you can cancel it: sctl rollback \(name)"
                     throw AppError(outcome: .waitingForNode, "\(rollout.reason). \(next)")
                 }
                 var resumed = desired

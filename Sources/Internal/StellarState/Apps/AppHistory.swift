@@ -85,6 +85,16 @@ package struct AppHistory {
         }
     }
 
+    /// A sentence for the latest lost version, and one for a lost deletion.
+    package func lossWarnings(for desired: DesiredApp) -> [String] {
+        let name = desired.app.name
+        let versions = lost(in: desired).prefix(1).map { "Version \($0.number) of \(name) from \($0.node)" }
+        let removals = AppRemoval.lost(in: desired, store: store).suffix(1).map {
+            "The removal of \(name) on \($0.origin)"
+        }
+        return (versions + removals).map { "\($0) was lost to a concurrent command. See: sctl history \(name)" }
+    }
+
     /// The entries that did not lead to `desired`.
     private func unknown(to desired: DesiredApp) -> [Revision] {
         guard let lineage = desired.lineage else { return [] }
