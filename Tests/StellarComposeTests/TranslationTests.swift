@@ -148,6 +148,11 @@ struct TranslationTests {
         try expectEqual(translate("services: {web: {image: x, \(keys)}}").app(), expected)
     }
 
+    @Test func portForIPv6AloneDoesNotOpenForIPv4() {
+        let errors = translate("services: {web: {image: a, ports: ['[::]:25:25']}}").messages(.error)
+        #expect(errors.contains { $0.contains("IPv6 only") }, "\(errors)")
+    }
+
     @Test func buildArgumentWithoutValueComesFromTheEnvironment() throws {
         let result = translate("services: {a: {build: {args: [SET, UNSET, OWN=2]}}}", files: [".env": "SET=1\nOWN=3"])
         try expectEqual(result.app().services[0].build?.args.sorted(), ["OWN=2", "SET=1"])

@@ -167,6 +167,12 @@ import Testing
         #expect(reschedule(old, input, without: ["a", "b", "c"]).assignment == old.assignment)
     }
 
+    @Test func rebalanceBringsAReplicaBackIntoTheGroup() throws {
+        var desired = try apply(.deploy(app(#""replicas": 4"#)))
+        desired.assignment[ContainerID(app: "shop", service: "s0", replica: 3)] = "site"
+        #expect(desired.rebalanced(cluster, now: 2).nodes(of: "s0") == ["a", "b", "c"])
+    }
+
     @Test func leavesAnOlderAppAloneUntilItIsRebalanced() throws {
         var old = try apply(.deploy(app(Self.plain, Self.plain, Self.volume)))
         old.group = nil

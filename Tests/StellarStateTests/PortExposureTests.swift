@@ -80,6 +80,14 @@ struct PortExposureTests {
         #expect(closed.servicesExposed(unlike: open.app, among: all).isEmpty)
     }
 
+    @Test func portOnOneAddressIsOpenOnlyOnItsNode() throws {
+        let nodes = ["10.0.0.1", "10.0.0.2"].map {
+            PortNode(.unknown($0), addresses: NodeAddresses(local: [$0], apiPort: 1))
+        }
+        try expectEqual(nodes.listening(at: PublishedPort.parse("10.0.0.2:81:80").place).map(\.id), ["10.0.0.2"])
+        try expectEqual(nodes.listening(at: PublishedPort.parse("127.0.0.1:81:80").place).count, 2)
+    }
+
     @Test func noPortClosesOnARemovedNode() throws {
         let new = try app()
         var old = new

@@ -169,11 +169,11 @@ extension ServiceTranslator {
     /// The `ADDRESS:` of a port's short form. It is empty for all addresses, which a file may write as `0.0.0.0` and `::`.
     private static func addressPrefix(of port: ComposeValue, among all: [ComposeValue]) -> String {
         let host = port["host_ip"]?.text ?? ""
-        func addsIPv6(_ other: ComposeValue) -> Bool {
-            ["", "::"].contains(other["host_ip"]?.text ?? "")
+        func addsOtherFamily(_ other: ComposeValue) -> Bool {
+            ["", host == "::" ? "0.0.0.0" : "::"].contains(other["host_ip"]?.text ?? "")
                 && ["published", "target", "protocol"].allSatisfy { other[$0]?.text == port[$0]?.text }
         }
-        if ["", "::"].contains(host) || host == "0.0.0.0" && all.contains(where: addsIPv6) { return "" }
+        if host.isEmpty || ["0.0.0.0", "::"].contains(host) && all.contains(where: addsOtherFamily) { return "" }
         return host.contains(":") ? "[\(host)]:" : "\(host):"
     }
 

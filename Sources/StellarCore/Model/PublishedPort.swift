@@ -115,6 +115,9 @@ extension PublishedPort: CustomStringConvertible {
             throw error("the node port is missing; write \(quoted("\(text):\(text)"))")
         }
         let example = "use a form such as \"8080:80\", \"127.0.0.1:5432:5432\" or \"53:53/udp\""
+        if text.hasPrefix("[::]:") {
+            throw error("a port cannot be published for IPv6 only; to open it for IPv4 too, remove the address")
+        }
         if text.hasPrefix("[") || parts.count > 4 {
             throw error("a port cannot be published on a specific IPv6 address; \(example)")
         }

@@ -128,9 +128,9 @@ struct NetworkService: Sendable {
                 .with { message in
                     (message.port, message.service) = (entry.port.description, entry.service)
                     message.mode = entry.mode.rawValue
-                    let open = nodes.filter { entry.isOpen(on: $0.id) }
+                    let open = nodes.listening(at: entry.port.place).filter { entry.isOpen(on: $0.id) }
                     message.isLimited = open.count < nodes.count
-                    message.nodes = entry.mode == .host || message.isLimited ? entry.nodes.sorted() : []
+                    message.nodes = entry.mode == .host || message.isLimited ? open.map(\.id).sorted() : []
                     message.publicNodes = open.filter { $0.exposes(entry.port.place) }.map(\.id).sorted()
                     message.replicas = UInt32(clamping: replicas)
                     message.unknownReplicas = UInt32(clamping: unknown.count { $0 == entry.service })

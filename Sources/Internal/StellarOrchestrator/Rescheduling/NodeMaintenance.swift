@@ -224,7 +224,7 @@ extension DesiredApp {
     }
 
     /// Picks a replica of `service` to move from a busy node, and a less loaded node with room for it. Returns nil if no
-    /// move would improve the balance.
+    /// move would improve the balance, or bring a replica back into the app's group.
     private func bestMove(of service: Service, _ input: PlacementInput) -> (ContainerID, String)? {
         let settled = assignment.entries.filter { $0.slot.service == service.name && moves[$0.slot]?.isOver ?? true }
         let sources = Dictionary(settled.map { ($0.node, $0.slot) }) { _, last in last }.map { node, id in
@@ -234,7 +234,11 @@ extension DesiredApp {
             guard let target = nodes(for: [source.id], of: service, input)[source.id], target != source.node else {
                 continue
             }
-            if load(of: target, service, input, adding: 1) < source.load { return (source.id, target) }
+            let inGroup = (input.nodes + input.unavailable).filter { $0.group == group }.map(\.id)
+            let returnsToGroup = service.staysInGroup && inGroup.contains(target) && !inGroup.contains(source.node)
+            if returnsToGroup || load(of: target, service, input, adding: 1) < source.load {
+                return (source.id, target)
+            }
         }
         return nil
     }

@@ -41,7 +41,10 @@ extension DesiredApp {
             previous != nil || group != NodeGroups.ranked(nodes.map(\.labels.group)).first
         else { return [] }
         guard previous != nil else {
-            return ["\(app.name) runs in \(place), because of its constraints, devices or data"]
+            let cause =
+                app.services.first { !$0.staysInGroup }.map { "the placement rules of \($0.name)" }
+                ?? app.services.first { !$0.devices.isEmpty }.map { "the devices of \($0.name)" }
+            return ["\(app.name) runs in \(place), because of \(cause ?? "its data")"]
         }
         return ["\(app.name) stays in \(place) from now on, except for services that choose their nodes"]
     }

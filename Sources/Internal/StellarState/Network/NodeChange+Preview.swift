@@ -5,7 +5,7 @@ extension NetworkNodeChange {
     /// The longest node name. Each message of the response repeats the name.
     private static let maximumNameBytes = 255
 
-    /// Describes the ports that this change would make public or close, and the global replicas that it would remove.
+    /// Describes the ports that this change would make public or close, and its effect on the node's replicas.
     package func preview(among nodes: [PortNode], cache: LiveAppCache) throws -> NetworkPortPreview {
         guard node.utf8.count <= Self.maximumNameBytes else {
             throw StellarError(.invalidArgument, "a node's name can have at most \(Self.maximumNameBytes) bytes")
@@ -29,6 +29,13 @@ extension NetworkNodeChange {
         preview.messages =
             changes.map(\.message)
             + removed.map { "\($0) is removed from \(node), where its global service may no longer run." }
+        let staying = apps.filter { $0.hasReplicas(outsideGroupOn: changed) }.map(\.app.name).sorted()
+        if !staying.isEmpty, changed.node.group != nodes.first(where: { $0.id == node })?.node.group {
+            preview.messages.append(
+                "The replicas of \(staying.joined(separator: ", ")) stay on \(node), outside their group. "
+                    + "To move them: sctl node drain --with-volumes \(node)"
+            )
+        }
         preview.exposedServices = Set(changes.filter(\.wasPrivate).map(\.service)).sorted()
         return preview
     }
@@ -48,6 +55,12 @@ extension NetworkNodeChange {
 }
 
 extension DesiredApp {
+    fileprivate func hasReplicas(outsideGroupOn node: PortNode) -> Bool {
+        app.services.contains {
+            $0.staysInGroup && !$0.isGlobal && !allows($0, on: node) && nodes(of: $0.name).contains(node.id)
+        }
+    }
+
     /// The replicas of global services that a node's labels rule out. A service that suits no other node keeps its replica.
     func globalReplicas(leaving node: PortNode, for others: [PortNode]) -> [ContainerID] {
         assignment.slots(on: node.id).filter { id in

@@ -66,7 +66,7 @@ package struct PortExposure: Sendable {
             let possible = open.union(desired.possibleNodes(of: service, among: nodes))
             var reach = reaches[key] ?? Reach()
             // A replica can still be assigned to a node that was removed.
-            reach.openNodes.formUnion(open.intersection(nodes.map(\.id)))
+            reach.openNodes.formUnion(open.intersection(nodes.listening(at: port.place).map(\.id)))
             reach.publicNodes.formUnion(possible.intersection(nodes.filter { $0.exposes(port.place) }.map(\.id)))
             reach.followsReplicas = service.mode(of: port) == .host
             reaches[key] = reach

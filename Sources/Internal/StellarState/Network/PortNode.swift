@@ -7,6 +7,8 @@ package struct PortNode: Sendable {
     package var isPublic: Bool
     /// The node's own IPv4 addresses at which connections from the internet arrive.
     package var exposedAddresses: [IPv4Address] = []
+    /// The IPv4 addresses of the node's interfaces; empty if it has not reported them.
+    var localAddresses: [IPv4Address] = []
     /// Whether the node runs version 0.4.0, which opens a port even if its service cannot run there.
     package var opensEveryPort = false
     /// See ``NodeGroupRecord/isNewcomer``.
@@ -25,6 +27,7 @@ package struct PortNode: Sendable {
         self.init(Node(id: view.id, address: view.address, labels: view.labels), isPublic: !outer.isEmpty)
         // Behind 1:1 NAT, the connections arrive at a private address.
         exposedAddresses = (outer.allSatisfy(local.contains) ? outer : local).compactMap { IPv4Address($0) }
+        localAddresses = local.compactMap { IPv4Address($0) }
         opensEveryPort = view.featureLevel == 0
     }
 
@@ -32,6 +35,15 @@ package struct PortNode: Sendable {
     package func exposes(_ place: PublishedPort.Place) -> Bool {
         guard case .subnet(let subnet) = place, place != .allIPv4 else { return isPublic }
         return exposedAddresses.contains { subnet.contains($0) }
+    }
+}
+
+extension [PortNode] {
+    /// The nodes without those that cannot open a port at `place`, because only other nodes have its address.
+    package func listening(at place: PublishedPort.Place) -> [PortNode] {
+        guard case .subnet(let subnet) = place else { return self }
+        func hasAddress(_ node: PortNode) -> Bool { node.localAddresses.contains { subnet.contains($0) } }
+        return contains(where: hasAddress) ? filter { hasAddress($0) || $0.localAddresses.isEmpty } : self
     }
 }
 
