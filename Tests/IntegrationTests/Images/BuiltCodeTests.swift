@@ -120,6 +120,15 @@ struct BuiltCodeTests {
             let fetched = try await laptop.asUser(remote)
             #expect(fetched.output == "refused\n5 file\n", "\(fetched)")
 
+            let mounts = #"""
+                cd shop; echo stolen > ~/marker; ln -s ~ app/home
+                for mount in bind,source=home cache,id=../../../../../../../..$HOME; do
+                    printf 'FROM shop-base\nRUN --mount=type=%s,target=/m ["/busybox", "cat", "/m/marker"]' $mount > app/Dockerfile
+                    \#(buildah) sctl deploy 2>&1 | grep -o "stolen\|can't open"
+                done
+                """#
+            try await expectEqual(laptop.asUser(mounts).output, "can't open\ncan't open\n")
+
             let theft = "tar -cf ~/private.tar .env; echo FROM tarball:$HOME/private.tar > app/Dockerfile"
             let outside = try await laptop.asUser("cd shop; \(theft); \(buildah) sctl deploy -q")
             #expect(outside.errors.contains("rejected by policy"), "\(outside)")

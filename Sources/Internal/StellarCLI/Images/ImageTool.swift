@@ -10,6 +10,7 @@ struct ImageTool {
     /// Whether the program is known to be Docker's own CLI. Podman is often installed under that name.
     private var isDockerCLI = false
     private var needsLoad = false
+    private var sandbox: BuilderSandbox?
     /// The description that ``having(_:)`` has read.
     private(set) var inspected: (image: String, details: JSONNode)?
     var isBuildah: Bool { program.name.hasSuffix("buildah") }
@@ -39,6 +40,10 @@ struct ImageTool {
             guard result.status == 0 else { continue }
             tool.isDockerCLI = tool.isDocker && result.output.contains(" Context:")
             tool.needsLoad = try tool.mayUseOtherBuilder()
+            if !tool.isDockerCLI {
+                let info = tool.isDocker ? try tool.program.output(of: ["info"], input: [], isQuiet: true) : result
+                tool.sandbox = try BuilderSandbox(for: tool, info: info.output)
+            }
             try tool.removeLeftovers()
             return tool
         }
@@ -110,7 +115,8 @@ struct ImageTool {
             arguments +=
                 try fileOptions(for: service, in: directory) + (isDockerCLI ? [] : policyOptions(in: directory))
             arguments += ["--", build.context]
-            let command = (usesLocalImages ? ["-u", "BUILDX_BUILDER"] : []) + [program.name] + arguments
+            let start = try sandbox?.command(for: service, in: directory) ?? [program.name]
+            let command = (usesLocalImages ? ["-u", "BUILDX_BUILDER"] : []) + start + arguments
             guard isQuiet else { return try Program("env").run(command) }
             // The tools' own --quiet also drops the output of a step that fails.
             let log = "\(directory)/log"
@@ -120,7 +126,8 @@ struct ImageTool {
         }
         guard isBuilt else {
             throw Failure(
-                "\(program.name) could not build \(service.image) from \(build.context); nothing was deployed"
+                "\(program.name) could not build \(service.image) from \(build.context); nothing was deployed",
+                notes: sandbox == nil ? [] : [BuilderSandbox.advice]
             )
         }
     }
