@@ -159,7 +159,11 @@ struct HealingTests {
                 try await nodes["n1"].store.write([StoreChange(Tables.nodeInfo.storeKey("n2"), value)])
             }
             let later = try await nodes["n1"].view.why("demo").last ?? ""
-            #expect(later.contains("n2 was forgotten. To move the replica, ") && !later.contains("sctl"), "\(later)")
+            #expect(
+                later.contains("ran on n2, which was removed.") && later.contains("To move the replica, ")
+                    && !later.contains("sctl"),
+                "\(later)"
+            )
         }
     }
 

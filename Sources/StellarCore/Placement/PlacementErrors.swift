@@ -109,7 +109,8 @@ public struct PlacementError: Error, Sendable, Hashable, CustomStringConvertible
         let paths = limits.isEmpty ? "" : " with " + Set(limits.map(\.path)).sorted().joined(separator: " and ")
         let problem = "the app runs in the group \(group), which has no available node\(paths)"
         // A node that joins the group gets all of its apps, which is too much for an outage or a missing path.
-        let label = ", or move a node into the group: sctl node label NODE \(NodeGroups.label)=\(group)"
+        let label =
+            ", or move a node from its own group into this one: sctl node label NODE \(NodeGroups.label)=\(group)"
         description =
             "cannot place service \(app).\(service.name): " + ([problem] + reasons).joined(separator: "; ")
             + ". To use another node, set \"node\" (x-stellar.node in a Compose file)"

@@ -78,7 +78,7 @@ extension AppRestore {
         guard !removesApp, var after = plan.definition ?? current else { return [] }
         for (node, part) in plan.parts { after = after.moving(part.volumes.map(\.id), to: node) }
         let groups = after.groupChanges(since: current, among: await apps.context.nodes()).map { "\($0)." }
-        return await groups + apps.context.portsOpened(from: current, to: after).map(\.message)
+        return await groups + apps.context.portNotes(moving: current, to: after)
     }
 
     private var serviceChanges: [String] {

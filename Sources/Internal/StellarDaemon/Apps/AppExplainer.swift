@@ -383,7 +383,11 @@ struct AppExplainer {
             case .dead, .left, .unknown: "\(tie) \(outlook(desired.placed.service(of: leader ?? id), node))"
             case .alive, .suspect, .unreachable: ""
             }
-        return "\(id) is waiting for its node: \(node.standing).\(last)\(advice)"
+        return "\(id) \(absence(of: node)).\(last)\(advice)"
+    }
+
+    private func absence(of node: NodeView) -> String {
+        picture.store.isForgotten(node.id) ? "ran on \(node.id), which was removed" : "is \(node.waitingMessage)"
     }
 
     /// Explains that a replica is waiting for its volumes. It does not mention rescheduling, because only an operator
@@ -391,7 +395,7 @@ struct AppExplainer {
     private func waitingForVolumes(_ id: ContainerID, on name: String, problems: [String]) -> [String] {
         let node = picture.node(name)
         let last = picture.status(id, on: name).map { " Last reported: \($0.summary)." } ?? ""
-        return (node.isAvailable ? [] : ["\(id) is waiting for its node: \(node.standing).\(last)"])
+        return (node.isAvailable ? [] : ["\(id) \(absence(of: node)).\(last)"])
             + problems.map { "\(id) is waiting for a volume: \($0)" }
     }
 
@@ -410,8 +414,8 @@ struct AppExplainer {
         }
         guard !picture.store.isForgotten(node.id) else {
             return service.node == node.id
-                ? "\(node.id) was forgotten. To move the replica, remove \"node\" from the app file and deploy again."
-                : "\(node.id) was forgotten. The replica is rescheduled if another node has room."
+                ? "To move the replica, remove \"node\" from the app file and deploy again."
+                : "The replica is rescheduled if another node has room."
         }
         if let reason = service.reasonToStay { return "It is not rescheduled, because \(reason). \(forget)" }
         guard service.lostAfter > .zero else { return "It is not rescheduled, because lost_after is 0s. \(forget)" }

@@ -2,9 +2,10 @@ import StellarCore
 package import StellarState
 
 extension OrchestratorContext {
-    /// The ports that become public if an app changes in this way.
-    package func portsOpened(from old: DesiredApp?, to new: DesiredApp?) async -> [PortChange] {
-        await portChanges(from: old, to: new).opened
+    /// Describes the ports that a move of an app or its data makes public, and those that close in the group that it leaves.
+    package func portNotes(moving old: DesiredApp?, to new: DesiredApp) async -> [String] {
+        let changes = await portChanges(from: old, to: new)
+        return (changes.opened + (old?.group == new.group ? [] : changes.closed)).map(\.message)
     }
 
     func portChanges(from old: DesiredApp?, to new: DesiredApp?) async -> (opened: [PortChange], closed: [PortChange]) {

@@ -279,6 +279,7 @@ extension PlacementInput {
             guard case .noNodes = error.reason, !reasons.isEmpty else { return error.description }
             return "\(error): " + reasons.values.sorted().joined(separator: "; ")
         }
-        return lines.joined(separator: "\n")
+        // sctl prints an error on one line.
+        return lines.joined(separator: ";\n")
     }
 }

@@ -22,7 +22,11 @@ extension VolumeCommands {
         let target = context.store.group(of: node)
         let isUsed = volumes.contains { !desired.app.services(using: $0).isEmpty }
         if desired.group != nil, !canStay, isUsed, target != NodeGroups.pending { next.group = target }
-        let ports = await context.portsOpened(from: desired, to: next).map(\.message)
+        if next.group != desired.group {
+            next = next.changingGroup(to: target, await context.scheduler.input(moving: app, nodes: nodes))
+                .moving(volumes, to: node)
+        }
+        let ports = await context.portNotes(moving: desired, to: next)
         return Relocation(
             group: next.group == desired.group ? nil : next.group,
             notes: next.groupChanges(since: desired, among: nodes).map { "\($0)." } + ports
