@@ -70,7 +70,7 @@ struct Witnesses {
             await context.store.sync(with: [latest.origin])
         }
         context.cache.refresh(app)
-        return isComplete && context.members(among: nodes).allSatisfy(\.isAlive)
+        return isComplete && context.store.members(given: nodes).allSatisfy(\.isAlive)
     }
 
     /// Fetches an app's latest records, and then runs a command.
