@@ -164,15 +164,12 @@ extension ClusterSnapshot {
         let app = revision.app.name
         let exposed = exposedByLoss[app, default: []].joined(separator: ", ")
         let ports = exposed.isEmpty ? "" : "Unlike in that version, ports of \(exposed) are public (see: sctl ports). "
-        let cause =
-            revision.command.hasPrefix("deploy")
-            ? "a deploy" : revision.command.hasPrefix("roll") ? "a rollback" : "a command"
         return Alert(
             kind: Alert.deployLost,
             subject: app,
             severity: .warning,
             summary:
-                "Version \(revision.number) of \(app), from \(cause) on \(revision.node), was lost. "
+                "Version \(revision.number) of \(app), made on \(revision.node), was lost. "
                 + "Another node changed the app without knowing about it. "
                 + "\(ports)Deploy the version that you want.",
             hint: "sctl history \(app)",
