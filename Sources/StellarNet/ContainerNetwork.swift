@@ -216,8 +216,9 @@ public final class ContainerNetwork: Sendable {
             // Another node of the cluster may run on this host.
             let neighbours = guards.foreign.filter { guards.otherSubnets.contains($0.subnet) }
             try await policy.updateBoundary { boundary in
-                boundary.openBridges = bridges.union(neighbours.map(\.link))
-                boundary.routed = Set(reachable).subtracting(guards.otherSubnets).sorted() + neighbours.map(\.subnet)
+                boundary.openBridges = bridges
+                boundary.trustedInterfaces = Set(guards.trustedInterfaces + neighbours.map(\.link))
+                boundary.routed = Set(reachable).subtracting(guards.otherSubnets).sorted()
                 boundary.apiPorts = guards.own == nil ? Set(guards.apiPorts.values) : []
             }
         }

@@ -34,6 +34,8 @@ package struct NodeGuards: Sendable, Hashable {
     package var wireguardPort: UInt16?
     /// Whether containers are denied access to link-local addresses, where clouds serve instance metadata and credentials.
     package var blocksMetadata = false
+    /// The interfaces that the operator exempts from ``NetworkBoundary``.
+    package var trustedInterfaces: [String] = []
 
     package init(
         own: GuardedHost? = nil,

@@ -13,6 +13,8 @@ import StellarSystem
 struct NetworkBoundary: Sendable, Hashable {
     /// The bridges that lead to a LAN or to virtual machines.
     var openBridges: Set<String> = []
+    /// The interfaces whose traffic, in both directions, is left to the host's iptables rules.
+    var trustedInterfaces: Set<String> = []
     /// The destinations of user-defined routes, which count as part of the cluster's network.
     var routed: [IPv4Subnet] = []
     /// The API ports, if the operator lets containers use them.
@@ -34,10 +36,14 @@ extension NetworkPolicy {
     /// Adds the rules of ``NetworkBoundary`` to the `inet` table. The rules about bridges apply to IPv6 too.
     func addingBoundary(to table: NFTable, bridge: String) -> NFTable {
         let tunnel = Overlay(bridge: bridge).wireguardName
-        // nft cannot quote these characters.
-        let bridges = boundary.openBridges.union([bridge]).filter { !$0.utf8.contains(where: #""\*"#.utf8.contains) }
+        func interfaces(_ names: Set<String>) -> NFTable.Collection {
+            // nft cannot quote these characters.
+            let quotable = names.filter { !$0.utf8.contains(where: #""\*"#.utf8.contains) }
+            return .init(type: "ifname", elements: Set(quotable.map { "\"\($0)\"" }))
+        }
         var table = addingNodeGuards(to: table)
-        table.sets["open-bridges"] = .init(type: "ifname", elements: Set(bridges.map { "\"\($0)\"" }))
+        table.sets["open-bridges"] = interfaces(boundary.openBridges.union([bridge]))
+        table.sets["trusted"] = interfaces(boundary.trustedInterfaces)
 
         var rules = ["ct direction reply accept", "ct state related accept"]
         // Docker publishes its ports on the gateway address too.
@@ -51,14 +57,16 @@ extension NetworkPolicy {
         rules += remote("daddr").map { "\($0) goto entering" }
         table.chains["boundary"] = .init(hook: "forward priority 15", rules: rules)
         table.chains["leaving"] = .init(
-            rules: ["meta oifkind \"bridge\" oifname != @open-bridges drop"]
+            rules: ["meta oifkind \"bridge\" oifname != @open-bridges oifname != @trusted drop"]
                 + remote("daddr", isGateway: true).map { "\($0) goto to-other-node" }
         )
 
         let sources = remote("saddr") + boundary.routed.map { "ip saddr \($0)" }
         // Docker's containers can forge their source addresses.
         let forged = "meta iifkind \"bridge\" iifname != @open-bridges drop"
-        table.chains["entering"] = .init(rules: [forged] + sources.map { "\($0) accept" } + ["drop"])
+        table.chains["entering"] = .init(
+            rules: ["iifname @trusted accept", forged] + sources.map { "\($0) accept" } + ["drop"]
+        )
         return table
     }
 

@@ -130,6 +130,16 @@ struct HostNetworkTests {
             }
             try await expectValue(neighbour.inside(curl("\(address):81/passwd", seconds: 2))) { $0.status != 0 }
             try await onlyLANBridgesAreOpen(on: node, to: inner)
+
+            try await node.shell("ip link delete vm0")
+            node.flags += ["--trusted-interface", "br0", "--trusted-interface", "eth0"]
+            try await node.start()
+            try await eventually("the host's rule lets the neighbour in through a trusted interface") {
+                try await neighbour.inside(curl("\(address):81/passwd", seconds: 2)).status == 0
+            }
+            try await expectStatus(node.ping("192.168.9.2", from: "web.main.0"), 0)
+            // No rule of the host accepts this client.
+            try await expectValue(inner.inside(curl("\(address):81/passwd", seconds: 2))) { $0.status != 0 }
         }
     }
 

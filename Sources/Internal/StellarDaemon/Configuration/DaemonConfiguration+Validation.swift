@@ -28,9 +28,10 @@ extension DaemonConfiguration {
         }
         // IFNAMSIZ is 16 with the terminating zero (linux/if.h).
         // The name is part of the names of firewall tables.
-        if !Name.isAlias(self.bridge) || self.bridge.utf8.count > 15 {
+        let interfaces = [("Bridge", self.bridge)] + self.trustedInterfaces.map { ("TrustedInterfaces", $0) }
+        for (key, name) in interfaces where !Name.isAlias(name) || name.utf8.count > 15 {
             problems.append(
-                "Bridge: \"\(self.bridge)\" is not an interface name (1-15 letters, digits, hyphens, underscores or dots)"
+                "\(key): \"\(name)\" is not an interface name (1-15 letters, digits, hyphens, underscores or dots)"
             )
         }
         do {

@@ -208,6 +208,16 @@ package struct DaemonSettings: Sendable {
             cluster is insecure.
             """
     )
+    let trustedInterfaces = Setting(
+        "TrustedInterfaces",
+        default: [String](),
+        flag: .hidden("trusted-interface"),
+        help: """
+            The interfaces that Stellar does not separate from its containers, such as `incusbr0` or `tailscale0`. \
+            Containers can connect to the hosts behind them. Those hosts can reach unpublished ports, even on \
+            internal networks, if one of your FORWARD rules accepts the traffic.
+            """
+    )
     let metadataAccess = Setting(
         "MetadataAccess",
         default: false,

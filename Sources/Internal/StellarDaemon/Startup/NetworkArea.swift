@@ -114,6 +114,7 @@ struct NetworkArea: Sendable {
             overlay: overlay(configuration),
             guarded: guarded(configuration),
             allowsMetadata: configuration.metadataAccess,
+            trustedInterfaces: configuration.trustedInterfaces,
             hasPeers: !configuration.peers.isEmpty
         )
     }

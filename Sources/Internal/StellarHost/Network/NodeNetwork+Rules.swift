@@ -13,6 +13,7 @@ extension NodeNetwork {
             guards.wireguardPort = port
         }
         guards.blocksMetadata = !settings.allowsMetadata
+        guards.trustedInterfaces = settings.trustedInterfaces
         for node in (claims.map(\.node) + [settings.node]).compactMap({ store.addresses(of: $0) }) {
             for address in node.local + node.public { guards.apiPorts[address] = node.apiPort }
         }

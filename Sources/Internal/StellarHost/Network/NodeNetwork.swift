@@ -23,6 +23,8 @@ package actor NodeNetwork {
         var guarded: GuardedHost?
         /// Whether containers may reach the cloud's metadata service.
         var allowsMetadata = false
+        /// The interfaces that the firewall does not separate from containers.
+        var trustedInterfaces: [String]
         /// Whether peers are configured.
         var hasPeers: Bool
         /// The interval between repairs of the host's network configuration. Each repair costs a few milliseconds of
@@ -36,6 +38,7 @@ package actor NodeNetwork {
             overlay: OverlayMode,
             guarded: GuardedHost? = nil,
             allowsMetadata: Bool = false,
+            trustedInterfaces: [String] = [],
             hasPeers: Bool,
             repairPeriod: Duration = .seconds(30)
         ) {
@@ -45,6 +48,7 @@ package actor NodeNetwork {
             self.overlay = overlay
             self.guarded = guarded
             self.allowsMetadata = allowsMetadata
+            self.trustedInterfaces = trustedInterfaces
             self.hasPeers = hasPeers
             self.repairPeriod = repairPeriod
         }
