@@ -60,7 +60,7 @@ struct SharedClaimsTests {
         ]
         let new = app("shop-back", joining: network)
         #expect(allows(new, among: apps) == isAllowed)
-        #expect(allows(new, among: apps, grant: SharedGrant(networks: [network])))
+        #expect(allows(new, among: apps, grant: SharedGrant(hosts: ["web"], networks: [network])))
         #expect(allows(new, among: apps + [new]))
     }
 
@@ -72,8 +72,8 @@ struct SharedClaimsTests {
 
     @Test func guestCannotDisturbSharedNetwork() {
         let apps = [app("bank", joining: "proxy", aliases: ["db"]), app("blog", joining: "proxy")]
-        let grant = SharedGrant(networks: ["proxy"])
-        for alias in ["free", "DB", "api.example.com", "bank-web-1"] {
+        let grant = SharedGrant(hosts: ["web", "f*", "d*", "bank-*"], networks: ["proxy"])
+        for alias in ["free", "nas", "DB", "api.example.com", "bank-web-1"] {
             #expect(
                 allows(app("shop-x", joining: "proxy", aliases: [alias]), among: apps, grant: grant)
                     == (alias == "free")
@@ -81,6 +81,25 @@ struct SharedClaimsTests {
         }
         #expect(!allows(app("shop-x", joining: "proxy", isInternal: true), among: apps, grant: grant))
         #expect(allows(app("shop-x", joining: "shop_x_back", isInternal: true), among: apps))
+    }
+
+    @Test(arguments: [("worker", true), ("postgres", false), ("db-web-1", false), ("api.example.com", false)])
+    func ownerCannotTakeNameThatGuestUsesElsewhere(alias: String, isAllowed: Bool) {
+        let guest = app("bank") {
+            $0.networks = ["shop-x_default", "data"].map { ServiceNetwork(name: $0, isExternal: true) }
+        }
+        let apps = [app("shop-x"), guest, app("db", joining: "data", aliases: ["postgres"])]
+        let new = app("shop-x") { $0.aliases = [alias] }
+        #expect(allows(new, among: apps) == isAllowed)
+        #expect(allows(new, among: apps, grant: SharedGrant(hosts: [alias])))
+    }
+
+    @Test(arguments: [("*", false), ("*.bank.org", false), ("pr-*.bank.org", true), ("pr-1.bank.org", true)])
+    func broadPatternTakesNoNameFromAnotherAppsWildcard(pattern: String, isAllowed: Bool) {
+        let apps = [app("bank", host: "*.bank.org")]
+        #expect(
+            allows(app("shop-x", host: "pr-1.bank.org"), among: apps, grant: SharedGrant(hosts: [pattern])) == isAllowed
+        )
     }
 
     @Test func newAppStaysOffDefaultNetwork() {

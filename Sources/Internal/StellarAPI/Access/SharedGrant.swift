@@ -53,6 +53,11 @@ package struct SharedGrant: Sendable, Hashable {
 
     package func covers(host: String) -> Bool { hosts.contains { fnmatch($0, host, 0) == 0 } }
 
+    /// Whether a pattern singles out a host under a wildcard, as `pr-*.example.com` does and `*.example.com` does not.
+    package func singlesOut(host: String, under wildcard: String) -> Bool {
+        hosts.contains { fnmatch($0, host, 0) == 0 && fnmatch($0, wildcard, 0) != 0 }
+    }
+
     package func covers(network: String) -> Bool { networks.contains { fnmatch($0, network, 0) == 0 } }
 
     package var portRanges: [ClosedRange<UInt16>] { ports.compactMap(PublishedPort.range) }

@@ -12,7 +12,8 @@ struct LoginLimits: ParsableArguments {
     var apps: [String] = []
     @Option(
         help: ArgumentHelp(
-            "Host names that those apps may add. Can be repeated. (default: unused names, but no wildcards)",
+            "Host names that those apps may add, and their DNS names on shared networks. Can be repeated. "
+                + "(default: unused host names, but no wildcards)",
             valueName: "pattern"
         )
     )

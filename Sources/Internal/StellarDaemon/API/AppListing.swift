@@ -19,7 +19,9 @@ extension Caller {
     func visiblePart<Response>(of response: Response) -> Response {
         guard var listing = response as? any AppListing, isLimited else { return response }
         listing.limit(to: self)
-        guard let limited = listing as? Response else { preconditionFailure("a listing keeps its type") }
+        guard let limited = listing as? Response else {
+            preconditionFailure("a listing changed its type")  // why: a mutating method cannot do that
+        }
         return limited
     }
 }

@@ -41,7 +41,7 @@ extension RPCService {
                     try await admit(request, of: call)
                     try await reserve.spending { try await body(request, call) }
                 }
-            case .streaming: preconditionFailure("\(handler.name) must take a single request")
+            case .streaming: preconditionFailure("no single request")  // why: the table has no such method
             }
         }
         return RPCService(name: name, methods: handlers, authorizer: authorizer)

@@ -58,7 +58,9 @@ struct CommandChecks {
         case .restore: return try requester.requireAdmin(because: "a restore replaces data")
         case .rollout, .changeGroup: return try requester.checkAccess(toExisting: current)
         case .addReplica(let id, let service, _):
-            return try requester.checkAccess(to: App(name: id.app, services: [service]))
+            let app = App(name: id.app, services: [service])
+            try requester.checkAccess(to: app)
+            return try requester.checkClaims(of: app, among: cache.apps)
         case .deploy, .update, .rollback, .changeSecret, .delete: break
         }
         let spec = command.spec(given: current)

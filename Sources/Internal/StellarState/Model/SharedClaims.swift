@@ -60,11 +60,12 @@ private struct SharedClaims {
     /// Whether another app has the same name is checked later, for every role.
     private var hostRefusal: String? {
         let kept = Set(current.flatMap(\.domains))
-        for host in app.domains where !kept.contains(host) && !requester.shared.covers(host: host) {
-            if !requester.shared.hosts.isEmpty || host.contains("*") {
+        for host in app.domains where !kept.contains(host) {
+            if requester.shared.hosts.isEmpty ? host.contains("*") : !requester.shared.covers(host: host) {
                 return "use the host name \(host). \(advice("hosts", host))"
             }
             let wildcard = ProxyRoutes.wildcard(above: host)
+            if host == wildcard || requester.shared.singlesOut(host: host, under: wildcard) { continue }
             if let holder = foreign.first(where: { $0.domains.contains(wildcard) }) {
                 return "use \(host), which is already served by the app \(holder.name). \(advice("hosts", host))"
             }
@@ -109,25 +110,35 @@ private struct SharedClaims {
         {
             return "make the shared network \(name) internal, which would affect other apps. Remove \"internal\""
         }
-        return nameRefusal(on: name, neighbors: neighbors)
+        return nameRefusal(on: name, isOwn: isOwn, neighbors: neighbors)
     }
 
-    /// Refuses a new DNS name that would divert the connections of other apps.
-    private func nameRefusal(on network: String, neighbors: [App]) -> String? {
+    /// Refuses a new DNS name that could divert the connections of other apps.
+    ///
+    /// Any name can hide a host outside the cluster, so a guest needs a grant for each. An owner may add short names, because
+    /// its neighbors have joined the network to use them.
+    private func nameRefusal(on network: String, isOwn: Bool, neighbors: [App]) -> String? {
         let added = app.names(on: network).subtracting(current.flatMap { $0.names(on: network) })
-        let taken = neighbors.map { $0.names(on: network) }
-        for name in added.sorted() {
-            if name.contains("."), !requester.shared.covers(host: name) {
-                return "use the alias \(name) on the shared network \(network). \(advice("hosts", name))"
-            }
+        for name in added.subtracting(requester.shared.hosts).sorted() {
+            let isAllowed = isOwn && !name.contains(".") || requester.shared.covers(host: name)
             // An app that has the name itself always reaches its own service.
-            let isDiverted = taken.contains { $0.contains(name) } && !taken.allSatisfy { $0.contains(name) }
-            if isDiverted || neighbors.contains(where: { $0.hasContainer(named: name) }) {
-                return
-                    "use the name \(name), which another app has on the network \(network). Rename the service or alias, or \(Self.deployOnce)"
-            }
+            let isTaken = neighbors.contains { !$0.names(on: network).contains(name) && resolves(name, from: $0) }
+            guard isTaken || !isAllowed else { continue }
+            return
+                "add the name \(name) to the network \(network), where it could divert the connections of other apps. "
+                + advice("hosts", name)
         }
         return nil
+    }
+
+    /// Whether a name leads to an app that the login does not cover, on any of a client's networks.
+    private func resolves(_ name: String, from client: App) -> Bool {
+        let networks = Set(client.services.flatMap(\.joinedNetworks).map { $0.clusterName(in: client.name) })
+        return networks.subtracting([ServiceNetwork.clusterDefault.name]).contains { network in
+            foreign.contains {
+                $0.isOn(network) && ($0.names(on: network).contains(name) || $0.hasContainer(named: name))
+            }
+        }
     }
 }
 
