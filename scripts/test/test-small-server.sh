@@ -160,14 +160,16 @@ hold_requests() {
 
 # Without a limit, either flood would need more memory than the server has.
 keeps_serving_during_connection_floods() {
-    local streams connections
+    local office
     system_processes > "$SERVERS_DIR/processes"
     starts_a_visitor
-    # An office is not limited while the server has room.
-    [ "$(hold_requests 200 http/1.1 300)" = 300 ]
-    streams=$(hold_requests 201 h2 800)
-    connections=$(hold_requests 202 http/1.1 8000)
-    echo "      kept $streams of 800 HTTP/2 connections, and $connections of 8000 others" >&3
+    # The office connects first, and stays until the floods have ended.
+    office=$({
+        sleep 15
+        echo "      kept $(hold_requests 201 h2 800) of 800 HTTP/2 connections" >&3
+        echo "      kept $(hold_requests 202 http/1.1 8000) of 8000 others" >&3
+    } | hold_requests 200 office 300)
+    [ "$office" = 300 ] || { echo "the office kept $office of its 300 connections"; return 1; }
     laptop systemctl stop visitor
     has 'limiting the clients' on 1 journalctl -u stellar
     system_processes | diff "$SERVERS_DIR/processes" -

@@ -236,7 +236,13 @@ package actor NodeProxy {
 
     private func checkLoad() async throws {
         let pid: Int32? = if case .running(let pid) = status { pid } else { nil }
-        if let load = ProxyLoad(pid: pid) { try await limiter.check(load, now: clock.now) }
+        if let load = ProxyLoad(pid: pid) {
+            if await limiter.needsRestart(at: load, now: clock.now) {
+                logger.error("caddy keeps half of this node's memory; killing it")
+                process.running?.signal(SIGKILL)
+            }
+            try await limiter.check(load, now: clock.now)
+        }
         if let delay = await limiter.delay(isProxyRunning: pid != nil) { loadChecks.wake(after: delay) }
     }
 

@@ -10,14 +10,21 @@ enum HostConnections {
         var id: [UInt8]
         var localPort: Int
         var peer: ProxyClient
+        /// The time since data last arrived.
+        var silence = Duration.zero
+        /// How many more bytes were received than sent.
+        var unansweredBytes = 0
     }
 
     /// `SOCK_DESTROY` in linux/sock_diag.h.
     private static let destroy = 21
     /// The size of `struct inet_diag_sockid`.
     private static let socketIDBytes = 48
-    /// A bit each for `TCP_ESTABLISHED` and `TCP_SYN_SENT`.
-    private static let openStates: UInt32 = 0b110
+    /// A bit for each TCP state in which a peer can keep a connection, including the half-closed ones (linux/net/tcp_states.h).
+    /// `TCP_SYN_RECV` is left out, because its address can be forged.
+    private static let openStates: UInt32 = 0b1011_0011_0110
+    /// The size of `struct inet_diag_msg`.
+    private static let headerBytes = 72
 
     /// Closes all connections to these subnets. Pending reads and writes fail with `ECONNABORTED`. Blocks.
     ///
@@ -62,7 +69,15 @@ enum HostConnections {
         guard id.count == socketIDBytes, let family = payload.first.map({ Int32($0) }) else { return nil }
         // The remote address follows the two ports and the 16-byte local address.
         let peer = ProxyClient(octets: id.dropFirst(20).prefix(family == AF_INET ? 4 : 16))
-        return Connection(family: family, id: id, localPort: Int(id[0]) << 8 | Int(id[1]), peer: peer)
+        var connection = Connection(family: family, id: id, localPort: Int(id[0]) << 8 | Int(id[1]), peer: peer)
+        // A socket that only waits for its timeout has no INET_DIAG_INFO, and costs next to nothing.
+        guard let info = try? NetlinkParser.attributes(in: payload.dropFirst(headerBytes))[2] else { return nil }
+        // The offsets of tcpi_last_data_recv, tcpi_bytes_acked and tcpi_bytes_received in struct tcp_info (linux/tcp.h).
+        connection.silence = .milliseconds(NetlinkParser.number(info.dropFirst(52).prefix(4), as: UInt32.self) ?? 0)
+        let sent = NetlinkParser.number(info.dropFirst(120).prefix(8), as: UInt64.self) ?? 0
+        let received = NetlinkParser.number(info.dropFirst(128).prefix(8), as: UInt64.self) ?? 0
+        connection.unansweredBytes = Int(clamping: received - min(sent, received))
+        return connection
     }
 
     /// Builds a `struct inet_diag_req_v2`.
@@ -70,7 +85,8 @@ enum HostConnections {
         var message = NetlinkMessageBuilder(type: type)
         message.append(UInt8(family))
         message.append(UInt8(IPPROTO_TCP))
-        message.append(UInt16(0))  // extensions, padding
+        message.append(UInt8(0b10))  // INET_DIAG_INFO
+        message.append(UInt8(0))  // padding
         message.append(openStates)
         for byte in socketID { message.append(byte) }
         return message

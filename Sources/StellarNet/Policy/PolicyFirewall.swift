@@ -24,7 +24,7 @@ actor PolicyFirewall {
         bridge: String,
         logger: Logger,
         watch: FirewallWatch = FirewallWatch(),
-        nft: @escaping Program = PolicyFirewall.runNFT
+        nft: @escaping Program = NFTProgram.run
     ) {
         self.watch = watch
         self.nft = nft
@@ -156,15 +156,5 @@ actor PolicyFirewall {
     private func commit(_ commands: [String]) async throws {
         guard !commands.isEmpty else { return }
         try await watch.commit(transactions: 1) { _ = try await self.nft(commands) }
-    }
-
-    static func runNFT(_ commands: [String]) async throws -> String {
-        let path = try await BlockingThreads.run { try ProgramSearch.require("nft", from: "nftables") }
-        return try await ProgramRun.output(
-            of: path,
-            ["-f", "-"],
-            input: commands.joined(separator: "\n") + "\n",
-            command: "nft"
-        )
     }
 }

@@ -13,7 +13,7 @@ package actor ClientLimiter {
     private let exempt: [String]
     private let logger: Logger
     private var planner: ClientLimitPlanner
-    private var last: (limit: ClientLimit, time: ContinuousClock.Instant)?
+    private var lastLimit: ContinuousClock.Instant?
     private var lastWarning: ContinuousClock.Instant?
 
     /// - Parameter trusted: The CIDR ranges of CDNs and load balancers, which are never limited.
@@ -27,47 +27,46 @@ package actor ClientLimiter {
 
     /// The time until the next check; nil if none is needed.
     package func delay(isProxyRunning: Bool) -> Duration? {
-        last != nil ? Self.alertPeriod : isProxyRunning ? Self.period : nil
+        lastLimit != nil ? Self.alertPeriod : isProxyRunning ? Self.period : nil
+    }
+
+    /// Whether the limits have failed to free the proxy's memory.
+    package func needsRestart(at load: ProxyLoad, now: ContinuousClock.Instant) -> Bool {
+        planner.needsRestart(at: load, now: now)
     }
 
     /// Limits clients if the load requires it. Calls must not overlap.
     package func check(_ load: ProxyLoad, now: ContinuousClock.Instant) async throws {
-        if let last, now - last.time > Self.alertDuration {
-            self.last = nil
-            _ = try await PolicyFirewall.runNFT(ClientLimit.removal)
+        if let lastLimit, now - lastLimit > Self.alertDuration {
+            self.lastLimit = nil
+            _ = try await NFTProgram.run(ClientLimit.removal)
         }
-        guard planner.mayBeOverloaded(at: load) else { return }
+        guard planner.mayBeOverloaded(at: load, now: now) else { return }
         let ports = [httpPort, httpsPort]
         let connections = try await BlockingThreads.run {
             try HostConnections.list(families: [AF_INET, AF_INET6]).filter { ports.contains($0.localPort) }
         }
-        guard var limit = planner.limit(at: load, peers: connections.map(\.peer)) else { return }
-        if let last, last.limit.closesQUIC, now - last.time < ClientLimit.duration { limit.closesQUIC = true }
-        last = (limit, now)
-        warn(about: limit, connections: connections.count, now: now)
-        let groups = Dictionary(grouping: connections.filter { !planner.isExempt($0.peer) }, by: \.peer.group)
-        let excess = limit.clients.flatMap { groups[$0, default: []].dropFirst(limit.kept) }
+        guard let excess = planner.shed(connections, at: load, now: now) else { return }
+        lastLimit = now
+        warn(closing: excess, now: now)
+        let commands = planner.limit.commands(httpPort: httpPort, httpsPort: httpsPort, exempt: exempt, now: now)
         // Each step helps on a kernel that lacks support for the other.
         var failure: (any Error)?
-        do {
-            _ = try await PolicyFirewall.runNFT(
-                limit.commands(httpPort: httpPort, httpsPort: httpsPort, exempt: exempt)
-            )
-        } catch {
-            failure = error
-        }
+        do { _ = try await NFTProgram.run(commands) } catch { failure = error }
         try await BlockingThreads.run { try HostConnections.close(excess) }
         if let failure { throw failure }
     }
 
-    private func warn(about limit: ClientLimit, connections: Int, now: ContinuousClock.Instant) {
+    private func warn(closing excess: [HostConnections.Connection], now: ContinuousClock.Instant) {
+        guard let largest = excess.first?.peer.group else {
+            return logger.warning("the proxy is short of memory; closing HTTP/3 for a minute")
+        }
         if let lastWarning, now - lastWarning < ClientLimit.duration { return }
         lastWarning = now
         logger.warning(
-            "the proxy is near this node's capacity; limiting the clients with the most connections",
+            "the proxy is near this node's capacity; limiting the clients that use the most",
             metadata: [
-                "connections": "\(connections)", "limited": "\(limit.clients.count)",
-                "largest": "\(limit.clients.prefix(3).map(\.description).joined(separator: " "))",
+                "closed": "\(excess.count)", "limited": "\(planner.limit.clients.count)", "largest": "\(largest)",
             ]
         )
     }

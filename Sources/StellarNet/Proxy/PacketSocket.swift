@@ -40,7 +40,11 @@ enum PacketSocket {
     static func serve(_ listener: Int32, with handler: @escaping @Sendable (_ connection: Int32) -> Void) {
         NIOThreadPool.repeatOnNewThread {
             let connection = accept(listener, nil, nil)
-            guard connection >= 0 else { return }
+            guard connection >= 0 else {
+                // The host may be out of descriptors or memory for a while.
+                usleep(10_000)
+                return
+            }
             defer { close(connection) }
             setTimeouts(on: connection)
             handler(connection)

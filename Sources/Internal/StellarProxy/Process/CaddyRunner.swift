@@ -65,6 +65,7 @@ actor CaddyRunner {
         if let former { await stop(former, signal: SIGKILL) }
         do {
             let held = try sockets.hold(configuration.sockets)
+            sockets.resetOptions()
             sockets.setListening(true)
             if !configuration.version.inheritsSockets {
                 for port in [settings.httpPort, settings.httpsPort] { try checkIsFree(port) }

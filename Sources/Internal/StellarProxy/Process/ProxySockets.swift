@@ -52,6 +52,16 @@ final class ProxySockets: Sendable {
 
     func release() { _ = try? hold([]) }
 
+    /// Undoes the options with which a compromised Caddy could have shared or blocked the ports.
+    func resetOptions() {
+        state.withLock { state in
+            for (socket, descriptor) in state.held {
+                for option in [SO_REUSEPORT, SO_DETACH_FILTER] { Self.set(option, to: false, on: descriptor) }
+                if socket.isDatagram { Self.set(SO_REUSEADDR, to: false, on: descriptor) }
+            }
+        }
+    }
+
     /// Sets whether new connections are queued or refused. The ports stay bound either way.
     func setListening(_ isListening: Bool) {
         state.withLock { state in
