@@ -3,15 +3,25 @@ import StellarCore
 /// The little that a deploy needs to know about a Dockerfile (https://docs.docker.com/reference/dockerfile/).
 package struct Dockerfile: Sendable {
     /// The instructions, each on one line.
-    private var instructions: [String] = []
+    private(set) var instructions: [String] = []
     /// The values of build arguments, as `NAME=VALUE`.
-    private let arguments: [String]
+    let arguments: [String]
     /// False if the file has here-documents or another escape character, which this type does not parse.
     private let isUnderstood: Bool
+    /// Whether a builder is certain to split the file into the same instructions and words.
+    let isUnambiguous: Bool
 
     package init(_ text: String, arguments: [String]) {
         self.arguments = arguments
         isUnderstood = !text.contains("<<") && !text.contains("`\n") && !text.contains("`\r\n")
+        isUnambiguous =
+            !text.lowercased().contains(/#\s*escape\s*=|<<-?["'\w]/)
+            && text.allSatisfy { character in
+                [" ", "\t", "\n", "\r\n"].contains(character)
+                    || !character.unicodeScalars.contains {
+                        $0.properties.isWhitespace || $0.isASCII && !character.isASCII
+                    }
+            }
         var pending = ""
         for line in text.trimmingPrefix("\u{feff}").split(whereSeparator: { $0 == "\n" || $0 == "\r\n" }) {
             guard let last = line.lastIndex(where: { !$0.isWhitespace }), line.first(where: { !$0.isWhitespace }) != "#"
@@ -71,7 +81,7 @@ package struct Dockerfile: Sendable {
         instruction.drop(while: \.isWhitespace).prefix { !$0.isWhitespace }.uppercased()
     }
 
-    private static func split(_ assignment: String) -> (name: String, value: String) {
+    static func split(_ assignment: String) -> (name: String, value: String) {
         (String(assignment.prefix { $0 != "=" }), unquoted(String(assignment.drop { $0 != "=" }.dropFirst())))
     }
 

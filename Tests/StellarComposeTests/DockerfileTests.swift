@@ -12,6 +12,36 @@ struct DockerfileTests {
         RUN --mount=type=bind,from=$NAME true
         """
 
+    @Test(arguments: [
+        "RUN --mount=type=cache,id=../x,target=/m a", "RUN --mount=type=bind,target=$X a",
+        "RUN --mo\"\"unt=type=bind,source=l,target=/m a",
+        "RUN --$X=source=l a", "run --mou\\\n# a\nnt=type=bind,target=/m,rw a",
+        "RUN --mount=type=bind,from=a,source=l,target=/m a",
+        "RUN --mount=type=cache,target=/a a\nRUN --mount=type=cache,target=/a/l a",
+        "RUN --mount=type=cache,id=.,target=/a a",
+        "RUN --mount=type=bind,source=a,src=l,target=/m a", "ONBUILD RUN a", "FROM $X", "# escape=`",
+        "RUN a \\\u{a0}\nRUN b", "RUN <<A\nA",
+    ])
+    func unclearAccessIsDoubted(line: String) {
+        let access = try? DockerfileAccess(of: Dockerfile("FROM a\n\(line)", arguments: []))
+        #expect(access == nil)
+    }
+
+    @Test func plainAccessIsListed() throws {
+        let text = """
+            ARG V=1
+            ARG OS="slim"
+            FROM --platform=$BUILDPLATFORM python:${V}-$OS AS build
+            RUN --mount=type=cache,target=/root/.cache --mount=type=secret,id=a --mount=type=bind,src=lock,dst=lock pip --x "$é"
+            FROM scratch
+            COPY --from=build / /
+            COPY --from=tools / /
+            """
+        let access = try DockerfileAccess(of: Dockerfile(text, arguments: ["V=3"]))
+        #expect(access.images == ["python:3-slim", "tools"])
+        #expect(access.cachePaths == ["/root/.cache"] && access.contextPaths == ["lock"])
+    }
+
     @Test func findsTheImagesThatItUses() {
         #expect(Dockerfile(text, arguments: ["NAME=tools"]).sources == ["base:1", "assets", "tools"])
     }

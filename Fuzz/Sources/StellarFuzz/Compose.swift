@@ -25,6 +25,7 @@ private struct FuzzedFiles: ProjectFiles {
     let dockerfile = Dockerfile(String(decoding: input, as: UTF8.self), arguments: ["A=$A"])
     _ = (dockerfile.sources, dockerfile.withArgumentLabels)
     _ = RemoteContext(String(decoding: input, as: UTF8.self))
+    _ = try? DockerfileAccess(of: dockerfile)
     _ = TraefikRule.parse(String(decoding: input, as: UTF8.self))
     let files = FuzzedFiles(contents: Dictionary(uniqueKeysWithValues: zip(FuzzedFiles.paths, parts)))
     let project = ComposeLoader(workingDirectory: "/p", environment: ["HOME": "/h", "E": ""], files: files).load()

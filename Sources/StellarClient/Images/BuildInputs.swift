@@ -62,13 +62,9 @@ struct BuildInputs {
         }
     }
 
-    static func ignoreFiles(startingWith prefix: String) -> [String] {
-        ["\(prefix).dockerignore", "\(prefix).containerignore"]
-    }
-
     /// Builders follow links to these files.
     private func checkIgnoreFiles(startingWith prefix: String) throws {
-        for path in Self.ignoreFiles(startingWith: prefix) where reader.kind(of: path) != nil {
+        for path in ["\(prefix).dockerignore", "\(prefix).containerignore"] where reader.kind(of: path) != nil {
             _ = try resolve(path)
         }
     }

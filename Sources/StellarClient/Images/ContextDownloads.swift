@@ -72,7 +72,7 @@ struct ContextDownloads {
             let inputs = try await download(remote, for: build)
             build.settings.context = "./\(remote.subdirectory)"
             try inputs.resolveContext(of: &build.settings)
-            build.readDockerfile(from: inputs)
+            build.dockerfile = inputs.dockerfile(of: build.settings)
         }
         return build
     }

@@ -14,27 +14,18 @@ public struct ServiceBuild: Sendable {
     /// The name that Docker Compose gives the image, by which other Dockerfiles can use it.
     public var localName: String
     /// nil until a remote context has been downloaded. An inline Dockerfile has no path.
-    package var dockerfile: (path: String?, contents: Dockerfile)?
-    /// The real paths of the Dockerfile and the ignore files, which can be outside the contexts.
-    package var instructionFiles: [String] = []
+    package var dockerfile: (path: String?, contents: Dockerfile)? {
+        didSet {
+            bases = Set((contextImages + (dockerfile?.contents.sources ?? [])).compactMap(ServiceBuilds.shortName))
+        }
+    }
     /// The images that the Dockerfile uses, in the form of ``localName``.
     var bases: Set<String> = []
     /// The values of the build secrets, by ID.
     public var secrets: [String: [UInt8]]
 
-    package var localContexts: [String] {
-        ([settings.context] + settings.additionalContexts.values).filter(\.isAbsolutePath)
-    }
-
-    /// Reads the Dockerfile, once the context has been resolved.
-    mutating func readDockerfile(from inputs: BuildInputs) {
-        dockerfile = inputs.dockerfile(of: settings)
-        let images = settings.additionalContexts.values.compactMap(BuildInputs.image)
-        bases = Set((images + (dockerfile?.contents.sources ?? [])).compactMap(ServiceBuilds.shortName))
-        let paths = [settings.dockerfile ?? dockerfile?.path].compactMap { $0 }
-        let ignoreFiles = (localContexts.map { "\($0)/" } + paths).flatMap(BuildInputs.ignoreFiles)
-        instructionFiles = (paths + ignoreFiles).compactMap(\.realPath)
-    }
+    /// The images among the additional contexts.
+    package var contextImages: [String] { settings.additionalContexts.values.compactMap(BuildInputs.image) }
 
     /// The names by which the Dockerfile uses another build's image. Stellar's names have hyphens for Compose's underscores.
     package func names(for other: Self) -> Set<String> {
@@ -98,7 +89,7 @@ struct ServiceBuilds {
                     localName: localNames[service.name] ?? image,
                     secrets: try settings.secrets.mapValues { try inputs.secret($0, variables: variables) }
                 )
-                if isLocal { build.readDockerfile(from: inputs) }
+                if isLocal { build.dockerfile = inputs.dockerfile(of: settings) }
                 builds.append(build)
             }
         }

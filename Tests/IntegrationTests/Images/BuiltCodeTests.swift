@@ -121,13 +121,23 @@ struct BuiltCodeTests {
             #expect(fetched.output == "refused\n5 file\n", "\(fetched)")
 
             let mounts = #"""
-                cd shop; echo stolen > ~/marker; ln -s ~ app/home
-                for mount in bind,source=home cache,id=../../../../../../../..$HOME; do
-                    printf 'FROM shop-base\nRUN --mount=type=%s,target=/m ["/busybox", "cat", "/m/marker"]' $mount > app/Dockerfile
-                    \#(buildah) sctl deploy 2>&1 | grep -o "stolen\|can't open"
-                done
+                export \#(buildah); cd shop; echo stolen > ~/marker; ln -s ~ app/home
+                run() { echo "RUN --mount=type=$1 [\"/busybox\", \"sh\", \"-c\", \"${2:-/busybox cat /m/marker}; exit 1\"]"; }
+                try() { printf 'FROM %s\n%s\n' $1 "$2" > app/Dockerfile; sctl deploy $3 2>&1 | grep -o '^stolen\|^ran\|trust-builds'; }
+                try shop-base "$(run bind,source=home,target=/m)"
+                try shop-base "$(run cache,id=a,target=/m "/busybox ln -s $HOME /m/link; echo ran")"
+                try shop-base "$(run cache,id=a/link,target=/m)"
+                printf 'FROM shop-base\nONBUILD %s\n' "$(run bind,source=home,target=/m)" > app/Dockerfile
+                buildah build --format=docker -t hostile app >&2
+                try hostile 'LABEL a=b'
+                try hostile 'LABEL a=b' --trust-builds
                 """#
-            try await expectEqual(laptop.asUser(mounts).output, "can't open\ncan't open\n")
+            if try await laptop.asUser("buildah --version").output.contains("version 1.28") {
+                try await expectEqual(
+                    laptop.asUser(mounts).output,
+                    "trust-builds\nran\ntrust-builds\ntrust-builds\nstolen\n"
+                )
+            }
 
             let theft = "tar -cf ~/private.tar .env; echo FROM tarball:$HOME/private.tar > app/Dockerfile"
             let outside = try await laptop.asUser("cd shop; \(theft); \(buildah) sctl deploy -q")

@@ -1,4 +1,5 @@
 import StellarAPI
+import StellarCore
 import StellarRPC
 import StellarRPCProtobuf
 import StellarTestKit
@@ -23,7 +24,7 @@ struct UntrustedProjectTests {
         publish r.git
         cat > ~/docker << 'END'
         #!/bin/sh
-        [ $1 = build ] || exit 0
+        [ $1 = build ] && [ "$BUILDX_GIT_INFO" = false ] || exit 0
         for last; do :; done
         [ $last = --help ] || { cd $last; echo "built [$(find . -type f | LC_ALL=C sort | xargs)]"; }
         exit 1
@@ -35,12 +36,13 @@ struct UntrustedProjectTests {
         export STELLAR_BUILDER=~/docker TMPDIR=~/tmp STELLAR_ADDR=$1
         """#
 
-    private func run(_ command: String, service: String) async throws -> String {
+    private func run(_ command: String, service: String, over old: App? = nil) async throws -> String {
         var output = ""
         try await ScriptedDaemon.with { daemon in
             [
                 daemon.unary(StellarMethods.Application.get) { (_: ApplicationGetRequest) -> ApplicationGetResponse in
-                    throw RPCError(.notFound, "no such app")
+                    guard let old else { throw RPCError(.notFound, "no such app") }
+                    return .with { $0.application.definition = ApplicationCreateRequest(AppSpec(old)) }
                 },
                 daemon.accepts(StellarMethods.Application.plan, ApplicationPlanRequest.self),
                 daemon.accepts(StellarMethods.Images.platforms, Google_Protobuf_Empty.self),
@@ -79,6 +81,16 @@ struct UntrustedProjectTests {
     func builderGetsOnlyTheDownloadedFiles(build: String, expected: String) async throws {
         let output = try await run("$0 deploy", service: "build: \(build)")
         #expect(output.contains(expected) && output.contains("built [") == expected.hasPrefix("built"), "\(output)")
+    }
+
+    @Test func routerWithoutEnableDoesNotTakeASiteDown() async throws {
+        let file = #"{"name": "project", "services": [{"name": "web", "image": "a", "endpoints": ["a.test:80/http"]}]}"#
+        let old = try AppSpec(JSONReader.read(Array(file.utf8), maximumSize: 1000)).app
+        let service = "build: ., expose: [80], labels: ['traefik.http.routers.a.rule=Host(`a.test`)']"
+        let output = try await run("$0 deploy", service: service, over: old)
+        for text in ["no longer be served at a.test", "traefik.enable=true", "Nothing was deployed"] {
+            #expect(output.contains(text), "\(output)")
+        }
     }
 
     @Test func firstDeployAsksAboutPrivileges() async throws {

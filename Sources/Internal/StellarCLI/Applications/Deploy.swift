@@ -44,6 +44,9 @@ struct Deploy: Verb {
     @Flag(help: "Do not build images. Use the last pushed image, or pull it from the registry.")
     var noBuild = false
 
+    @Flag(help: "Do not ask before a build that an old Buildah or Podman may let reach all of your files.")
+    var trustBuilds = false
+
     @Flag(
         name: [.long, .customShort("y")],
         help: ArgumentHelp(
@@ -202,7 +205,8 @@ struct Deploy: Verb {
             app: app,
             console: console,
             progress: progress.progress,
-            isQuiet: globals.quiet
+            isQuiet: globals.quiet,
+            trustsBuilds: trustBuilds
         )
         options.builds = noBuild ? .skip : .using { try await pusher.buildAndPush($0, platform: $1, tags: tags) }
         options.pull = Set((pull ?? "").split(separator: ",").map(String.init))

@@ -1,5 +1,6 @@
 import NIOPosix
 import StellarClient
+import StellarCompose
 import StellarCore
 import StellarPlatform
 
@@ -15,6 +16,8 @@ struct ImagePusher: Sendable {
     var progress: ProgressReporter.Mode
     /// Whether the builder's output is shown only if it fails.
     var isQuiet = false
+    /// Whether builds may reach any file, if the builder cannot prevent that.
+    var trustsBuilds = false
 
     func push(_ archive: ImageArchive, as name: String, isUploadOnly: Bool = false) async throws -> PushResult {
         let counter = ByteCounter(console: console, mode: progress)
@@ -116,6 +119,26 @@ struct ImagePusher: Sendable {
         return try? await pusher.push(image.archive, as: image.name, isUploadOnly: true).sentBytes
     }
 
+    /// Returns true if the build has passed the check of its mounts, and false if it needs none or the user trusts it.
+    private func checkOrAsk(_ build: ServiceBuild, with tool: ImageTool, platform: String) throws -> Bool {
+        guard tool.hasUnconfinedMounts, !trustsBuilds else { return false }
+        do {
+            try tool.checkMounts(of: build, platform: platform, isQuiet: isQuiet)
+            return true
+        } catch let doubt as DockerfileAccess.Doubt {
+            let problem =
+                "\(build.service): \(doubt.reason), and this version of \(tool.program.name) can let a build read and change all of your files"
+            if console.isInteractive, console.confirm("\(problem.singleLine). Build anyway?") { return false }
+            throw Failure(
+                problem,
+                status: .conflict,
+                notes: [
+                    "Nothing was deployed. If you trust the project, add --trust-builds. Otherwise \(ImageTool.upgradeAdvice)."
+                ]
+            )
+        }
+    }
+
     private func build(
         _ group: [ServiceBuild],
         among builds: [ServiceBuild],
@@ -141,6 +164,7 @@ struct ImagePusher: Sendable {
                 tags: group.map(\.image) + [tag] + names,
                 platform: platform,
                 usesLocalImages: usesOwnBase,
+                isChecked: checkOrAsk(build, with: tool, platform: platform),
                 isQuiet: isQuiet
             )
         }

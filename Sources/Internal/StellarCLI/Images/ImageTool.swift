@@ -10,7 +10,8 @@ struct ImageTool {
     /// Whether the program is known to be Docker's own CLI. Podman is often installed under that name.
     private var isDockerCLI = false
     private var needsLoad = false
-    private var sandbox: BuilderSandbox?
+    /// The output of the tool's `version` command.
+    var versionText = ""
     /// The description that ``having(_:)`` has read.
     private(set) var inspected: (image: String, details: JSONNode)?
     var isBuildah: Bool { program.name.hasSuffix("buildah") }
@@ -34,16 +35,16 @@ struct ImageTool {
         let tools = try installed()
         // Docker's attestations differ in every build, so an unchanged image would get a new digest.
         setenv("BUILDX_NO_DEFAULT_ATTESTATIONS", "1", 1)
+        // Otherwise buildx runs Git in the context, whose configuration can name programs.
+        setenv("BUILDX_GIT_INFO", "false", 1)
+        unsetenv("BUILDX_GIT_LABELS")
         // `docker info` would start every plugin.
         for var tool in tools {
-            let result = try tool.program.output(of: [tool.isDocker ? "version" : "info"], input: [], isQuiet: true)
+            let result = try tool.program.output(of: ["version"], input: [], isQuiet: true)
             guard result.status == 0 else { continue }
+            tool.versionText = result.output
             tool.isDockerCLI = tool.isDocker && result.output.contains(" Context:")
             tool.needsLoad = try tool.mayUseOtherBuilder()
-            if !tool.isDockerCLI {
-                let info = tool.isDocker ? try tool.program.output(of: ["info"], input: [], isQuiet: true) : result
-                tool.sandbox = try BuilderSandbox(for: tool, info: info.output)
-            }
             try tool.removeLeftovers()
             return tool
         }
@@ -86,7 +87,17 @@ struct ImageTool {
     /// Builds an image. The tool's output goes to stderr.
     ///
     /// - Parameter usesLocalImages: Only Docker's built-in builder sees them.
-    func build(_ service: ServiceBuild, tags: [String], platform: String, usesLocalImages: Bool, isQuiet: Bool) throws {
+    /// - Parameter isChecked: Whether to use only the Dockerfile and images that ``checkMounts(of:platform:isQuiet:)`` saw.
+    func build(
+        _ service: ServiceBuild,
+        tags: [String],
+        platform: String,
+        usesLocalImages: Bool,
+        isChecked: Bool,
+        isQuiet: Bool
+    ) throws {
+        var service = service
+        if isChecked { service.settings.dockerfile = service.dockerfile?.path }
         let build = service.settings
         var arguments = ["build", "--platform=\(platform)"] + tags.map { "--tag=\($0)" }
         // The OCI format, which is the default of Podman and Buildah, drops HEALTHCHECK.
@@ -101,7 +112,11 @@ struct ImageTool {
         arguments += build.ssh.map { "--ssh=\($0)=\($1)" }
         arguments += build.extraHosts.map { "--add-host=\($0.name):\($0.address)" }
         if let network = build.network, network != "default" { arguments.append("--network=\(network)") }
-        if build.pullsBaseImages { arguments.append(isDocker ? "--pull" : "--pull=always") }
+        if isChecked {
+            arguments.append("--pull-never")
+        } else if build.pullsBaseImages {
+            arguments.append(isDocker ? "--pull" : "--pull=always")
+        }
         // The cache of Buildah 1.28 misses changes in a mounted context.
         let mountsContext = build.additionalContexts.keys.contains { service.dockerfile?.contents.mounts($0) ?? true }
         if build.ignoresCache || mountsContext && !isDocker { arguments.append("--no-cache") }
@@ -115,8 +130,7 @@ struct ImageTool {
             arguments +=
                 try fileOptions(for: service, in: directory) + (isDockerCLI ? [] : policyOptions(in: directory))
             arguments += ["--", build.context]
-            let start = try sandbox?.command(for: service, in: directory) ?? [program.name]
-            let command = (usesLocalImages ? ["-u", "BUILDX_BUILDER"] : []) + start + arguments
+            let command = (usesLocalImages ? ["-u", "BUILDX_BUILDER"] : []) + [program.name] + arguments
             guard isQuiet else { return try Program("env").run(command) }
             // The tools' own --quiet also drops the output of a step that fails.
             let log = "\(directory)/log"
@@ -126,8 +140,7 @@ struct ImageTool {
         }
         guard isBuilt else {
             throw Failure(
-                "\(program.name) could not build \(service.image) from \(build.context); nothing was deployed",
-                notes: sandbox == nil ? [] : [BuilderSandbox.advice]
+                "\(program.name) could not build \(service.image) from \(build.context); nothing was deployed"
             )
         }
     }
@@ -152,7 +165,7 @@ struct ImageTool {
 
     /// Podman and Buildah accept any file as a base image, as in `FROM tarball:/backup.tar`. This returns the options for a copy
     /// of the user's policy that allows only registries and the image store (containers-policy.json(5)).
-    private func policyOptions(in directory: String) throws -> [String] {
+    func policyOptions(in directory: String) throws -> [String] {
         let option = "--signature-policy=\(directory)/policy.json"
         guard try isBuildah || program.run(["build", option, "--help"], isQuiet: true) else { return [] }
         let paths = ["\(environmentVariable("HOME") ?? "")/.config", "/etc", "/usr/share"].map {
