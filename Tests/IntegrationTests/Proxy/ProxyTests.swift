@@ -231,16 +231,16 @@ struct ProxyTests {
             let health = try await node.run("cluster", "health")
             #expect(health.status != 0 && health.errors.contains("port 80 is in use by busybox"), "\(health)")
 
-            // Caddy itself fails at every start if it cannot open the UDP port for HTTP/3.
+            // The daemon cannot name the owner of a socket that does not listen, so it reports the failure to bind.
             let hold =
-                "import socket, time; s = socket.socket(type=socket.SOCK_DGRAM); s.bind(('', 443)); time.sleep(600)"
-            let udp = try BackgroundProcess(
+                "import socket, time; s = socket.socket(); s.bind(('', 443)); print('held', flush=True); time.sleep(600)"
+            let holder = try BackgroundProcess(
                 node.wrapper[0],
                 Array(node.wrapper.dropFirst()) + ["/usr/bin/python3", "-c", hold],
-                log: "\(node.directory)/udp.log"
+                log: "\(node.directory)/holder.log"
             )
             try await eventually("the port is held") {
-                try await node.inside("ss", "-Hlun", "sport", "443").output.isEmpty ? nil : true
+                try String(contentsOfFile: "\(node.directory)/holder.log", encoding: .utf8).contains("held")
             }
             other.kill()
             try await eventually("the status has Caddy's error") {
@@ -250,7 +250,7 @@ struct ProxyTests {
                 #expect(command.errors.contains("address already in use"), "\(command)")
             }
             #expect(!node.logs("proxy started"))
-            udp.kill()
+            holder.kill()
             try await node.serves("http://plain.test/", ["web.page.0"])
 
             // In the last two cases, Caddy hangs or loses its socket.
