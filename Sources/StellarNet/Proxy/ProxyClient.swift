@@ -31,7 +31,7 @@ extension ProxyClient {
 
     /// Returns the raw values in a CIDR range.
     static func range(_ text: String) -> ClosedRange<UInt128>? {
-        let parts = text.split(separator: "/")
+        let parts = text.pathParts
         guard parts.count == 2, let base = Self(String(parts[0])), let length = UInt8(parts[1]) else { return nil }
         let hostBits = UInt128.max >> (Int(length) + (text.contains(":") ? 0 : 96))
         return (base.rawValue & ~hostBits)...(base.rawValue | hostBits)
