@@ -170,7 +170,7 @@ import Testing
     @Test func rebalanceBringsAReplicaBackIntoTheGroup() throws {
         var desired = try apply(.deploy(app(#""replicas": 4"#)))
         desired.assignment[ContainerID(app: "shop", service: "s0", replica: 3)] = "site"
-        #expect(desired.rebalanced(cluster, now: 2).nodes(of: "s0") == ["a", "b", "c"])
+        #expect(nodes(desired.rebalanced(cluster, now: 2)) == ["a", "b", "c", "a"])
     }
 
     @Test func leavesAnOlderAppAloneUntilItIsRebalanced() throws {

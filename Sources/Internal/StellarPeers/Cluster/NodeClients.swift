@@ -91,7 +91,7 @@ package actor NodeClients {
             ?? Entry(
                 client: RPCClient(
                     address: .tcp(host: endpoint.host, port: endpoint.port),
-                    configuration: configuration(for: node, at: endpoint),
+                    configuration: configuration(for: node, at: address),
                     logger: logger
                 ),
                 lastUse: clock.now
@@ -106,15 +106,19 @@ package actor NodeClients {
         try client(node.address, of: node.id, limit: limit.map { node.distance.timeout($0) })
     }
 
-    private func configuration(for node: String, at endpoint: HostPort) -> RPCClientConfiguration {
+    private func configuration(for node: String, at address: String) -> RPCClientConfiguration {
         var configuration = RPCClientConfiguration(tls: tls)
         if let uri = tls?.serverURI { configuration.tls?.serverURI = uri + AccessIdentity.encode(node) }
-        // A tunnel address means nothing to the user, but a real one helps to find a firewall rule.
-        let isTunnel = IPv4Address(endpoint.host).map { IPv4Subnet.tunnels.contains($0) } ?? false
-        configuration.displayName = isTunnel ? node : "\(node) at \(endpoint)"
+        configuration.displayName = Self.displayName(of: node, at: address)
         configuration.tlsSource = tlsSource
         configuration.keepalive = Self.keepalive
         return configuration
+    }
+
+    /// Names a node in an error. A tunnel address means nothing to the user, but a real one helps to find a firewall rule.
+    private static func displayName(of node: String, at address: String) -> String {
+        let host = HostPort(address).flatMap { IPv4Address($0.host) }
+        return host.map { IPv4Subnet.tunnels.contains($0) } == true ? node : "\(node) at \(address)"
     }
 
     /// Records a timeout and closes the connection, whose host may be gone. The next call reconnects.
@@ -207,7 +211,8 @@ extension NodeClients {
             if error.code == .deadlineExceeded {
                 // A shortened call may not have had time to connect. The next call can use its connection.
                 if limit == needed { await drop(node) }
-                error.message = "no response from \(node.id) within \(GoDuration.format(limit))"
+                let name = Self.displayName(of: node.id, at: node.address)
+                error.message = "no response from \(name) within \(GoDuration.format(limit))"
             }
             return .failure(error)
         }
