@@ -38,7 +38,7 @@ struct SharedClaimsTests {
     @Test(arguments: [
         ("new.org", true, false), ("Login.bank.org", false, false), ("Had.bank.org", true, true),
         ("*.org", false, false),
-        ("a.shop.org", true, true), ("*.x.shop.org", false, true),
+        ("203.0.113.7", false, false), ("a.shop.org", true, true), ("*.x.shop.org", false, true),
     ])
     func hostsFollowGrant(host: String, byDefault: Bool, withGrant: Bool) {
         let apps = [

@@ -37,6 +37,7 @@ extension Caller {
         throw StellarError(
             .permissionDenied,
             "the login \(identity.name) is limited to the apps \(identity.apps.joined(separator: ", ")); this command must name one of these apps"
+                + (names.isEmpty ? ", as in: sctl events --app APP" : "")
         )
     }
 }

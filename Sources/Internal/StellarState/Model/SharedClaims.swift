@@ -61,7 +61,8 @@ private struct SharedClaims {
     private var hostRefusal: String? {
         let kept = Set(current.flatMap(\.domains))
         for host in app.domains where !kept.contains(host) {
-            if requester.shared.hosts.isEmpty ? host.contains("*") : !requester.shared.covers(host: host) {
+            let needsGrant = host.contains("*") || IPv4Address(host) != nil
+            if requester.shared.hosts.isEmpty ? needsGrant : !requester.shared.covers(host: host) {
                 return "use the host name \(host). \(advice("hosts", host))"
             }
             let wildcard = ProxyRoutes.wildcard(above: host)
@@ -101,7 +102,8 @@ private struct SharedClaims {
         let neighbors = foreign.filter { $0.isOn(name) }
         let isOwn = owners[name].map(requester.covers(app:)) ?? (neighbors.isEmpty && network.isNamed(after: app.name))
         guard isOwn || requester.shared.covers(network: name) || current.contains(where: { $0.isOn(name) }) else {
-            return "join the network \(name). \(advice("networks", name))"
+            let ownNetwork = #". For a network of the app's own, remove "name", "external" or "network_mode""#
+            return "join the network \(name). \(advice("networks", name))" + (network.isExternal ? ownNetwork : "")
         }
         // The default network has no short names or aliases, and cannot be internal.
         guard !neighbors.isEmpty, name != ServiceNetwork.clusterDefault.name else { return nil }
