@@ -88,10 +88,11 @@ struct ContextDownloads {
             let words = ["-ec", #"exec < /dev/null >&2; umask 022; mkdir "$0"; "# + script, directory] + arguments
             guard try await LocalProgram.withSocket("/bin/sh", words, { _ in }) == 0 else {
                 let advice =
-                    LocalProgram.isInstalled(program) ? "check that \(program) can fetch its URL" : "install \(program)"
+                    LocalProgram.isInstalled(program)
+                    ? "see the error of \(program) above" : "install \(program) on this machine"
                 throw StellarError(
                     .failedPrecondition,
-                    "\(build.service): cannot download a build context; \(advice) on this machine"
+                    "\(build.service): cannot download a build context; \(advice)"
                 )
             }
         }

@@ -61,6 +61,14 @@ struct CopyTests {
         }
     }
 
+    @Test func pipeIsNotReplaced() async throws {
+        try await TemporaryDirectory.with { folder in
+            try await shell("mkfifo pipe", in: folder)
+            try? await copy("a", to: "\(folder)/pipe", from: "touch a; tar -cf - a")
+            try await shell("test -p pipe", in: folder)
+        }
+    }
+
     @discardableResult private func shell(_ script: String, in directory: String) async throws -> String {
         try await ChildProcess.check("sh", ["-ec", "cd $0; \(script)", directory])
     }

@@ -129,6 +129,12 @@ struct Copy: Verb {
     /// Unpacks the untrusted archive that `write` sends to a descriptor, and moves only its entry `name` to `target`.
     static func receive(_ name: String, at target: String, write: (CInt) async throws -> Int) async throws -> ExitCodes
     {
+        var existing = stat()
+        if stat(target, &existing) == 0,
+            ![S_IFREG, S_IFDIR].contains(existing.st_mode & S_IFMT) || target == "/dev/stdout"
+        {
+            throw Failure("\(target) is not a file or directory; to print a file, use: sctl exec NAME -- cat PATH")
+        }
         let isDirectory = access("\(target)/.", F_OK) == 0
         return try await ScratchDirectory.during(in: isDirectory ? target : parts(of: target).folder) { scratch in
             // The script cleans up after a failure, because sctl may have been killed.
