@@ -328,6 +328,10 @@ struct RestorePlan: Sendable {
         desired.addImageVolumes([:])
         if desired.group != nil { desired.chooseGroup(input, keeping: desired.assignment, mayLeave: true) }
         input.group = desired.group
+        // An app that predates groups may also leave its nodes if none of them is available.
+        if !input.nodes.contains(where: { $0.takesApps(of: nil, isNewcomer: input.newcomers.contains($0.id)) }) {
+            input.newcomers = []
+        }
         for index in desired.app.services.indices {
             drop(
                 obstacles(toServiceAt: index, of: desired),

@@ -17,11 +17,12 @@ extension VolumeCommands {
         let nodes = await context.nodes()
         var next = desired.moving(volumes, to: node)
         let canStay = nodes.contains {
-            $0.labels.group == desired.group && $0.isAvailable && context.store.schedule(of: $0.id) != .draining
+            Node(id: $0.id, labels: $0.labels).takesApps(of: desired.group, isNewcomer: context.store.isNewcomer($0.id))
+                && $0.isAvailable && context.store.schedule(of: $0.id) != .draining
         }
         let target = context.store.group(of: node)
         let isUsed = volumes.contains { !desired.app.services(using: $0).isEmpty }
-        if desired.group != nil, !canStay, isUsed, target != NodeGroups.pending { next.group = target }
+        if !canStay, isUsed, target != NodeGroups.pending { next.group = target }
         if next.group != desired.group {
             next = next.changingGroup(to: target, await context.scheduler.input(moving: app, nodes: nodes))
                 .moving(volumes, to: node)

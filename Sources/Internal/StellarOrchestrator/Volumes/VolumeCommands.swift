@@ -564,7 +564,10 @@ extension DesiredApp {
         input.markUnavailable { $0.id != node.id }
         input.homes = [:]
         var trial = self
-        if ignoringConstraints { trial.group = nil }
+        if ignoringConstraints {
+            trial.group = nil
+            input.newcomers = []
+        }
         for slot in slots { trial.assignment[slot.id] = nil }
         return slots.allSatisfy { slot in
             var service = slot.service
