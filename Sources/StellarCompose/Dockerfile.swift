@@ -8,7 +8,7 @@ package struct Dockerfile: Sendable {
     let arguments: [String]
     /// False if the file has here-documents or another escape character, which this type does not parse.
     private let isUnderstood: Bool
-    /// Whether a builder is certain to split the file into the same instructions and words.
+    /// Whether a builder is certain to split the file into the same instructions and words. Buildah takes some invalid bytes for spaces.
     let isUnambiguous: Bool
 
     package init(_ text: String, arguments: [String]) {
@@ -19,7 +19,7 @@ package struct Dockerfile: Sendable {
             && text.allSatisfy { character in
                 [" ", "\t", "\n", "\r\n"].contains(character)
                     || !character.unicodeScalars.contains {
-                        $0.properties.isWhitespace || $0.isASCII && !character.isASCII
+                        $0.properties.isWhitespace || $0 == "\u{fffd}" || $0.isASCII && !character.isASCII
                     }
             }
         var pending = ""
@@ -54,6 +54,9 @@ package struct Dockerfile: Sendable {
     package func mounts(_ name: String) -> Bool {
         instructions.contains { Self.keyword(of: $0) == "RUN" && Self.unquoted($0).contains("from=\(name)") }
     }
+
+    /// The instructions as they were parsed, without comments and line continuations.
+    package var normalizedText: String { instructions.map { $0 + "\n" }.joined() }
 
     package var hasArguments: Bool { instructions.contains { Self.keyword(of: $0) == "ARG" } }
 

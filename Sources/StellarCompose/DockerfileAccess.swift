@@ -18,7 +18,7 @@ package struct DockerfileAccess {
         "secret": ["id", "required", "mode", "uid", "gid"], "ssh": ["id", "required", "mode", "uid", "gid"],
     ]
 
-    /// The names that are not stages. An image can add instructions with `ONBUILD`.
+    /// The names that are neither stages nor contexts. An image can add instructions with `ONBUILD`.
     package private(set) var images: Set<String> = []
     /// The read-only mounts, relative to the context. They must not be links.
     package private(set) var contextPaths: Set<String> = []
@@ -28,15 +28,21 @@ package struct DockerfileAccess {
     /// The arguments before the first stage. A value that is not certain contains `$`.
     private var variables: [String: String] = [:]
 
-    package init(of file: Dockerfile) throws(Doubt) {
+    private let contexts: [String: String]
+
+    /// - Parameter contexts: The additional contexts by name: absolute paths, or images that the caller checks.
+    package init(of file: Dockerfile, contexts: [String: String] = [:]) throws(Doubt) {
+        self.contexts = contexts
         guard file.isUnambiguous else {
-            throw Doubt("its Dockerfile has here-documents, an escape directive or unusual spaces")
+            throw Doubt("its Dockerfile has here-documents, an escape directive or unusual characters")
         }
         let given = Dictionary(file.arguments.map { (Dockerfile.split($0).name, $0) }) { _, _ in "" }
         for instruction in file.instructions {
             let words = instruction.split(whereSeparator: \.isWhitespace).map(String.init)
             guard let keyword = words.first else { continue }
-            guard Self.isPlain(keyword), accepts(keyword.uppercased(), words.dropFirst(), given: given) else {
+            guard Self.isPlain(keyword), words.last?.last != "\\",
+                accepts(keyword.uppercased(), words.dropFirst(), given: given)
+            else {
                 throw Doubt("sctl cannot check \(quoted(instruction))")
             }
         }
@@ -63,6 +69,8 @@ package struct DockerfileAccess {
             let name = rest[0].replacing(/\$\{(\w+)\}|\$(\w+)/) { [variables] in
                 variables[String($0.1 ?? $0.2 ?? "")].flatMap { $0.utf8.count <= 255 ? $0 : nil } ?? "$"
             }
+            // In these cases, Buildah uses an image of the same name instead of the stage or context.
+            if contexts[name]?.isAbsolutePath == true || name != rest[0] && isLocal(name) { return false }
             defer { stages.append(rest.dropFirst(2).first) }
             return name == "scratch" || addSource(name)
         case "COPY":
@@ -78,8 +86,10 @@ package struct DockerfileAccess {
         }
     }
 
+    private func isLocal(_ name: String) -> Bool { stages.contains(name) || contexts[name] != nil }
+
     private mutating func addSource(_ name: String) -> Bool {
-        if !stages.contains(name) { images.insert(name) }
+        if !isLocal(name) { images.insert(name) }
         return Self.isPlain(name) && !name.hasPrefix("-")
     }
 
@@ -98,6 +108,8 @@ package struct DockerfileAccess {
         if let from = options["from"] { return options["source"] == nil && addSource(from) }
         if let source = options["source"] { contextPaths.insert(source) }
         guard type == "cache" else { return true }
+        // The lock file is inside the cache, where a step can replace it with a link.
+        guard options["sharing", default: "shared"] == "shared" else { return false }
         guard let key = options["id"] ?? options["target"].flatMap({ $0.isAbsolutePath ? $0 : nil }) else {
             return false
         }

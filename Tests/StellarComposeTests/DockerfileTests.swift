@@ -19,11 +19,14 @@ struct DockerfileTests {
         "RUN --mount=type=bind,from=a,source=l,target=/m a",
         "RUN --mount=type=cache,target=/a a\nRUN --mount=type=cache,target=/a/l a",
         "RUN --mount=type=cache,id=.,target=/a a",
-        "RUN --mount=type=bind,source=a,src=l,target=/m a", "ONBUILD RUN a", "FROM $X", "# escape=`",
+        "RUN --mount=type=bind,source=a,src=l,target=/m a", "ONBUILD RUN a", "FROM $X", "FROM directory",
+        "FROM a AS b\nFROM $B", "FROM $C", "RUN \u{fffd}--mount=type=cache,id=.. a",
+        "RUN --mount=type=cache,target=/a,sharing=locked a", "# escape=`",
         "RUN a \\\u{a0}\nRUN b", "RUN <<A\nA",
     ])
     func unclearAccessIsDoubted(line: String) {
-        let access = try? DockerfileAccess(of: Dockerfile("FROM a\n\(line)", arguments: []))
+        let file = Dockerfile("ARG B=b\nARG C=c\nFROM a\n\(line)", arguments: [])
+        let access = try? DockerfileAccess(of: file, contexts: ["directory": "/d", "c": "docker-image://d"])
         #expect(access == nil)
     }
 

@@ -23,16 +23,14 @@ extension ImageTool {
         guard let file = build.dockerfile?.contents else {
             throw DockerfileAccess.Doubt("its Dockerfile is missing or too large")
         }
-        let access = try DockerfileAccess(of: file)
+        let access = try DockerfileAccess(of: file, contexts: build.settings.additionalContexts)
         try Self.refuseLinks(access.contextPaths, in: build.settings.context)
         for parent in [TemporaryFile.directory, "/var/tmp"] {
             for name in ["buildah-cache", "buildah-cache-\(geteuid())"] {
                 try Self.refuseLinks(access.cachePaths, in: "\(parent)/\(name)")
             }
         }
-        let contexts = build.settings.additionalContexts
-        let images = access.images.subtracting(contexts.keys).union(build.contextImages)
-        for image in images.sorted() {
+        for image in access.images.union(build.contextImages).sorted() {
             let details = try configuration(
                 of: image,
                 platform: platform,

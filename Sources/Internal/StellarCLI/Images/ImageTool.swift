@@ -96,8 +96,6 @@ struct ImageTool {
         isChecked: Bool,
         isQuiet: Bool
     ) throws {
-        var service = service
-        if isChecked { service.settings.dockerfile = service.dockerfile?.path }
         let build = service.settings
         var arguments = ["build", "--platform=\(platform)"] + tags.map { "--tag=\($0)" }
         // The OCI format, which is the default of Podman and Buildah, drops HEALTHCHECK.
@@ -128,7 +126,8 @@ struct ImageTool {
                 arguments.append("--secret=id=\(id),src=\(directory)/secret-\(id)")
             }
             arguments +=
-                try fileOptions(for: service, in: directory) + (isDockerCLI ? [] : policyOptions(in: directory))
+                try fileOptions(for: service, in: directory, isChecked: isChecked)
+                + (isDockerCLI ? [] : policyOptions(in: directory))
             arguments += ["--", build.context]
             let command = (usesLocalImages ? ["-u", "BUILDX_BUILDER"] : []) + [program.name] + arguments
             guard isQuiet else { return try Program("env").run(command) }
@@ -146,21 +145,22 @@ struct ImageTool {
     }
 
     /// Selects the Dockerfile, and keeps the cache of Podman and Buildah from using old values of build arguments.
-    private func fileOptions(for build: ServiceBuild, in directory: String) throws -> [String] {
+    private func fileOptions(for build: ServiceBuild, in directory: String, isChecked: Bool) throws -> [String] {
         func option(forText text: String) throws -> [String] {
             try text.write(toFile: "\(directory)/Dockerfile", atomically: false, encoding: .utf8)
             return ["--file=\(directory)/Dockerfile"]
         }
         let named = build.settings.dockerfile.map { ["--file=\($0)"] } ?? []
         let plain = try build.settings.inlineDockerfile.map(option) ?? named
-        guard !isDocker, build.dockerfile?.contents.hasArguments ?? !build.settings.args.isEmpty
-        else { return plain }
-        guard let (path, contents) = build.dockerfile, let text = contents.withArgumentLabels else {
-            return plain + ["--no-cache"]
-        }
+        let needsLabels = !isDocker && build.dockerfile?.contents.hasArguments ?? !build.settings.args.isEmpty
+        let labelled = needsLabels ? build.dockerfile?.contents.withArgumentLabels : nil
+        let cache = needsLabels && labelled == nil ? ["--no-cache"] : []
+        guard let (path, contents) = build.dockerfile,
+            let text = labelled ?? (isChecked ? contents.normalizedText : nil)
+        else { return plain + cache }
         let candidates = path.map { ["\($0).containerignore", "\($0).dockerignore"] } ?? []
         let ignored = candidates.filter { (path: String) in access(path, F_OK) == 0 }.prefix(1)
-        return try option(forText: text) + ignored.map { "--ignorefile=\($0)" }
+        return try option(forText: text) + cache + ignored.map { "--ignorefile=\($0)" }
     }
 
     /// Podman and Buildah accept any file as a base image, as in `FROM tarball:/backup.tar`. This returns the options for a copy
