@@ -102,6 +102,13 @@ struct SharedClaimsTests {
         )
     }
 
+    @Test(arguments: [("db", true), ("new.bank.org", true), ("www.bank.org", false), ("api.example.com", false)])
+    func firstMemberCannotPlantHostName(alias: String, isAllowed: Bool) {
+        let grant = SharedGrant(hosts: ["*.bank.org"], networks: ["mail"])
+        let new = app("shop-x", joining: "mail", aliases: [alias])
+        #expect(allows(new, among: [app("bank", host: "www.bank.org")], grant: grant) == isAllowed)
+    }
+
     @Test func newAppStaysOffDefaultNetwork() {
         let plain = app("shop-x") { $0.networks = [] }
         let login = Requester(role: .deploy, apps: ["shop-*"])

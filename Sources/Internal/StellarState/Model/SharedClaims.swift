@@ -106,8 +106,8 @@ private struct SharedClaims {
             return "join the network \(name). \(advice("networks", name))" + (network.isExternal ? ownNetwork : "")
         }
         // The default network has no short names or aliases, and cannot be internal.
-        guard !neighbors.isEmpty, name != ServiceNetwork.clusterDefault.name else { return nil }
-        if network.isInternal, !isOwn,
+        guard !neighbors.isEmpty || !isOwn, name != ServiceNetwork.clusterDefault.name else { return nil }
+        if network.isInternal, !isOwn, !neighbors.isEmpty,
             !(current + neighbors).flatMap({ $0.memberships(of: name) }).contains(where: \.isInternal)
         {
             return "make the shared network \(name) internal, which would affect other apps. Remove \"internal\""
@@ -117,15 +117,17 @@ private struct SharedClaims {
 
     /// Refuses a new DNS name that could divert the connections of other apps.
     ///
-    /// Any name can hide a host outside the cluster, so a guest needs a grant for each. An owner may add short names, because
-    /// its neighbors have joined the network to use them.
+    /// Any name can hide a host outside the cluster, so a guest needs a grant for each. The owner or the first member may add
+    /// short names, because other apps join the network to use them.
     private func nameRefusal(on network: String, isOwn: Bool, neighbors: [App]) -> String? {
         let added = app.names(on: network).subtracting(current.flatMap { $0.names(on: network) })
         for name in added.subtracting(requester.shared.hosts).sorted() {
-            let isAllowed = isOwn && !name.contains(".") || requester.shared.covers(host: name)
+            let isAllowed = (isOwn || neighbors.isEmpty) && !name.contains(".") || requester.shared.covers(host: name)
             // An app that has the name itself always reaches its own service.
             let isTaken = neighbors.contains { !$0.names(on: network).contains(name) && resolves(name, from: $0) }
-            guard isTaken || !isAllowed else { continue }
+            let hosts = [name, ProxyRoutes.wildcard(above: name)]
+            let isServed = foreign.contains { $0.domains.contains(where: hosts.contains) }
+            guard isTaken || isServed || !isAllowed else { continue }
             return
                 "add the name \(name) to the network \(network), where it could divert the connections of other apps. "
                 + advice("hosts", name)
