@@ -185,7 +185,7 @@ struct DeployRoleTests {
         }
         try await expectStatus(login.run(deploy("")), 0)
         try await expectValue(login.run(["nameserver", "lookup", "--app", "shop", "agent.main.stellar"])) {
-            ($0.output + $0.errors).contains("shares no network")
+            $0.status == 4 && $0.output.isEmpty
         }
         try await expectValue(login.run(["ls"]).output) { $0.contains("shop") }
     }
