@@ -139,13 +139,21 @@ package actor NodeProxy {
         return general.compactMap { $0 } + table.checked.problems(of: routes) + [certificate].compactMap { $0 }
     }
 
-    /// Warns if an outdated Caddy faces the internet.
-    package var warnings: [String] {
-        guard let version, version.isOutdated, cache.store.addresses(of: cache.store.node)?.public.isEmpty == false
+    /// Warns if an outdated Caddy faces the internet, or if the running Caddy could not be started again.
+    package func warnings() async -> [String] {
+        guard state.isRunning else { return [] }
+        let caddy: CaddyBinary
+        do { caddy = try await runner.installedCaddy() } catch {
+            return ["the proxy is running, but cannot restart: \(StellarError(of: error).message)"]
+        }
+        guard caddy.version.isOutdated, cache.store.addresses(of: cache.store.node)?.public.isEmpty == false
         else { return [] }
+        let advice =
+            caddy.path.hasSuffix("/stellar-caddy")
+            ? "replace \(caddy.path) with a current Caddy"
+            : "install a release of Stellar, or copy a current Caddy to /usr/local/bin/stellar-caddy"
         return [
-            "caddy \(version) lacks security fixes, so any visitor may be able to overload the proxy; install a release "
-                + "of Stellar, or copy a current Caddy to /usr/local/bin/stellar-caddy"
+            "caddy \(caddy.version) lacks security fixes, so any visitor may be able to overload the proxy; \(advice)"
         ]
     }
 

@@ -311,6 +311,8 @@ struct ProxyProtocolTests {
                 let before = try? String(contentsOfFile: pidFile, encoding: .utf8)
                 let install = #"cp "$(command -v caddy)" "$0.new" && mv "$0.new" "$0""#
                 try await ChildProcess.check("sh", ["-c", install, "\(node.directory)/stellar-caddy"])
+                // Resets the back-off after the failures above.
+                if before == nil { _ = try await node.run("proxy", "reload") }
                 try await eventually("a new Caddy runs", within: .seconds(120)) {
                     (try? String(contentsOfFile: pidFile, encoding: .utf8)) != before
                 }
@@ -321,6 +323,11 @@ struct ProxyProtocolTests {
             try await eventually("only an outdated Caddy causes a warning") {
                 try await "\(node.run("cluster", "health"))".contains("lacks security fixes") == isOutdated
             }
+            try await ChildProcess.check("install", ["/bin/false", "\(node.directory)/stellar-caddy"])
+            try await eventually("a broken binary causes a warning") {
+                try await "\(node.run("cluster", "health"))".contains("cannot restart")
+            }
+            try await serves("https://web.test/", on: node)
         }
     }
 }

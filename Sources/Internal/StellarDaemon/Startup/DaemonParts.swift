@@ -175,7 +175,7 @@ struct DaemonParts: Sendable {
             logger: context.logger("proxy")
         )
         context.problems.register(.node) { await proxy.problems() }
-        context.warnings.register(.node) { await proxy.warnings }
+        context.warnings.register(.node) { await proxy.warnings() }
         return proxy
     }
 }
