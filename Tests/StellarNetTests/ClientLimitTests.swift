@@ -90,6 +90,14 @@ struct ClientLimitTests {
         #expect(limits == [[:], [:], ["10.0.0.2": 10]] && planner.limit.quicClosedUntil != nil)
     }
 
+    @Test mutating func silentConnectionsCountWithHTTP1() {
+        var full = load(megabytes: 400)
+        full.isHTTP1Only = true
+        let list = connections(1200, from: "10.0.0.2", silence: .seconds(60)) + connections(200, from: "10.0.0.1")
+        let closed = planner.shed(list, at: full, now: now) ?? []
+        #expect(Set(closed.map(\.peer.description)) == ["10.0.0.2"])
+    }
+
     @Test mutating func proxyIsRestartedOnlyIfItStaysTooLarge() {
         let restarts = [600, 600, 400, 600, 600, 600].enumerated().map {
             planner.needsRestart(at: load(megabytes: $1), now: now + .seconds(5 * $0))

@@ -78,6 +78,7 @@ package actor NodeProxy {
     private let routeLock = AsyncLock()
     /// Held while Caddy loads a configuration.
     private let loadLock = AsyncLock()
+    private var fallback = HTTP1Fallback()
     private var isStarting = false
     private var isStopped = false
     /// The Caddy that was told to exit when the last route was removed.
@@ -235,6 +236,7 @@ package actor NodeProxy {
             await endSilent()
             await keepRunning()
             await discardInternalCertificates()
+            await endFallback()
             await publishHosts()
             await certificates.order(for: routes, status: status)
             await passOnErrors()
@@ -242,9 +244,15 @@ package actor NodeProxy {
         }
     }
 
+    private func endFallback() async {
+        if fallback.endIfDue(now: clock.now) { await loadIfNew(always: true) }
+    }
+
     private func checkLoad() async throws {
         let pid: Int32? = if case .running(let pid) = status { pid } else { nil }
-        if let load = ProxyLoad(pid: pid) {
+        if var load = ProxyLoad(pid: pid) {
+            if process.running != nil { fallback.isShortOfMemory = load.isShortOfMemory }
+            load.isHTTP1Only = fallback.applies(to: table.checked.apps)
             if await limiter.needsRestart(at: load, now: clock.now) {
                 logger.error("caddy keeps half of this node's memory; killing it")
                 process.running?.signal(SIGKILL)
@@ -333,7 +341,11 @@ package actor NodeProxy {
     /// - Throws: `StellarError` if Caddy rejects the app's settings.
     package func check(_ app: App) async throws {
         if let dashboardHost, let conflict = conflict(of: app, withDashboardAt: dashboardHost) {
-            throw StellarError(.alreadyExists, "\(conflict), which the published dashboard needs")
+            throw StellarError(
+                .alreadyExists,
+                "\(conflict), which the published dashboard needs; "
+                    + "serve the app under its own host name with x-ports, or run: sctl dashboard --unpublish"
+            )
         }
         guard app.hasHost else { return }
         let others = cache.received.apps.values.filter { $0.app.name != app.name }
@@ -481,6 +493,10 @@ package actor NodeProxy {
         } else if state.isRunning {
             let reason = runner.exitReason
             fail(reason)
+            fallback.crashed(now: clock.now)
+            if fallback.applies(to: table.checked.apps) {
+                logger.warning("the proxy ran out of memory; serving only HTTP/1.1 for ten minutes")
+            }
             lastCrash = clock.unixSeconds
             crashHandler?(reason)
         }
@@ -580,7 +596,8 @@ package actor NodeProxy {
             ports: ports,
             trustedProxies: settings.trustedProxies,
             authority: settings.authority,
-            apps: table.checked.apps
+            apps: table.checked.apps,
+            isHTTP1Only: fallback.applies(to: table.checked.apps)
         )
     }
 

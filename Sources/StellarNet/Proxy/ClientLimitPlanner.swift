@@ -49,7 +49,8 @@ struct ClientLimitPlanner {
         let isCrowded = connections.count > load.maximumConnections
         let needsMemory = needsMemory(at: load)
         guard needsMemory || isCrowded else { return nil }
-        func cost(_ list: [Connection]) -> Int { needsMemory ? list.map(Self.memoryCost).reduce(0, +) : list.count }
+        let estimates = needsMemory && !load.isHTTP1Only
+        func cost(_ list: [Connection]) -> Int { estimates ? list.map(Self.memoryCost).reduce(0, +) : list.count }
         // Exempt connections count as one client, so that the others do not pay for an overload that a CDN causes.
         let groups = Dictionary(grouping: connections) { connection -> ProxyClient? in
             exempt.contains { $0.contains(connection.peer.rawValue) } ? nil : connection.peer.group
@@ -58,7 +59,7 @@ struct ClientLimitPlanner {
         let target = needsMemory ? cost(connections) / 2 : load.maximumConnections * 3 / 4
         let share = max(Self.minimumShare, Self.fairShare(of: target, among: Array(costs.values)))
         // While HTTP/3 may be the cause, clients with ordinary connections are spared.
-        let suspectsQUIC = needsMemory && limit.quicClosedUntil ?? now <= now
+        let suspectsQUIC = estimates && limit.quicClosedUntil ?? now <= now
         limit.clients = limit.clients.filter { $0.value.end > now }
         var excess: [Connection] = []
         for case (let client?, let cost) in costs.sorted(by: { $0.value > $1.value }) where cost > share {

@@ -12,6 +12,8 @@ package struct ProxyLoad: Sendable {
     var trackedConnections: Int
     /// All TCP sockets of the host: a cheap upper bound for the proxy's connections.
     var sockets: Int
+    /// Whether each connection has at most one request, so that counting them measures a client's cost.
+    package var isHTTP1Only = false
 
     /// A visitor takes a second conntrack entry for the replica. The last third of the table is for everything else.
     var maximumConnections: Int {
@@ -22,7 +24,7 @@ package struct ProxyLoad: Sendable {
     package var maximumMemory: Int { totalMemory / 3 }
 
     /// Whether the proxy is above ``maximumMemory``, or is large and could not double.
-    var isShortOfMemory: Bool { proxyMemory > min(maximumMemory, max(totalMemory / 8, availableMemory)) }
+    package var isShortOfMemory: Bool { proxyMemory > min(maximumMemory, max(totalMemory / 8, availableMemory)) }
 }
 
 extension ProxyLoad {

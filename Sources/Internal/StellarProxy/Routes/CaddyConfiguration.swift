@@ -24,6 +24,8 @@ package struct CaddyConfiguration: Sendable, Hashable {
     /// The CA that issues certificates for public names.
     package var authority = ACMEAuthority()
     package var apps = Apps()
+    /// See ``HTTP1Fallback``.
+    var isHTTP1Only = false
     /// Hosts whose certificates leave Caddy's cache if this configuration is loaded, and then the usual one. Caddy has no API for
     /// that, but evicts a name that a reload removes from its `automate` list.
     var evictedHosts: Set<String> = []
@@ -234,13 +236,15 @@ package struct CaddyConfiguration: Sendable, Hashable {
             ("errors", .dictionary([("routes", .list(errors))])),
         ]
         if isTLS { members.append(("tls_connection_policies", apps.isolation.connectionPolicies)) }
-        if version.isOutdated { members.append(("protocols", .texts(["h1", "h2"]))) }
+        if isHTTP1Only || version.isOutdated {
+            members.append(("protocols", .texts(isHTTP1Only ? ["h1"] : ["h1", "h2"])))
+        }
         return .dictionary(publicListeners(isTLS: isTLS) + members + trustedProxySettings(isTLS: isTLS))
     }
 
     private func publicListeners(isTLS: Bool) -> [(String, JSONNode)] {
         let stream = listenAddress(of: .tcp(isTLS ? httpsPort : httpPort))
-        guard isTLS, version.inheritsSockets else { return [("listen", .texts([stream]))] }
+        guard isTLS, version.inheritsSockets, !isHTTP1Only else { return [("listen", .texts([stream]))] }
         return [
             ("listen", .texts([stream, listenAddress(of: .udp(httpsPort))])),
             ("listen_protocols", .list([.texts(["h1", "h2"]), .texts(["h3"])])),

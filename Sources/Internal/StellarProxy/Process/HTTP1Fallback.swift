@@ -1,0 +1,29 @@
+import StellarCore
+
+/// Turns off HTTP/2 and HTTP/3 for a while after Caddy has run out of memory.
+///
+/// Caddy cannot limit a connection's streams. With HTTP/1.1, a connection has one request, so a client cannot hide its cost.
+struct HTTP1Fallback {
+    /// An attacker can force one restart in this time.
+    private static let duration = Duration.seconds(600)
+
+    /// The last measurement of the running Caddy.
+    var isShortOfMemory = false
+    private var end: ContinuousClock.Instant?
+
+    /// An `h2c` upstream usually serves gRPC, which needs HTTP/2.
+    func applies(to apps: CaddyConfiguration.Apps) -> Bool {
+        end != nil && !apps.hosts.flatMap(\.routes).contains { $0.options?.upstream == .h2c }
+    }
+
+    mutating func crashed(now: ContinuousClock.Instant) {
+        if isShortOfMemory { end = now + Self.duration }
+    }
+
+    /// Returns whether the fallback has just ended.
+    mutating func endIfDue(now: ContinuousClock.Instant) -> Bool {
+        guard let due = end, due <= now else { return false }
+        end = nil
+        return true
+    }
+}
