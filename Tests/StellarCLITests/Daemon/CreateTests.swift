@@ -133,7 +133,8 @@ struct CreateTests {
             await expectEqual(transcript.sctl("-a", address, "apps", "create", "-f", "-"), .ok)
             #expect(transcript.out == "")
             #expect(transcript.error.hasPrefix(TerminalPainter.hideCursor))
-            #expect(transcript.error.hasSuffix(TerminalPainter.showCursor + Self.hint))
+            // A note can announce a public port, so it appears while the command is still running.
+            #expect(transcript.error.contains(Self.hint) && transcript.error.hasSuffix(TerminalPainter.showCursor))
             #expect(transcript.error.contains("✔ example.redis.0  running\u{1B}[K\n"))
         }
     }
