@@ -4,26 +4,30 @@ import StellarCore
 ///
 /// Caddy cannot limit a connection's streams. With HTTP/1.1, a connection has one request, so a client cannot hide its cost.
 struct HTTP1Fallback {
-    /// An attacker can force one restart in this time.
+    /// An attacker can force one or two restarts in this time.
     private static let duration = Duration.seconds(600)
 
     /// The last measurement of the running Caddy.
     var isShortOfMemory = false
     private var end: ContinuousClock.Instant?
+    private var hasCrashedAgain = false
 
-    /// An `h2c` upstream usually serves gRPC, which needs HTTP/2.
+    /// An `h2c` upstream usually serves gRPC, which needs HTTP/2. It loses that only at the second crash.
     func applies(to apps: CaddyConfiguration.Apps) -> Bool {
-        end != nil && !apps.hosts.flatMap(\.routes).contains { $0.options?.upstream == .h2c }
+        hasCrashedAgain || end != nil && !apps.hosts.flatMap(\.routes).contains { $0.options?.upstream == .h2c }
     }
 
     mutating func crashed(now: ContinuousClock.Instant) {
-        if isShortOfMemory { end = now + Self.duration }
+        guard isShortOfMemory else { return }
+        hasCrashedAgain = end != nil
+        end = now + Self.duration
     }
 
     /// Returns whether the fallback has just ended.
     mutating func endIfDue(now: ContinuousClock.Instant) -> Bool {
         guard let due = end, due <= now else { return false }
         end = nil
+        hasCrashedAgain = false
         return true
     }
 }
