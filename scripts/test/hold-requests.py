@@ -2,7 +2,7 @@
 """hold-requests.py SOURCE SERVER HOST PROTOCOL COUNT: opens COUNT connections to a lab server, each with unfinished requests.
 
 PROTOCOL is http/1.1 or h2. It stops after 30 seconds at the latest, and prints how many connections are still open.
-The PROTOCOL office sends complete requests instead, and keeps its connections until standard input ends.
+The PROTOCOL office sends complete requests instead, prints "connected", and keeps its connections until standard input ends.
 """
 import resource
 import socket
@@ -41,7 +41,7 @@ context.set_alpn_protocols(["h2" if protocol == "h2" else "http/1.1"])
 connections = []
 end = time.monotonic() + 30
 for _ in range(int(count)):
-    if time.monotonic() > end:
+    if protocol != "office" and time.monotonic() > end:
         break
     try:
         connections.append(context.wrap_socket(socket.create_connection((server, 443), 5, (source, 0)), server_hostname=host))
@@ -52,6 +52,7 @@ for _ in range(int(count)):
         pass
     time.sleep(0.02 if protocol == "h2" else 0.001)
 if protocol == "office":
+    print("connected", flush=True)
     sys.stdin.read()
 time.sleep(3)
 print(sum(map(is_open, connections)))

@@ -35,7 +35,7 @@ url=https://guestbook.example.com
 samples=$SERVERS_DIR/samples
 
 sctl() { laptop sctl "$@"; }
-system_processes() { on 1 'systemctl show -P MainPID stellar containerd ssh && pidof caddy'; }
+system_processes() { on 1 'systemctl show -P MainPID stellar containerd ssh && pidof caddy stellar-caddy'; }
 
 runs_the_tutorials_app() {
     push debian:12-slim postgres:17
@@ -152,6 +152,14 @@ recovers_from_running_out_of_inodes() {
     signs Edsger
 }
 
+switches_to_a_current_caddy() {
+    scripts/test/pin-caddy.sh "$work/caddy"
+    tar -xzf "$work/caddy/caddy.tar.gz" -C "$SERVERS_DIR/server1/root/root" caddy
+    on 1 'mv /root/caddy /usr/local/bin/stellar-caddy'
+    eventually on 1 'pidof stellar-caddy'
+    signs Alan
+}
+
 # hold_requests N PROTOCOL COUNT: opens connections from 203.0.113.N, and prints how many of them the server has kept.
 hold_requests() {
     "$machines" router ip address add "203.0.113.$1/24" dev internet
@@ -164,24 +172,34 @@ keeps_serving_during_connection_floods() {
     system_processes > "$SERVERS_DIR/processes"
     starts_a_visitor
     # The office connects first, and stays until the floods have ended.
-    office=$({
-        sleep 15
+    # shellcheck disable=SC2094 # The floods wait for the office's output.
+    {
+        eventually grep -q connected "$work/office" >&2
         echo "      kept $(hold_requests 201 h2 800) of 800 HTTP/2 connections" >&3
         echo "      kept $(hold_requests 202 http/1.1 8000) of 8000 others" >&3
-    } | hold_requests 200 office 300)
+    } | hold_requests 200 office 300 > "$work/office"
+    office=$(tail -n 1 "$work/office")
     [ "$office" = 300 ] || { echo "the office kept $office of its 300 connections"; return 1; }
     laptop systemctl stop visitor
     has 'limiting the clients' on 1 journalctl -u stellar
     system_processes | diff "$SERVERS_DIR/processes" -
     laptop grep -q Ada /var/log/visits
-    ! laptop grep 'failed at' /var/log/visits
+    ! laptop grep -B1 'failed at' /var/log/visits
 }
 
 reports_a_proxy_crash() {
     has 431 laptop curl -s --http1.1 -w '%{http_code}' -H "X: $(printf '%040000d' 0)" $url
-    on 1 'kill -9 $(pidof caddy)'
+    on 1 'kill -9 $(pidof caddy stellar-caddy)'
     eventually has 'proxy on server1 crashed' sctl alerts list
     signs Barbara
+}
+
+# Clients on the loopback address are never limited, so this one stands for a flood that evades the limits.
+serves_only_http1_after_running_out_of_memory() {
+    has HTTP/2 laptop curl -fsSi -m 30 $url
+    nsenter "--net=/run/netns/${SERVERS_DIR##*/}-server1" scripts/test/hold-requests.py 127.0.0.1 127.0.0.1 "${url#https://}" h2 800
+    eventually has 'HTTP/1.1 200' laptop curl -fsSi -m 30 $url
+    signs Donald
 }
 
 # levels_off COLUMN SLACK: checks that the mean of the last third of the samples exceeds that of the middle third by at most SLACK.
@@ -204,4 +222,5 @@ memory_use_levels_off() { levels_off 2 4096; }
 steps runs_the_tutorials_app starts_a_visitor starts_a_leak_and_a_log_flood accepts_every_deploy answered_every_request kept_its_processes
 [ "$deploys" -lt 30 ] || steps disk_use_levels_off memory_use_levels_off
 steps kills_the_app_that_fills_memory_with_files recovers_from_running_out_of_inodes
-steps keeps_serving_during_connection_floods reports_a_proxy_crash
+steps switches_to_a_current_caddy reports_a_proxy_crash
+steps keeps_serving_during_connection_floods serves_only_http1_after_running_out_of_memory
