@@ -33,7 +33,7 @@ public struct AccessIdentity: Sendable, Hashable, CustomStringConvertible {
     ///
     /// In a pattern, `*` matches any sequence of characters. Only the view and deploy roles can be limited.
     public var apps: [String] = []
-    /// What a limited login may claim for its apps. Version 0.4.0 cannot parse a URI that has this, and so refuses the login.
+    /// The hosts, networks and ports granted to a limited login. Version 0.4.0 refuses a login that has any.
     package var shared = SharedGrant()
 
     /// Creates an identity that is not limited to specific apps.

@@ -47,7 +47,7 @@ package struct HostCertificate: Sendable, Hashable {
         let secure = routes.secure
         guard !secure.isEmpty else { return [] }
         func isServed(_ name: String) -> Bool {
-            secure.contains(name) || secure.contains("*" + name.drop { $0 != "." })
+            secure.contains(name) || secure.contains(ProxyRoutes.wildcard(above: name))
         }
         var files = ordered(below: "\(directory)/storage/certificates").filter { isServed($0.key) }
         var failures = failures(in: "\(directory)/logs").filter { isServed($0.key) }
