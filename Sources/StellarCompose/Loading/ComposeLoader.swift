@@ -34,8 +34,39 @@ package struct ComposeLoader {
         return project
     }
 
-    private func load(context: LoadContext) -> ComposeModel {
-        var project = ComposeModel(name: "", directory: workingDirectory, root: JSONNode(.null))
+    /// Reads only the project's names, and ignores the errors that cannot affect the name of its app.
+    func outline() -> ProjectOutline {
+        var context = LoadContext(files: files, workingDirectory: workingDirectory)
+        let (paths, variables) = locate(context: context)
+        let parsed = paths.compactMap { context.parse($0, for: nil) }
+        if (projectName ?? variables["COMPOSE_PROJECT_NAME"])?.isEmpty == false {
+            // The name does not depend on the files, so forget their errors.
+            context = LoadContext(files: files, workingDirectory: workingDirectory)
+        } else if paths.isEmpty {
+            return ProjectOutline()
+        }
+        let directory = directory(of: paths)
+        let name = name(files: parsed, directory: directory, variables: variables, context: context)
+        if let error = context.diagnostics.first(where: { $0.severity == .error }) {
+            return ProjectOutline(problem: context.sources.locate(error).description)
+        }
+        let model = ModelReader(
+            context: context,
+            projectDirectory: directory,
+            directory: directory,
+            variables: variables
+        )
+        .model(of: parsed)
+        func keys(of section: String) -> [String] { model[key: section]?.objectMembers?.map(\.name) ?? [] }
+        return ProjectOutline(
+            app: Name.app(forProject: name),
+            services: Normalizer.serviceSections.flatMap(keys),
+            volumes: keys(of: "volumes")
+        )
+    }
+
+    /// Finds the files to merge, and their variables.
+    private func locate(context: LoadContext) -> (paths: [String], variables: [String: String]) {
         // A .env file can name the compose files, whose directory can have another .env file.
         let firstDirectory = directory(of: paths.map(absolute))
         let named = environment["COMPOSE_FILE", default: ""].split(separator: ":").map { absolute(String($0)) }
@@ -44,10 +75,15 @@ package struct ComposeLoader {
         }
         var variables = addingEnvFiles(to: environment, in: firstDirectory, context: context)
         let paths = composeFiles(variables: variables, context: context)
-        project.directory = directory(of: paths)
-        if project.directory != firstDirectory, envFiles.isEmpty {
-            variables = addingEnvFiles(to: variables, in: project.directory, context: context)
+        if directory(of: paths) != firstDirectory, envFiles.isEmpty {
+            variables = addingEnvFiles(to: variables, in: directory(of: paths), context: context)
         }
+        return (paths, variables)
+    }
+
+    private func load(context: LoadContext) -> ComposeModel {
+        var (paths, variables) = locate(context: context)
+        var project = ComposeModel(name: "", directory: directory(of: paths), root: JSONNode(.null))
         let parsed = paths.compactMap { context.parse($0, for: nil) }
         guard !paths.isEmpty, parsed.count == paths.count else { return project }
 

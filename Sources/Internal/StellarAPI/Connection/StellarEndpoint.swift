@@ -44,6 +44,9 @@ public struct StellarEndpoint: Sendable, Equatable, CustomStringConvertible {
     /// The address of the first node to try, or its `ssh://` URL.
     public var description: String { ssh.map { "\($0)" } ?? "\(address)" }
 
+    /// The cluster as a question names it, such as `cluster prod (ssh://root@host)`.
+    package var clusterName: String { contextName.map { "cluster \($0) (\(self))" } ?? "the cluster at \(self)" }
+
     /// Creates an endpoint for a single daemon.
     ///
     /// - Parameters:

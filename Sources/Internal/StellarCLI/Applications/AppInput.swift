@@ -46,6 +46,15 @@ struct AppInput: ParsableArguments {
     )
     var allowPath: [String] = []
 
+    /// Adds the options from before the command's name.
+    mutating func validate() {
+        let leading = LeadingOptions.current
+        file = leading.files + file
+        envFile = leading.envFiles + envFile
+        profile = leading.profiles + profile
+        projectName = projectName ?? leading.name
+    }
+
     /// Reads the compose project, or each app file. Warnings go to `console`.
     func projects(console: Console) throws -> [ComposeProject] {
         var options = ComposeProject.Options(

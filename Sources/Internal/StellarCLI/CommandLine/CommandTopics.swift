@@ -78,7 +78,7 @@ enum CommandTopics {
         one != other && one.sorted() == other.sorted() ? 1 : Suggestion.distance(one, other)
     }
 
-    private static func takesNext(_ option: String) -> Bool {
+    static func takesNext(_ option: String) -> Bool {
         guard !option.hasPrefix("--") else { return valued.contains(option) }
         return option.last.map(valuedLetters.contains) ?? false
     }

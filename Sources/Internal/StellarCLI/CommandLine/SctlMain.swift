@@ -21,6 +21,12 @@ package enum SctlMain {
     }
 
     static func run(arguments: [String], console: Console) async -> SctlExit {
+        var arguments = arguments
+        let leading = LeadingOptions.extract(from: &arguments)
+        return await LeadingOptions.$current.withValue(leading) { await dispatch(arguments, console: console) }
+    }
+
+    private static func dispatch(_ arguments: [String], console: Console) async -> SctlExit {
         // A usage error has no parsed options.
         let words = arguments.prefix { $0 != "--" }.flatMap { $0.split(separator: "=") }
         let asksForJSON = zip(words, words.dropFirst()).contains { ["-o", "--output"].contains($0) && $1 == "json" }

@@ -1,0 +1,109 @@
+import ArgumentParser
+import StellarCompose
+import StellarCore
+
+/// Turns the names on a command line into full names: in the project `shop`, `web` is `shop.web`, and no name is `shop`.
+struct NameResolver {
+    /// What a command does with a name. It decides the meaning of a name that is both a service and an app.
+    enum Use {
+        /// The service wins.
+        case read
+        /// The name is refused, unless the app is the project itself. Then the service wins.
+        case change
+        /// The name is refused.
+        case destroy
+        /// The app wins, because the command is about whole apps.
+        case app
+    }
+
+    let project: ProjectOutline
+    /// Whether `-p` named the project. All names then belong to it.
+    let isNamed: Bool
+    /// What questions call the cluster.
+    let cluster: String
+    /// Returns the services of a deployed app, or nil if there is no such app.
+    let deployedServices: (_ app: String) async throws -> [String]?
+
+    /// Returns the project's app, or throws if there is no project.
+    func app() throws -> String {
+        if let app = project.app { return app }
+        guard let problem = project.problem else { throw ValidationError("you must specify an application name") }
+        throw Failure(problem.singleLine, status: .badAppFile, notes: ["Fix the project, or name the app with -p."])
+    }
+
+    /// Resolves apps, services and replicas. No names stand for the project's app.
+    func targets(_ names: [String], for use: Use) async throws -> [String] {
+        var targets: [String] = []
+        for name in names {
+            let target = try await target(name, for: use)
+            if !targets.contains(target) { targets.append(target) }
+        }
+        return names.isEmpty ? [try app()] : targets
+    }
+
+    /// Resolves an app, a service or a replica. Nil stands for the project's app.
+    func target(_ name: String?, for use: Use) async throws -> String {
+        guard let name else { return try app() }
+        guard !name.isEmpty else { throw ValidationError("you must specify an application name") }
+        if let service = try await service(name) { return try await choose(service, orApp: name, for: use) }
+        if let problem = project.problem, !name.contains(".") {
+            Console.current.note("warning: ignoring this directory's project: \(problem)".singleLine)
+        }
+        guard isNamed, let app = project.app, name.prefix(while: { $0 != "." }) != app else { return name }
+        throw Failure("\(name.singleLine) not found in \(app) (see: sctl ps -p \(app))", status: .notFound)
+    }
+
+    /// Resolves the name of a command that covers the whole cluster by default. Only `-p` changes that default.
+    func filter(_ name: String?, for use: Use) async throws -> String? {
+        name == nil && !isNamed ? nil : try await target(name, for: use)
+    }
+
+    /// Resolves a volume, or the app, service or replica that uses it.
+    func volume(_ name: String, for use: Use) async throws -> String {
+        guard let app = project.app else { return try await target(name, for: use) }
+        let isVolume = project.volumes.contains(name) || isNamed && name != app && !name.isEmpty && !name.contains(".")
+        guard isVolume else { return try await target(name, for: use) }
+        return try await choose("\(app).\(Name.suggestion(for: name))", orApp: name, for: use)
+    }
+
+    /// Returns the full name for `SERVICE` or `SERVICE.REPLICA`, or nil if the project has no such service.
+    func service(_ name: String) async throws -> String? {
+        guard let app = project.app else { return nil }
+        var key = name
+        if !project.services.contains(name), let dot = name.lastIndex(of: "."), UInt(name[dot...].dropFirst()) != nil {
+            key = String(name[..<dot])
+        }
+        let service = ComposeNames(project: app).service(key)
+        if !project.services.contains(key) {
+            // The files may be missing, or differ from those that were deployed.
+            guard !key.contains(where: "./:".contains), try await deployedServices(app)?.contains(service) == true
+            else { return nil }
+        }
+        return "\(app).\(service)\(name.dropFirst(key.count))"
+    }
+
+    /// Chooses between a part of the project and the app that `name` would select anywhere else.
+    private func choose(_ part: String, orApp name: String, for use: Use) async throws -> String {
+        guard use != .read, !isNamed, let app = Selection(name)?.app, use != .change || app != project.app,
+            let services = try await deployedServices(app)
+        else { return part }
+        if let service = Selection(name)?.service, !services.contains(service) { return part }
+        if use == .app || services.map({ "\(app).\($0)" }) == [part] { return name }
+        throw Failure(
+            "\(name) is ambiguous: it is both an app and a part of this project",
+            notes: ["Write \(part), or run the command outside the project's directory to select the app \(app)."]
+        )
+    }
+
+    /// Asks before a command acts on targets that the user did not spell out.
+    ///
+    /// - Parameter action: a capitalized verb, such as `Stop`.
+    func confirm(_ action: String, _ targets: [String], yes: Bool) throws {
+        guard !yes else { return }
+        let subject = "\(targets.joined(separator: ", ")) on \(cluster)".singleLine
+        guard Console.current.isInteractive else {
+            throw Failure("this would \(action.lowercased()) \(subject); to confirm, add --yes")
+        }
+        guard Console.current.confirm("\(action) \(subject)?") else { throw Failure("nothing was changed") }
+    }
+}

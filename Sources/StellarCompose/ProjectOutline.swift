@@ -1,0 +1,29 @@
+import StellarCore
+import StellarPlatform
+
+/// The names in a compose project. Unlike ``ComposeProject``, it also loads if the project is not ready to deploy.
+package struct ProjectOutline: Sendable {
+    /// The app's name; nil if there is no project, or an error hides its name.
+    package var app: String?
+    /// The keys of the services and jobs, in all profiles.
+    package var services: [String] = []
+    /// The keys of the named volumes.
+    package var volumes: [String] = []
+    /// The error that hides the project's name.
+    package var problem: String?
+
+    /// Finds the project as a deploy does. It asks no questions, and does not read standard input.
+    package static func load(in directory: String, options: ComposeProject.Options) -> ProjectOutline {
+        let directory = LexicalPath.absolute(directory, in: FileManager.default.currentDirectoryPath)
+        let typed = (options.files + options.envFiles).map { LexicalPath.absolute($0, in: directory) }
+        var loader = ComposeLoader(
+            workingDirectory: directory,
+            environment: options.environment ?? ProcessInfo.processInfo.environment,
+            files: ProjectReader(allowing: typed)
+        )
+        loader.paths = options.files
+        loader.projectName = options.name
+        loader.envFiles = options.envFiles
+        return loader.outline()
+    }
+}
