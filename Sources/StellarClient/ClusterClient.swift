@@ -168,7 +168,11 @@ public struct ClusterClient: Sendable {
         of name: String? = nil,
         onWarning: (String) -> Void = { _ in }
     ) async throws -> [ReplicaResourceUsage] {
-        let response = try await query { try await $0.replicas.usage(of: name.map { [$0] } ?? []) }
+        try await usage(ofAll: name.map { [$0] } ?? [], onWarning: onWarning)
+    }
+
+    package func usage(ofAll names: [String], onWarning: (String) -> Void) async throws -> [ReplicaResourceUsage] {
+        let response = try await query { try await $0.replicas.usage(of: names) }
         for warning in response.missing { onWarning(warning) }
         return response.replicas.compactMap { ReplicaResourceUsage($0) }
     }

@@ -19,6 +19,8 @@ public struct ExecCommand: Sendable {
 
     /// The executable and its arguments. If it is empty, a temporary container runs its default command.
     public var arguments: [String]
+    /// Whether a temporary container passes ``arguments`` to its entrypoint, as `docker run` does.
+    public var keepsEntrypoint = false
     /// The container.
     public var target: Target
     /// The node to run on; nil lets the cluster choose.
@@ -50,6 +52,7 @@ public struct ExecCommand: Sendable {
             start.separate = true
         }
         start.command = arguments
+        start.keepEntrypoint = keepsEntrypoint
         start.node = node ?? ""
         start.user = user ?? ""
         start.workdir = workingDirectory ?? ""

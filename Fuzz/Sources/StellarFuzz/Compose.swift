@@ -28,7 +28,9 @@ private struct FuzzedFiles: ProjectFiles {
     _ = try? DockerfileAccess(of: dockerfile)
     _ = TraefikRule.parse(String(decoding: input, as: UTF8.self))
     let files = FuzzedFiles(contents: Dictionary(uniqueKeysWithValues: zip(FuzzedFiles.paths, parts)))
-    let project = ComposeLoader(workingDirectory: "/p", environment: ["HOME": "/h", "E": ""], files: files).load()
+    let loader = ComposeLoader(workingDirectory: "/p", environment: ["HOME": "/h", "E": ""], files: files)
+    _ = loader.outline()
+    let project = loader.load()
     let hasError = project.diagnostics.contains { $0.severity == .error }
     require(project.root.value != .null || hasError, "an unusable project has an error")
     let translation = ComposeTranslation(project, files: files)

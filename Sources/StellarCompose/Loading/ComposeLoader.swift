@@ -35,7 +35,7 @@ package struct ComposeLoader {
     }
 
     /// Reads only the project's names, and ignores the errors that cannot affect the name of its app.
-    func outline() -> ProjectOutline {
+    package func outline() -> ProjectOutline {
         var context = LoadContext(files: files, workingDirectory: workingDirectory)
         let (paths, variables) = locate(context: context)
         let parsed = paths.compactMap { context.parse($0, for: nil) }

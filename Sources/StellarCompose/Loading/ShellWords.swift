@@ -1,11 +1,11 @@
 /// Splits a command into words as Compose does: with a shell's quotes and backslashes, but without running a shell.
-enum ShellWords {
-    enum Failure: Error, CustomStringConvertible {
+package enum ShellWords {
+    package enum Failure: Error, CustomStringConvertible {
         case unclosedQuote
         /// Compose silently drops the operator and the rest of the command.
         case shellOperator(Unicode.Scalar)
 
-        var description: String {
+        package var description: String {
             switch self {
             case .unclosedQuote: "the command has an unclosed quote, or ends with a backslash"
             case .shellOperator(let character):
@@ -15,7 +15,7 @@ enum ShellWords {
         }
     }
 
-    static func split(_ text: String) throws(Failure) -> [String] {
+    package static func split(_ text: String) throws(Failure) -> [String] {
         var words: [String] = []
         var word: String?
         // The character that ends the current quotation. Command substitutions are kept as they are, in one word.

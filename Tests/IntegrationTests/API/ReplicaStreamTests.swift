@@ -23,6 +23,9 @@ struct ReplicaStreamTests {
             try await connections(first, there)
             try await copies(first, there)
             try await ownContainers(first, second, image)
+            var wrapped = try await ImageBuilder.busybox(command: ["sleep", "1000"])
+            wrapped.entrypoint = ["env", "VIA=image"]
+            try await project(first, image: cluster.push("wrapped", wrapped))
 
             let events = try await second.sctl("events", "talk").split(separator: "\n").map(String.init)
             #expect(events.first?.hasSuffix("node-0  talk received command: deploy") == true, "\(events)")
@@ -95,7 +98,7 @@ struct ReplicaStreamTests {
         // Pipe input through a process on another node and back.
         for id in ids {
             let command =
-                "head -c 3000000 /dev/urandom > \(first.directory)/in; \(first.client) exec -i \(id) -- cat "
+                "head -c 3000000 /dev/urandom > \(first.directory)/in; \(first.client) exec \(id) -- cat "
                 + "< \(first.directory)/in | cmp - \(first.directory)/in && echo same"
             try await expectEqual(ChildProcess.check("bash", ["-c", command]), "same\n")
             // The process reads only part of its input.
@@ -104,7 +107,7 @@ struct ReplicaStreamTests {
         }
         // Use `script` to allocate a terminal.
         let shell =
-            "echo 'stty size; tty; exit 3' | TERM=xterm script -qec 'stty cols 97 rows 31; \(first.client) exec -it \(ids[1]) -- sh' /dev/null"
+            "echo 'stty size; tty; exit 3' | TERM=xterm script -qec 'stty cols 97 rows 31; \(first.client) exec \(ids[1]) -- sh' /dev/null"
         let terminal = try await ChildProcess.run("bash", ["-c", shell])
         #expect(
             terminal.status == 3 && terminal.output.contains("31 97") && terminal.output.contains("/dev/pts/"),
@@ -116,6 +119,40 @@ struct ReplicaStreamTests {
                 #expect(Int(left.output.filter(\.isNumber)) ?? 0 <= 1, "\(left)")
             }
         }
+    }
+
+    /// Uses Compose's short names and flags in a subdirectory of a project.
+    private func project(_ node: Node, image: String) async throws {
+        let script = #"""
+            mkdir -p "$0/sub" && cd "$0/sub"
+            common="image: '$2', stop_signal: SIGKILL, healthcheck: {test: 'true', interval: 1s}"
+            echo "services:
+              web: {$common, depends_on: [my_db], environment: ['KEY=\${KEY:?}']}
+              my_db: {$common, entrypoint: [env, VIA=file], command: sleep 1000, volumes: ['data:/data']}
+            volumes: {data: {}}" > ../compose.yaml
+            KEY=1 $1 deploy >&2
+            $1 ps -q
+            echo dump | $1 exec -T --index 1 my_db tee /data/file
+            $1 cp my_db:/data/file . && cat file
+            $1 volumes list -o name data
+            $1 run --rm --no-deps web sh -c 'echo $VIA'
+            $1 run my_db sh -c 'echo $VIA'
+            $1 run --entrypoint 'sh -c' web 'echo ${VIA-none}'
+            $1 logs --tail all --no-color
+            $1 stop 2>&1 | grep -o 'would stop habits on'
+            $1 stop my_db web && $1 ps -q --status running
+            $1 start web my_db && (cd / && $1 -p habits ps --services --status running)
+            echo y | TERM=xterm script -qec "$1 rm" /dev/null | grep -o 'Remove habits on\|habits deleted'
+            """#
+        let output = try await ChildProcess.check(
+            "bash",
+            ["-ec", script, "\(node.directory)/habits", node.client, image]
+        )
+        let expected = [
+            "habits.my-db.0", "habits.web.0", "dump", "dump", "habits.data", "image", "file", "none",
+            "would stop habits on", "my-db", "web", "Remove habits on", "habits deleted",
+        ]
+        #expect(output.split(separator: "\n").map(String.init) == expected)
     }
 
     /// Copies files and directories to a container on the other node and back. Their names contain shell

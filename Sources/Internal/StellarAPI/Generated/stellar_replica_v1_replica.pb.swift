@@ -285,6 +285,9 @@ public nonisolated struct ReplicaExecStart: Sendable {
   /// Runs the command in a temporary container of this image. Leave name empty.
   public var image: String = String()
 
+  /// In a temporary container, passes `command` to the entrypoint of the service or image. Version 0.4.0 ignores it.
+  public var keepEntrypoint: Bool = false
+
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
   public init() {}
@@ -888,7 +891,7 @@ nonisolated extension ReplicaTerminalSize: SwiftProtobuf.Message, SwiftProtobuf.
 
 nonisolated extension ReplicaExecStart: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".ExecStart"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0\u{1}node\0\u{1}command\0\u{1}terminal\0\u{1}user\0\u{1}workdir\0\u{1}env\0\u{1}input\0\u{1}separate\0\u{1}image\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0\u{1}node\0\u{1}command\0\u{1}terminal\0\u{1}user\0\u{1}workdir\0\u{1}env\0\u{1}input\0\u{1}separate\0\u{1}image\0\u{3}keep_entrypoint\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -906,6 +909,7 @@ nonisolated extension ReplicaExecStart: SwiftProtobuf.Message, SwiftProtobuf._Me
       case 8: try { try decoder.decodeSingularBoolField(value: &self.input) }()
       case 9: try { try decoder.decodeSingularBoolField(value: &self.separate) }()
       case 10: try { try decoder.decodeSingularStringField(value: &self.image) }()
+      case 11: try { try decoder.decodeSingularBoolField(value: &self.keepEntrypoint) }()
       default: break
       }
     }
@@ -946,6 +950,9 @@ nonisolated extension ReplicaExecStart: SwiftProtobuf.Message, SwiftProtobuf._Me
     if !self.image.isEmpty {
       try visitor.visitSingularStringField(value: self.image, fieldNumber: 10)
     }
+    if self.keepEntrypoint != false {
+      try visitor.visitSingularBoolField(value: self.keepEntrypoint, fieldNumber: 11)
+    }
     try unknownFields.traverse(visitor: &visitor)
   }
 
@@ -960,6 +967,7 @@ nonisolated extension ReplicaExecStart: SwiftProtobuf.Message, SwiftProtobuf._Me
     if lhs.input != rhs.input {return false}
     if lhs.separate != rhs.separate {return false}
     if lhs.image != rhs.image {return false}
+    if lhs.keepEntrypoint != rhs.keepEntrypoint {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }

@@ -8,7 +8,7 @@ struct ApplicationsDelete: AppVerb {
     static let configuration = CommandConfiguration.verb(
         commandName: "delete",
         abstract: "Remove an app, a service or a replica.",
-        usage: "sctl [global options] applications delete <name> [--dry-run] [--progress <mode>]",
+        usage: "sctl [global options] applications delete [<name> ...] [--dry-run] [--progress <mode>]",
         discussion: """
             Each container gets its image's stop signal (SIGTERM by default), and SIGKILL after the grace period. \
             Volumes and secrets are kept. Replicas on an unreachable node are removed when the node comes back.
@@ -20,6 +20,7 @@ struct ApplicationsDelete: AppVerb {
     )
 
     @OptionGroup(title: "Global options") var globals: GlobalOptions
+    @OptionGroup var project: ProjectOption
     @OptionGroup var progress: ProgressOption
     @OptionGroup var dry: DryRunOption
     @OptionGroup var waiting: WaitOption
@@ -28,15 +29,24 @@ struct ApplicationsDelete: AppVerb {
         help: ArgumentHelp("The app, service or replica: APP, APP.SERVICE or APP.SERVICE.REPLICA.", valueName: "name"),
         completion: NameCompletion.replicas
     )
-    var name: String?
+    var names: [String] = []
 
-    func validate() throws { _ = try ApplicationName.required(name) }
+    @Flag(name: .shortAndLong, help: "Do not ask. sctl asks unless you give full names.")
+    var yes = false
 
     func run(with client: ClusterClient) async throws {
-        let name = try ApplicationName.required(name)
-        if dry.dryRun { return show(try await client.plan(deleting: name)) }
-        try await follow(progress.progress) { try await client.delete(name, progress: $0) }
-        report(name, "deleted")
+        let resolver = try resolver(project)
+        let targets = try await resolver.targets(names, for: .destroy)
+        if dry.dryRun {
+            for name in targets { show(try await client.plan(deleting: name)) }
+            return
+        }
+        // Ask even with -p, because Compose's rm leaves running containers alone.
+        if !targets.allSatisfy(names.contains) { try resolver.confirm("Remove", targets, yes: yes) }
+        for name in targets {
+            try await follow(progress.progress) { try await client.delete(name, progress: $0) }
+            report(name, "deleted")
+        }
         try await wait(waiting)
     }
 }

@@ -17,13 +17,8 @@ struct ApplicationsGroup: AsyncParsableCommand {
     )
 }
 
-/// Validates an argument that names an app, a service or a replica.
+/// An argument that names an app, a service or a replica.
 enum ApplicationName {
-    static func required(_ name: String?) throws -> String {
-        guard let name, !name.isEmpty else { throw ValidationError("you must specify an application name") }
-        return name
-    }
-
     /// Returns the app in `APP`, `APP.SERVICE` or `APP.SERVICE.REPLICA`. Invalid names are left for the daemon to report.
     static func app(of name: String) -> String { Selection(name)?.app ?? name }
 }
@@ -49,11 +44,32 @@ extension Verb {
         return app
     }
 
+    /// Sorts services so that each comes after those that it depends on.
+    ///
+    /// - Throws: `Failure` if one of several names is unknown, so that a typo does not leave a command half done.
+    func inStartOrder(_ names: [String]) async throws -> [String] {
+        guard names.count > 1 else { return names }
+        var dependencyCounts: [String: Int] = [:]
+        for name in names {
+            let app = try await withCluster { try await $0.definition(of: ApplicationName.app(of: name)) }.app
+            guard let service = Selection(name)?.service else { continue }
+            guard app.service(named: service) != nil else { throw Failure("\(name) not found", status: .notFound) }
+            // Counting indirect dependencies too, a service has more than any service that it depends on.
+            var needed: Set<String> = []
+            var pending = [service]
+            while let next = pending.popLast() {
+                if needed.insert(next).inserted { pending += app.service(named: next)?.dependsOn.map(\.key) ?? [] }
+            }
+            dependencyCounts[name] = needed.count
+        }
+        return names.sorted { dependencyCounts[$0, default: 0] < dependencyCounts[$1, default: 0] }
+    }
+
     /// Returns the app's name for a command that always changes a whole app.
     ///
     /// - Throws: `Failure` if `name` is one of several services, because the command would change the others too.
-    func wholeApp(named name: String?) async throws -> String {
-        let name = try ApplicationName.required(name)
+    func wholeApp(named name: String?, in project: ProjectOption) async throws -> String {
+        let name = try await resolver(project).target(name, for: .app)
         guard let selection = Selection(name), selection.service != nil else { return name }
         let replicas = try await withCluster { try await $0.status(of: selection.app) }.replicas.map(\.id)
         guard !replicas.isEmpty, replicas.allSatisfy(selection.contains) else {

@@ -1,6 +1,7 @@
 import ArgumentParser
 import StellarAPI
 import StellarClient
+import StellarCompose
 import StellarPlatform
 import SwiftProtobuf
 
@@ -8,7 +9,7 @@ struct ApplicationsHistory: AppVerb {
     static let configuration = CommandConfiguration.verb(
         commandName: "history",
         abstract: "List an app's versions.",
-        usage: "sctl [global options] applications history <name>",
+        usage: "sctl [global options] applications history [<name>]",
         discussion: """
             Shows the last ten versions and what changed in each. Changing an app's settings or images adds a \
             version, and so does 'sctl rollback'. Scaling does not.
@@ -25,14 +26,13 @@ struct ApplicationsHistory: AppVerb {
     )
 
     @OptionGroup(title: "Global options") var globals: GlobalOptions
+    @OptionGroup var project: ProjectOption
 
     @Argument(help: ArgumentHelp("The app's name.", valueName: "name"), completion: NameCompletion.apps)
     var name: String?
 
-    func validate() throws { _ = try ApplicationName.required(name) }
-
     func run(with client: ClusterClient) async throws {
-        let name = ApplicationName.app(of: try ApplicationName.required(name))
+        let name = ApplicationName.app(of: try await resolver(project).target(name, for: .app))
         let versions = try await client.history(of: name).map(\.source.message)
         render(versions) { Self.table(versions, now: Int64(time(nil))) }
     }
@@ -63,7 +63,7 @@ struct ApplicationsRollback: AppVerb {
     static let configuration = CommandConfiguration.verb(
         commandName: "rollback",
         abstract: "Roll back an app to an earlier version.",
-        usage: "sctl [global options] applications rollback <name> [<version>] [--progress <mode>]",
+        usage: "sctl [global options] applications rollback [<name>] [<version>] [--progress <mode>]",
         discussion: """
             A rollback is a rolling update, like a deploy. Replicas get the exact images of that version, even if the \
             tags have changed since. The number of replicas stays the same.
@@ -80,6 +80,7 @@ struct ApplicationsRollback: AppVerb {
     )
 
     @OptionGroup(title: "Global options") var globals: GlobalOptions
+    @OptionGroup var project: ProjectOption
     @OptionGroup var progress: ProgressOption
     @OptionGroup var waiting: WaitOption
     @OptionGroup var volumes: EmptyVolumesOption
@@ -102,7 +103,6 @@ struct ApplicationsRollback: AppVerb {
     @Flag(help: "With --with-data, only show the plan.") var dryRun = false
 
     func validate() throws {
-        _ = try ApplicationName.required(name)
         guard withData || !dryRun else {
             throw ValidationError("--dry-run needs --with-data; to compare versions, see: sctl history")
         }
@@ -114,7 +114,15 @@ struct ApplicationsRollback: AppVerb {
     }
 
     func run(with client: ClusterClient) async throws {
-        let name = try await wholeApp(named: name)
+        // In a project, `sctl rollback 3` names a version, unless an app has that name.
+        var isVersion = false
+        if let name = self.name, self.version == nil, !withData, UInt(name) != nil,
+            try resolver(project).project.app != nil
+        {
+            isVersion = try await resolver(project).deployedServices(name) == nil
+        }
+        let version = isVersion ? self.name : self.version
+        let name = try await wholeApp(named: isVersion ? nil : self.name, in: project)
         guard !withData else {
             var request = BackupRestoreRequest()
             (request.name, request.beforeDeploy) = (name, true)

@@ -7,7 +7,7 @@ struct ApplicationsInspect: AppVerb {
     static let configuration = CommandConfiguration.verb(
         commandName: "inspect",
         abstract: "Show the details of an app and its replicas.",
-        usage: "sctl [global options] applications inspect <name> [--format text|json|file]",
+        usage: "sctl [global options] applications inspect [<name>] [--format text|json|file]",
         discussion: """
             The text format hides passwords in URLs, and variables whose names contain PASS, SECRET, TOKEN, KEY or \
             CREDENTIAL. The json and file formats include these values, and you can pass their output to 'sctl deploy \
@@ -20,6 +20,7 @@ struct ApplicationsInspect: AppVerb {
     )
 
     @OptionGroup(title: "Global options") var globals: GlobalOptions
+    @OptionGroup var project: ProjectOption
 
     @Option(
         name: .long,
@@ -39,14 +40,13 @@ struct ApplicationsInspect: AppVerb {
     var name: String?
 
     func validate() throws {
-        _ = try ApplicationName.required(name)
         guard ["text", "json", "file"].contains(format) else {
             throw ValidationError("invalid output format: \(format)")
         }
     }
 
     func run(with client: ClusterClient) async throws {
-        let name = try ApplicationName.required(name)
+        let name = try await resolver(project).target(name, for: .app)
         let app = try await app(selectedBy: name)
         if format == "file" {
             console.writeOut(try Self.file(app))

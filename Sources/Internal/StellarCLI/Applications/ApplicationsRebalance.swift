@@ -20,6 +20,7 @@ struct ApplicationsRebalance: AppVerb {
     )
 
     @OptionGroup(title: "Global options") var globals: GlobalOptions
+    @OptionGroup var project: ProjectOption
     @OptionGroup var dry: DryRunOption
 
     @Argument(
@@ -29,6 +30,7 @@ struct ApplicationsRebalance: AppVerb {
     var name: String?
 
     func run(with client: ClusterClient) async throws {
+        let name = try await resolver(project).filter(name, for: .app)
         let steps = try await client.rebalance(name, dryRun: dry.dryRun)
         render(steps) { steps.isEmpty ? "" : PlanTable.text(steps) }
         if steps.isEmpty { console.note("nothing to move") }

@@ -7,7 +7,7 @@ struct ApplicationsRestart: AppVerb {
     static let configuration = CommandConfiguration.verb(
         commandName: "restart",
         abstract: "Restart an app, a service or a replica.",
-        usage: "sctl [global options] applications restart <name> [--progress <mode>]",
+        usage: "sctl [global options] applications restart [<name> ...] [--progress <mode>]",
         discussion: """
             If a service has several replicas, at most half restart at a time. If one fails to start, the remaining \
             replicas are left running. Replicas on unreachable nodes are skipped. This command also starts replicas \
@@ -20,6 +20,7 @@ struct ApplicationsRestart: AppVerb {
     )
 
     @OptionGroup(title: "Global options") var globals: GlobalOptions
+    @OptionGroup var project: ProjectOption
     @OptionGroup var progress: ProgressOption
     @OptionGroup var waiting: WaitOption
 
@@ -27,14 +28,17 @@ struct ApplicationsRestart: AppVerb {
         help: ArgumentHelp("The app, service or replica: APP, APP.SERVICE or APP.SERVICE.REPLICA.", valueName: "name"),
         completion: NameCompletion.replicas
     )
-    var name: String?
+    var names: [String] = []
 
-    func validate() throws { _ = try ApplicationName.required(name) }
+    /// Compose's flag. Stellar never starts or restarts other services along with the named ones.
+    @Flag(help: .hidden) var noDeps = false
 
     func run(with client: ClusterClient) async throws {
-        let name = try ApplicationName.required(name)
-        try await follow(progress.progress) { try await client.restart(name, progress: $0) }
+        let targets = try await resolver(project).targets(names, for: .change)
+        for name in try await inStartOrder(targets) {
+            try await follow(progress.progress) { try await client.restart(name, progress: $0) }
+        }
         try await wait(waiting)
-        try await reportApp(name)
+        try await reportApps(targets)
     }
 }

@@ -18,7 +18,7 @@ struct ApplicationsRolloutPause: AppVerb {
     static let configuration = CommandConfiguration.verb(
         commandName: "pause",
         abstract: "Pause a rolling update.",
-        usage: "sctl [global options] applications rollout pause <name>",
+        usage: "sctl [global options] applications rollout pause [<name>]",
         discussion: """
             No more replicas are replaced until you resume the update or roll it back.
 
@@ -28,14 +28,13 @@ struct ApplicationsRolloutPause: AppVerb {
     )
 
     @OptionGroup(title: "Global options") var globals: GlobalOptions
+    @OptionGroup var project: ProjectOption
 
     @Argument(help: ArgumentHelp("The app's name.", valueName: "name"), completion: NameCompletion.apps)
     var name: String?
 
-    func validate() throws { _ = try ApplicationName.required(name) }
-
     func run(with client: ClusterClient) async throws {
-        let name = try await wholeApp(named: name)
+        let name = try await wholeApp(named: name, in: project)
         try await client.pauseRollout(of: name)
         try await reportApp(name)
         console.note("to continue: sctl apps rollout resume \(name)")
@@ -46,7 +45,7 @@ struct ApplicationsRolloutResume: AppVerb {
     static let configuration = CommandConfiguration.verb(
         commandName: "resume",
         abstract: "Resume a paused rolling update.",
-        usage: "sctl [global options] applications rollout resume <name> [--progress <mode>]",
+        usage: "sctl [global options] applications rollout resume [<name>] [--progress <mode>]",
         discussion: """
             Waits until the update has finished.
 
@@ -56,15 +55,14 @@ struct ApplicationsRolloutResume: AppVerb {
     )
 
     @OptionGroup(title: "Global options") var globals: GlobalOptions
+    @OptionGroup var project: ProjectOption
     @OptionGroup var progress: ProgressOption
 
     @Argument(help: ArgumentHelp("The app's name.", valueName: "name"), completion: NameCompletion.apps)
     var name: String?
 
-    func validate() throws { _ = try ApplicationName.required(name) }
-
     func run(with client: ClusterClient) async throws {
-        let name = try await wholeApp(named: name)
+        let name = try await wholeApp(named: name, in: project)
         try await follow(progress.progress) { try await client.resumeRollout(of: name, progress: $0) }
         try await reportApp(name)
     }

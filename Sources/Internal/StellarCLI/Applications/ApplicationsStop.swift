@@ -6,7 +6,7 @@ struct ApplicationsStop: AppVerb {
     static let configuration = CommandConfiguration.verb(
         commandName: "stop",
         abstract: "Stop an app or a service.",
-        usage: "sctl [global options] applications stop <name>",
+        usage: "sctl [global options] applications stop [<name> ...]",
         discussion: """
             The app stays in 'sctl ls'. Use 'sctl start' to start it again with the same number of replicas. \
             Global services keep running.
@@ -18,20 +18,26 @@ struct ApplicationsStop: AppVerb {
     )
 
     @OptionGroup(title: "Global options") var globals: GlobalOptions
+    @OptionGroup var project: ProjectOption
     @OptionGroup var progress: ProgressOption
 
     @Argument(
         help: ArgumentHelp("The app or service: APP or APP.SERVICE.", valueName: "name"),
         completion: NameCompletion.replicas
     )
-    var name: String?
+    var names: [String] = []
 
-    func validate() throws { _ = try ApplicationName.required(name) }
+    @Flag(name: .shortAndLong, help: "Do not ask before stopping this directory's whole project.")
+    var yes = false
 
     func run(with client: ClusterClient) async throws {
-        let name = try ApplicationName.required(name)
-        try await follow(progress.progress) { try await client.stop(name, progress: $0) }
-        try await reportApp(name)
+        let resolver = try resolver(project)
+        let targets = try await resolver.targets(names, for: .destroy)
+        if names.isEmpty, !resolver.isNamed { try resolver.confirm("Stop", targets, yes: yes) }
+        for name in try await inStartOrder(targets).reversed() {
+            try await follow(progress.progress) { try await client.stop(name, progress: $0) }
+        }
+        try await reportApps(targets)
     }
 }
 
@@ -39,7 +45,7 @@ struct ApplicationsStart: AppVerb {
     static let configuration = CommandConfiguration.verb(
         commandName: "start",
         abstract: "Start a stopped app or service.",
-        usage: "sctl [global options] applications start <name>",
+        usage: "sctl [global options] applications start [<name> ...]",
         discussion: """
             Starts as many replicas as there were before 'sctl stop', and waits until they are ready.
 
@@ -50,19 +56,20 @@ struct ApplicationsStart: AppVerb {
     )
 
     @OptionGroup(title: "Global options") var globals: GlobalOptions
+    @OptionGroup var project: ProjectOption
     @OptionGroup var progress: ProgressOption
 
     @Argument(
         help: ArgumentHelp("The app or service: APP or APP.SERVICE.", valueName: "name"),
         completion: NameCompletion.replicas
     )
-    var name: String?
-
-    func validate() throws { _ = try ApplicationName.required(name) }
+    var names: [String] = []
 
     func run(with client: ClusterClient) async throws {
-        let name = try ApplicationName.required(name)
-        try await follow(progress.progress) { try await client.start(name, progress: $0) }
-        try await reportApp(name)
+        let targets = try await resolver(project).targets(names, for: .change)
+        for name in try await inStartOrder(targets) {
+            try await follow(progress.progress) { try await client.start(name, progress: $0) }
+        }
+        try await reportApps(targets)
     }
 }

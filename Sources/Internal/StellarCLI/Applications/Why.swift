@@ -7,7 +7,7 @@ struct Why: AppVerb {
     static let configuration = CommandConfiguration.verb(
         commandName: "why",
         abstract: "Explain why an app is or is not running.",
-        usage: "sctl [global options] why <name> [--wait <duration>]",
+        usage: "sctl [global options] why [<name>] [--wait <duration>]",
         discussion: """
             Shows each problem and what to do about it, and the progress of a rolling update. \
             The contacted node answers from its own copy of the store, \
@@ -21,6 +21,7 @@ struct Why: AppVerb {
     )
 
     @OptionGroup(title: "Global options") var globals: GlobalOptions
+    @OptionGroup var project: ProjectOption
 
     @Flag(help: "Also show healthy replicas, their placement, the latest command, and which services can connect.")
     var verbose = false
@@ -45,10 +46,8 @@ struct Why: AppVerb {
     )
     var name: String?
 
-    func validate() throws { _ = try ApplicationName.required(name) }
-
     func run(with client: ClusterClient) async throws {
-        let name = try ApplicationName.required(name)
+        let name = try await resolver(project).target(name, for: .read)
         var isHealthy = true
         if let wait { isHealthy = try await client.waitUntilHealthy(String(name.prefix { $0 != "." }), timeout: wait) }
         let lines = try await client.explain(name, verbose: verbose)

@@ -97,9 +97,11 @@ struct BackupsRun: Verb {
     )
 
     @Argument(help: "Back up only this app.") var app: String?
+    @OptionGroup var project: ProjectOption
     @OptionGroup(title: "Global options") var globals: GlobalOptions
 
     func run() async throws {
+        let app = try await resolver(project).filter(app, for: .app).map(ApplicationName.app(of:))
         let backup = try await followBackup { try await $0.run(.with { $0.app = app ?? "" }, $1) }
         render(backup) { "Backup \(backup.id.singleLine) is complete (\(HumanSize.format(backup.size))).\n" }
     }
@@ -126,6 +128,7 @@ struct BackupsRestore: Verb {
     )
 
     @Argument(help: "The app, or the volume as APP.VOLUME.") var name: String
+    @OptionGroup var project: ProjectOption
     @Option(
         help: ArgumentHelp(
             "A backup's ID, or a date or time in UTC for the last backup up to then. (default: the latest)",
@@ -147,6 +150,7 @@ struct BackupsRestore: Verb {
     }
 
     func run() async throws {
+        let name = try await resolver(project).backupEntry(name, for: .change)
         var request = BackupRestoreRequest.with { ($0.name, $0.at, $0.newName) = (name, at ?? "", newName ?? "") }
         (request.undo, request.discardCurrent) = (undo, discardCurrent)
         try await restore(request, isConfirmed: yes, isDryRun: dryRun)

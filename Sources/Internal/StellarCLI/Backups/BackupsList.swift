@@ -22,8 +22,15 @@ struct BackupsList: Verb {
 
     @Argument(help: "An app, a volume, a host path or a backup's ID.") var name: String?
     @OptionGroup(title: "Global options") var globals: GlobalOptions
+    @OptionGroup var project: ProjectOption
 
-    func run() async throws {
+    mutating func run() async throws {
+        let resolver = try resolver(project)
+        if let typed = name {
+            name = try await resolver.backupEntry(typed, for: .app)
+        } else if resolver.isNamed {
+            name = try resolver.app()
+        }
         let response = try await withClient(limit: nil) { try await $0.backups.list() }
         let backups = response.backups.compactMap(selection)
         if let name, backups.isEmpty {

@@ -14,7 +14,7 @@ struct Sctl: AsyncParsableCommand {
               sctl ls                          List the apps
               sctl logs -f shop                Follow an app's logs
               sctl scale shop.web 3            Run three replicas of a service
-              sctl exec -it shop.web.0 -- sh   Open a shell in a replica
+              sctl exec shop.web.0 sh          Open a shell in a replica
               sctl rollback shop               Roll back to the previous version
               sctl why shop                    Find out why an app is not running
             """,

@@ -46,6 +46,7 @@ package enum SctlMain {
                 guard
                     let failure = await run(
                         console: console,
+                        path: path,
                         style: &style,
                         parse: { try parse(arguments, path: path, own: own) }
                     )
@@ -73,6 +74,7 @@ package enum SctlMain {
 
     private static func run(
         console: Console,
+        path: [String],
         style: inout OutputStyle?,
         parse: () throws -> any ParsableCommand
     ) async -> Failure? {
@@ -97,6 +99,9 @@ package enum SctlMain {
             return nil
         } catch let failure as Failure {
             return failure
+        } catch let error as ValidationError {
+            // Some usage errors show only when the command runs, such as a missing name outside a project.
+            return Failure("\(error.message) (see: \((["sctl"] + path).joined(separator: " ")) --help)")
         } catch {
             guard Sctl.exitCode(for: error) == .success else {
                 return parseFailure(error) ?? Failure(error, endpoint: endpoint)

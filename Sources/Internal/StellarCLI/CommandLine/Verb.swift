@@ -68,7 +68,7 @@ extension CommandConfiguration {
     /// Aliases that users are likely to type out of habit, keyed by command name.
     private static let shortNames = [
         "deploy": ["create"], "uncordon": ["undrain"], "list": ["ls"], "delete": ["rm", "remove"], "remove": ["rm"],
-        "nodes": ["list", "ls"], "export": ["backup"], "import": ["restore"],
+        "nodes": ["list", "ls"], "export": ["backup"], "import": ["restore"], "ports": ["port"],
     ]
 
     /// Returns the configuration for a leaf command.

@@ -8,7 +8,7 @@ enum NameCompletion {
     private static func names(_ command: String) -> CompletionKind { .shellCommand("\(command) 2>/dev/null \(plain)") }
 
     /// Completes the names of apps, services and replicas.
-    static let replicas = names(#"sctl ps -o name | sed -E 'p;s/\.[0-9]+$//;p;s/\.[^.]*$//' | sort -u"#)
+    static let replicas = names(#"sctl ps -A -o name | sed -E 'p;s/\.[0-9]+$//;p;s/\.[^.]*$//' | sort -u"#)
     static let apps = names("sctl ls -o name")
     static let jobs = names("sctl jobs list -o name")
     static let secrets = names("sctl secrets list -o name")

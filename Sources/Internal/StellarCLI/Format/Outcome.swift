@@ -40,4 +40,9 @@ extension Verb {
         let app = try await withCluster { try await $0.status(of: String(name.prefix { $0 != "." })) }
         console.print(app.source.message.jsonText(indent: 1))
     }
+
+    /// Like ``reportApp(_:)``, once for each app that the names belong to.
+    func reportApps(_ names: [String]) async throws {
+        for app in Set(names.map(ApplicationName.app(of:))).sorted() { try await reportApp(app) }
+    }
 }

@@ -21,14 +21,16 @@ struct JobList: AppVerb {
     )
 
     @OptionGroup(title: "Global options") var globals: GlobalOptions
+    @OptionGroup var project: ProjectOption
 
     @Argument(
         help: ArgumentHelp("The app or job: APP or APP.SERVICE. (default: all jobs)", valueName: "name"),
         completion: NameCompletion.jobs
     )
-    var name = ""
+    var name: String?
 
     func run(with client: ClusterClient) async throws {
+        let name = try await resolver(project).filter(name, for: .read) ?? ""
         let jobs = try await client.jobs(of: name).map(\.source.message)
         for job in jobs where !job.warning.isEmpty { console.note("warning: \(job.name): \(job.warning)".singleLine) }
         render(jobs) {

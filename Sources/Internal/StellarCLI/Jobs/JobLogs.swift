@@ -18,6 +18,7 @@ struct JobLogs: AppVerb {
     )
 
     @OptionGroup(title: "Global options") var globals: GlobalOptions
+    @OptionGroup var project: ProjectOption
 
     @Option(
         name: .customLong("run"),
@@ -39,6 +40,7 @@ struct JobLogs: AppVerb {
     }
 
     func run(with client: ClusterClient) async throws {
+        let name = try await resolver(project).target(name, for: .read)
         let isJSON = globals.output == .json
         var printer = LogPrinter(
             isJSON: isJSON,

@@ -19,6 +19,7 @@ struct JobStart: AppVerb {
     )
 
     @OptionGroup(title: "Global options") var globals: GlobalOptions
+    @OptionGroup var project: ProjectOption
 
     @Argument(help: JobsGroup.nameHelp, completion: NameCompletion.jobs)
     var name: String
@@ -35,6 +36,7 @@ struct JobStart: AppVerb {
 
     /// Starts a run, and shows its output until it has finished.
     private func runJob(with client: ClusterClient) async throws -> JobRunSummary {
+        let name = try await resolver(project).target(name, for: .change)
         // With JSON output, stdout is reserved for the result.
         let isJSON = globals.output == .json
         var printer = LogPrinter(showsNames: false, isRaw: isatty(isJSON ? STDERR_FILENO : STDOUT_FILENO) != 1)

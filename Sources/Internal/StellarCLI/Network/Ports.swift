@@ -6,7 +6,7 @@ struct Ports: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "ports",
         abstract: "List published ports.",
-        usage: "sctl [global options] ports",
+        usage: "sctl [global options] ports [<name> [<port>]]",
         discussion: """
             In host mode, a port is open on each node that runs a replica, and forwards to that node's replicas. In \
             mesh mode, it is open on the nodes where the service may run, or on all nodes if the file asks for that, \
@@ -15,9 +15,30 @@ struct Ports: Verb {
     )
 
     @OptionGroup(title: "Global options") var globals: GlobalOptions
+    @OptionGroup var project: ProjectOption
+
+    @Argument(help: "List only the ports of this app or service.", completion: NameCompletion.replicas)
+    var name: String?
+
+    @Argument(help: "List only the ports that lead to this container port.")
+    var port: UInt16?
+
+    private func leadsToPort(_ entry: NetworkServicePort) -> Bool {
+        guard let port, let published = try? PublishedPort.parse(entry.port) else { return true }
+        return (0..<published.ports.count).contains(Int(port) - Int(published.containerPort))
+    }
 
     func run() async throws {
-        let ports = try await withClient { try await $0.network.ports() }
+        var ports = try await withClient { try await $0.network.ports() }
+        if let name = try await resolver(project).filter(name, for: .read) {
+            ports = ports.filter { "\($0.service).".hasPrefix("\(name).") && leadsToPort($0) }
+            if let port, ports.isEmpty {
+                throw Failure(
+                    "\(name) does not publish port \(port); to reach it from here: sctl forward \(name) \(port)",
+                    status: .notFound
+                )
+            }
+        }
         render(ports) { Self.table(ports) }
         for port in ports where !port.problem.isEmpty {
             console.note("port \(port.port) is not open on the contacted node: \(port.problem)")

@@ -45,10 +45,9 @@ struct NameResolver {
     func target(_ name: String?, for use: Use) async throws -> String {
         guard let name else { return try app() }
         guard !name.isEmpty else { throw ValidationError("you must specify an application name") }
+        if use == .app, name == project.app { return name }
         if let service = try await service(name) { return try await choose(service, orApp: name, for: use) }
-        if let problem = project.problem, !name.contains(".") {
-            Console.current.note("warning: ignoring this directory's project: \(problem)".singleLine)
-        }
+        if !name.contains(".") { noteProblem() }
         guard isNamed, let app = project.app, name.prefix(while: { $0 != "." }) != app else { return name }
         throw Failure("\(name.singleLine) not found in \(app) (see: sctl ps -p \(app))", status: .notFound)
     }
@@ -56,6 +55,24 @@ struct NameResolver {
     /// Resolves the name of a command that covers the whole cluster by default. Only `-p` changes that default.
     func filter(_ name: String?, for use: Use) async throws -> String? {
         name == nil && !isNamed ? nil : try await target(name, for: use)
+    }
+
+    /// Warns if there is a project whose name cannot be read.
+    func noteProblem() {
+        guard let problem = project.problem else { return }
+        Console.current.note("warning: ignoring this directory's project: \(problem)".singleLine)
+    }
+
+    /// Like ``filter(_:for:)``, for volumes.
+    func volumes(_ names: [String], for use: Use) async throws -> [String] {
+        var volumes: [String] = []
+        for name in names { volumes.append(try await volume(name, for: use)) }
+        return names.isEmpty && isNamed ? [try app()] : volumes
+    }
+
+    /// Resolves a name in a backup. Only volumes have short names there, because its apps may no longer exist.
+    func backupEntry(_ name: String, for use: Use) async throws -> String {
+        name != project.app && (isNamed || project.volumes.contains(name)) ? try await volume(name, for: use) : name
     }
 
     /// Resolves a volume, or the app, service or replica that uses it.
@@ -76,7 +93,8 @@ struct NameResolver {
         let service = ComposeNames(project: app).service(key)
         if !project.services.contains(key) {
             // The files may be missing, or differ from those that were deployed.
-            guard !key.contains(where: "./:".contains), try await deployedServices(app)?.contains(service) == true
+            guard !key.contains(where: { "./:".contains($0) }),
+                try await deployedServices(app)?.contains(service) == true
             else { return nil }
         }
         return "\(app).\(service)\(name.dropFirst(key.count))"
@@ -89,9 +107,10 @@ struct NameResolver {
         else { return part }
         if let service = Selection(name)?.service, !services.contains(service) { return part }
         if use == .app || services.map({ "\(app).\($0)" }) == [part] { return name }
+        let whole = use == .destroy ? "write -p \(app) instead of the name" : "run the command outside this project"
         throw Failure(
             "\(name) is ambiguous: it is both an app and a part of this project",
-            notes: ["Write \(part), or run the command outside the project's directory to select the app \(app)."]
+            notes: ["Write \(part) in full. For the app \(app), \(whole)."]
         )
     }
 

@@ -13,13 +13,11 @@ struct ProjectOption: ParsableArguments {
         completion: NameCompletion.apps
     )
     var projectName: String?
-}
 
-extension Verb {
-    /// Returns the resolver for the project that the options, the environment and the current directory select.
-    func resolver(_ option: ProjectOption?) throws -> NameResolver {
+    /// Finds the project, and says whether `-p` named it. A broken project is an error only if an option selected it.
+    static func load(named name: String?) throws -> (project: ProjectOutline, isNamed: Bool) {
         let leading = LeadingOptions.current
-        let name = option?.projectName ?? leading.name
+        let name = name ?? leading.name
         // An unset shell variable must not select this directory's project.
         guard name != "" else { throw ValidationError("the project name is empty") }
         let project = ProjectOutline.load(
@@ -29,8 +27,47 @@ extension Verb {
         if let problem = project.problem, name != nil || !leading.files.isEmpty || !leading.envFiles.isEmpty {
             throw Failure(problem.singleLine, status: .badAppFile)
         }
-        return NameResolver(project: project, isNamed: name != nil, cluster: try globals.endpoint().clusterName) {
-            name in
+        return (project, name != nil)
+    }
+}
+
+/// The options of the listings that show the project in its directory, and the whole cluster elsewhere.
+struct ListingScope: ParsableArguments {
+    @OptionGroup var project: ProjectOption
+
+    @Flag(name: [.long, .customShort("A")], help: "Show the whole cluster, even in a project's directory.")
+    var allApps = false
+}
+
+/// Compose's way to select a replica.
+struct ReplicaIndexOption: ParsableArguments {
+    @Option(help: ArgumentHelp("Select a replica, counting from 1 as Compose does: 1 is SERVICE.0.", valueName: "n"))
+    var index: UInt16?
+
+    /// Returns the selected replica of `APP.SERVICE`, or `name` itself if there is no index. To Compose, 0 is no index.
+    func applied(to name: String) throws -> String {
+        guard let index, index > 0 else { return name }
+        guard let selection = Selection(name), selection.service != nil, selection.replica == nil else {
+            throw ValidationError("--index needs the name of a service")
+        }
+        return "\(name).\(index - 1)"
+    }
+}
+
+extension Verb {
+    /// Resolves the names of a listing. An empty result stands for the whole cluster.
+    func listed(_ names: [String], in scope: ListingScope) async throws -> [String] {
+        guard !scope.allApps else { return names }
+        let resolver = try resolver(scope.project)
+        guard names.isEmpty, resolver.project.app == nil else { return try await resolver.targets(names, for: .read) }
+        resolver.noteProblem()
+        return []
+    }
+
+    /// Returns the resolver for the project that the options, the environment and the current directory select.
+    func resolver(_ option: ProjectOption?) throws -> NameResolver {
+        let (project, isNamed) = try ProjectOption.load(named: option?.projectName)
+        return NameResolver(project: project, isNamed: isNamed, cluster: try globals.endpoint().clusterName) { name in
             do {
                 guard let app = try await withCluster(nil, { try await $0.existingApp(name) }) else { return nil }
                 return app.definition.decodedSpec?.services.map(\.name)

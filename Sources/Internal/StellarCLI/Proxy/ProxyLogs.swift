@@ -22,6 +22,7 @@ struct ProxyLogs: Verb {
     )
 
     @OptionGroup(title: "Global options") var globals: GlobalOptions
+    @OptionGroup var project: ProjectOption
 
     @Flag(name: .shortAndLong, help: "Follow the log.") var follow = false
 
@@ -32,7 +33,7 @@ struct ProxyLogs: Verb {
 
     func run() async throws {
         var request = ProxyLogsRequest()
-        request.app = app.map(ApplicationName.app(of:)) ?? ""
+        request.app = try await resolver(project).filter(app, for: .app).map(ApplicationName.app(of:)) ?? ""
         request.follow = follow
         request.last = count
         try await withClient(limit: nil) { client in

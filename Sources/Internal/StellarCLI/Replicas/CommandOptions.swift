@@ -5,11 +5,15 @@ import StellarPlatform
 
 /// The options and stream handling that `sctl exec` and `sctl run` share.
 struct CommandOptions: ParsableArguments {
-    @Flag(name: [.customLong("interactive"), .customShort("i")], help: "Pass stdin to the command.")
-    var hasInput = false
+    /// Docker's flag. It matters only in the background, where sctl would otherwise leave the terminal alone.
+    @Flag(name: .shortAndLong, help: .hidden)
+    var interactive = false
 
-    @Flag(name: [.customLong("tty"), .customShort("t")], help: "Allocate a terminal for the command.")
-    var hasTerminal = false
+    @Flag(name: .shortAndLong, help: "Allocate a terminal, even if stdout is not one.")
+    var tty = false
+
+    @Flag(name: [.customShort("T"), .customLong("no-tty"), .customLong("no-TTY")], help: "Do not allocate a terminal.")
+    var noTTY = false
 
     @Option(
         name: [.long, .customShort("u")],
@@ -28,7 +32,10 @@ struct CommandOptions: ParsableArguments {
 
     @Option(
         name: [.long, .customShort("e")],
-        help: ArgumentHelp("Set an environment variable. Can be repeated.", valueName: "name=value")
+        help: ArgumentHelp(
+            "Set an environment variable. A name alone passes on your own value. Can be repeated.",
+            valueName: "name=value"
+        )
     )
     var env: [String] = []
 
@@ -49,23 +56,28 @@ struct CommandOptions: ParsableArguments {
         if let word = words.first, word.hasPrefix("-"), word != "--" {
             throw ValidationError("Unknown option '\(word)'")
         }
-        for variable in env where !variable.contains("=") || variable.hasPrefix("=") {
+        for variable in env where variable.isEmpty || variable.hasPrefix("=") {
             throw ValidationError("--env: \"\(variable)\" is not NAME=VALUE")
         }
     }
 
     /// Builds a command from the options and the arguments after the name.
     ///
-    /// - Throws: ``Failure`` if `-i` and `-t` are both set but stdin is not a terminal.
+    /// - Throws: ``Failure`` if `-t` is set but stdin is not a terminal.
     func command(_ words: [String], in target: ExecCommand.Target) throws -> ExecCommand {
-        if hasTerminal, hasInput, isatty(STDIN_FILENO) != 1 {
-            throw Failure("stdin is not a terminal; omit -t")
-        }
+        let isTerminal = isatty(STDIN_FILENO) == 1
+        if tty, !noTTY, !isTerminal { throw Failure("stdin is not a terminal; omit -t") }
+        // A background process is stopped when it reads from its terminal.
+        let hasInput = interactive || !isTerminal || [-1, getpgrp()].contains(tcgetpgrp(STDIN_FILENO))
+        // A terminal changes line endings, which would corrupt redirected output.
+        let hasTerminal = !noTTY && (tty || hasInput && isTerminal && isatty(STDOUT_FILENO) == 1)
         var command = ExecCommand(Self.command(words), in: target)
         command.node = node
         command.user = user
         command.workingDirectory = workdir
-        command.environment = env
+        command.environment = env.compactMap { variable in
+            variable.contains("=") ? variable : environmentVariable(variable).map { "\(variable)=\($0)" }
+        }
         command.hasInput = hasInput
         if hasTerminal { command.terminal = (TerminalSize.ofInput.columns, TerminalSize.ofInput.rows) }
         return command
@@ -100,13 +112,13 @@ struct CommandOptions: ParsableArguments {
                             group.addTask { try await Self.sendSizes(after: first, to: process) }
                         }
                         // Take over the terminal only now. Until here, Ctrl-C must stop sctl, and ssh may need a password.
-                        if hasTerminal, hasInput {
+                        if command.terminal != nil, command.hasInput {
                             terminal = RawTerminal()
                         } else {
                             group.addTask { try await SignalRelay.run(console) { try await process.signal($0) } }
                         }
                         // Read stdin only now, so that the terminal is already raw and a failed start consumes no input.
-                        if hasInput { group.addTask { try await process.sendInput(of: STDIN_FILENO) } }
+                        if command.hasInput { group.addTask { try await process.sendInput(of: STDIN_FILENO) } }
                     }
                 }
             }

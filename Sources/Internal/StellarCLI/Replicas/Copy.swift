@@ -24,6 +24,8 @@ struct Copy: Verb {
     )
 
     @OptionGroup(title: "Global options") var globals: GlobalOptions
+    @OptionGroup var project: ProjectOption
+    @OptionGroup var replica: ReplicaIndexOption
 
     @Option(
         name: .long,
@@ -64,7 +66,7 @@ struct Copy: Verb {
     func validate() throws {
         let places = [Place(source), Place(destination)]
         switch (places[0], places[1]) {
-        case (.there(let name, _), .here), (.here, .there(let name, _)): _ = try ApplicationName.required(name)
+        case (.there, .here), (.here, .there): break
         default:
             throw ValidationError("one path must be local and the other in a replica, such as shop.web:/tmp")
         }
@@ -75,10 +77,14 @@ struct Copy: Verb {
 
     func run() async throws {
         switch (Place(source), Place(destination)) {
-        case (.there(let name, let path), .here(let target)): try await fetch(name, path, to: target)
-        case (.here(let path), .there(let name, let target)): try await send(path, to: name, target)
+        case (.there(let name, let path), .here(let target)): try await fetch(resolved(name), path, to: target)
+        case (.here(let path), .there(let name, let target)): try await send(path, to: resolved(name), target)
         default: break
         }
+    }
+
+    private func resolved(_ name: String) async throws -> String {
+        try await replica.applied(to: resolver(project).target(name, for: .read))
     }
 
     /// Splits a path into its parent directory and its last component. For example, `a/b/` gives `a` and `b`.

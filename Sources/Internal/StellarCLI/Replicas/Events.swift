@@ -12,7 +12,7 @@ struct Events: AppVerb {
         usage: "sctl [global options] events [-f] [options] [<name> ...]",
         discussion: """
             Events include users' commands, changes in a replica's state, and the reason for each replica move. \
-            Without a name, they also include changes to nodes and DNS records. Each node keeps about 10,000 events.
+            For the whole cluster, they also include changes to nodes and DNS records. Each node keeps about 10,000 events.
 
             EXAMPLES:
               sctl events -n 10                # Show the last ten events
@@ -22,13 +22,14 @@ struct Events: AppVerb {
     )
 
     @OptionGroup(title: "Global options") var globals: GlobalOptions
+    @OptionGroup var scope: ListingScope
 
     @OptionGroup var wanted: LogOptions
 
     @Option(
         name: .long,
         help: ArgumentHelp(
-            "Show only this app's events. This is the same as passing the name as an argument.",
+            "Show only this app's events.",
             valueName: "app"
         ),
         completion: NameCompletion.apps
@@ -37,7 +38,7 @@ struct Events: AppVerb {
 
     @Argument(
         help: ArgumentHelp(
-            "The app, service or replica: APP, APP.SERVICE or APP.SERVICE.REPLICA. (default: all)",
+            "The app, service or replica: APP, APP.SERVICE or APP.SERVICE.REPLICA. (default: this directory's project, or all)",
             valueName: "name"
         ),
         completion: NameCompletion.replicas
@@ -45,6 +46,7 @@ struct Events: AppVerb {
     var names: [String] = []
 
     func run(with client: ClusterClient) async throws {
+        let names = names.isEmpty && !app.isEmpty ? [] : try await listed(names, in: scope)
         var printer = LogPrinter(isJSON: globals.output == .json)
         func show(_ records: [ReplicaLogRecord]) {
             if globals.output == .json {

@@ -9,7 +9,7 @@ extension ExecProcess {
         threads.start()
         while true {
             // Poll first, because a blocking read cannot be cancelled if the command exits before more input arrives.
-            while try await !threads.runIfActive({ isReady(descriptor, within: 100) }) { try Task.checkCancellation() }
+            while try await !threads.runIfActive({ isReady(descriptor, within: 20) }) { try Task.checkCancellation() }
             let bytes = try await threads.runIfActive { () -> [UInt8] in
                 var buffer = [UInt8](repeating: 0, count: 32 << 10)
                 while true {

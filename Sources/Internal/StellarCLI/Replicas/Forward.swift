@@ -17,6 +17,7 @@ struct Forward: Verb {
     )
 
     @OptionGroup(title: "Global options") var globals: GlobalOptions
+    @OptionGroup var project: ProjectOption
 
     @Option(
         name: .long,
@@ -40,13 +41,12 @@ struct Forward: Verb {
     var ports: [String] = []
 
     func validate() throws {
-        _ = try ApplicationName.required(name)
         guard !ports.isEmpty else { throw ValidationError("the port is missing") }
         for port in ports { _ = try ForwardedPort(port) }
     }
 
     func run() async throws {
-        let name = try ApplicationName.required(name)
+        let name = try await resolver(project).target(name, for: .read)
         // Connections reach the daemon only once somebody uses the port, so check the name now.
         guard try await !app(selectedBy: name).services.isEmpty else {
             throw Failure("\(name) has 0 replicas", status: .notFound)

@@ -17,7 +17,9 @@ struct LogOptions: ParsableArguments {
             valueName: "lines"
         )
     )
-    var last: UInt32?
+    var lines: String?
+
+    var last: UInt32? { lines.flatMap { UInt32($0) } }
 
     @Option(
         name: .long,
@@ -41,7 +43,12 @@ struct LogOptions: ParsableArguments {
     )
     var node: String?
 
-    func validate() throws { _ = try query([]) }
+    func validate() throws {
+        if let lines, lines != "all", last == nil {
+            throw ValidationError("invalid number of lines \"\(lines)\"; use a number, or all")
+        }
+        _ = try query([])
+    }
 
     func query(_ names: [String]) throws -> LogQuery {
         // A Date is less precise than a log's timestamps. The margin keeps a line whose exact timestamp was given.

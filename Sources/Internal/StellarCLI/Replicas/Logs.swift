@@ -8,7 +8,7 @@ struct Logs: AppVerb {
     static let configuration = CommandConfiguration.verb(
         commandName: "logs",
         abstract: "Show the logs of an app, a service or a replica.",
-        usage: "sctl [global options] logs [-f] [-n <lines>] [options] <name> ...",
+        usage: "sctl [global options] logs [-f] [-n <lines>] [options] [<name> ...]",
         discussion: """
             Merges the stdout and stderr of the replicas on all nodes, oldest line first. If a node does not respond, \
             sctl prints a warning and skips it.
@@ -25,6 +25,8 @@ struct Logs: AppVerb {
     )
 
     @OptionGroup(title: "Global options") var globals: GlobalOptions
+    @OptionGroup var project: ProjectOption
+    @OptionGroup var replica: ReplicaIndexOption
 
     @OptionGroup var wanted: LogOptions
 
@@ -40,6 +42,9 @@ struct Logs: AppVerb {
     @Flag(name: .long, help: "Print control characters unchanged, even on a terminal.")
     var raw = false
 
+    @Flag(help: "Do not color the replicas' names.") var noColor = false
+    @Flag(help: "Do not show the replicas' names.") var noLogPrefix = false
+
     @Argument(
         help: ArgumentHelp("The app, service or replica: APP, APP.SERVICE or APP.SERVICE.REPLICA.", valueName: "name"),
         completion: NameCompletion.replicas
@@ -47,21 +52,20 @@ struct Logs: AppVerb {
     var names: [String] = []
 
     func validate() throws {
-        guard !names.isEmpty else { throw ValidationError("you must specify an application name") }
-        for name in names { _ = try ApplicationName.required(name) }
         if let grep, (try? Regex(grep)) == nil {
             throw ValidationError("--grep: invalid regular expression \"\(grep)\"")
         }
     }
 
     func run(with client: ClusterClient) async throws {
+        let names = try await resolver(project).targets(names, for: .read).map(replica.applied)
         let isTerminal = isatty(STDOUT_FILENO) == 1
         var printer = LogPrinter(
             isJSON: globals.output == .json,
             // Omit the name prefix if only one replica was requested.
-            showsNames: names.count > 1 || names.contains { Selection($0)?.replica == nil },
+            showsNames: !noLogPrefix && (names.count > 1 || names.contains { Selection($0)?.replica == nil }),
             showsTimes: timestamps,
-            isColoured: isTerminal && environmentVariable("NO_COLOR") == nil,
+            isColoured: isTerminal && !noColor && environmentVariable("NO_COLOR") == nil,
             isRaw: raw || !isTerminal
         )
         let show = { (lines: [UInt8]) in

@@ -9,7 +9,7 @@ struct Ps: AppVerb {
     static let configuration = CommandConfiguration.verb(
         commandName: "ps",
         abstract: "List replicas.",
-        usage: "sctl [global options] ps [<name>]",
+        usage: "sctl [global options] ps [<name> ...]",
         discussion: """
             Shows each replica's node, status, uptime, restart count, IP address and image. If its node is down or \
             cannot report, the status is 'unknown' and the other columns are from the node's last report.
@@ -17,33 +17,60 @@ struct Ps: AppVerb {
             EXAMPLES:
               sctl ps shop.web  # List the replicas of one service
               sctl ps -o wide   # Add the image digest, PID and status reason
+              sctl ps -q        # Print only the names
             """
     )
 
     @OptionGroup(title: "Global options") var globals: GlobalOptions
+    @OptionGroup var scope: ListingScope
 
     @Argument(
         help: ArgumentHelp(
-            "The app, service or replica: APP, APP.SERVICE or APP.SERVICE.REPLICA. (default: all)",
+            "The app, service or replica: APP, APP.SERVICE or APP.SERVICE.REPLICA. (default: this directory's project, or all)",
             valueName: "name"
         ),
         completion: NameCompletion.replicas
     )
-    var name: String?
+    var names: [String] = []
 
-    func validate() throws {
-        guard let name, Selection(name) == nil else { return }
-        throw ValidationError("invalid name \"\(name)\": use APP, APP.SERVICE or APP.SERVICE.REPLICA")
-    }
+    @Flag(help: "Print only the names of the services.")
+    var services = false
+
+    @Option(
+        help: ArgumentHelp(
+            "Show only replicas with this status, such as running. Can be repeated.",
+            valueName: "status"
+        )
+    )
+    var status: [String] = []
 
     func run(with client: ClusterClient) async throws {
-        let selection = name.flatMap { Selection($0) }
-        let replicas = try await client.apps().flatMap(\.source.message.services).filter { replica in
-            selection.map { ContainerID(replica.name).map($0.contains) ?? false } ?? true
+        let selections = try await listed(names, in: scope).map { name in
+            if let selection = Selection(name) { return selection }
+            throw ValidationError("invalid name \"\(name)\": use APP, APP.SERVICE or APP.SERVICE.REPLICA")
+        }
+        var replicas = try await client.apps().flatMap(\.source.message.services).filter { replica in
+            selections.isEmpty || selections.contains { ContainerID(replica.name).map($0.contains) == true }
         }.sorted { ReplicaName($0.name) < ReplicaName($1.name) }
-        if let name, replicas.isEmpty { throw Failure("\(name) has no replicas", status: .notFound) }
-        render(replicas) { Self.table(replicas, now: Int64(time(nil)), isWide: globals.style == .wide) }
+        if replicas.isEmpty, let first = selections.first {
+            guard names.isEmpty else { throw Failure("\(first) has no replicas", status: .notFound) }
+            console.note("\(first) has no replicas. For the whole cluster: sctl ps --all-apps")
+        }
+        if !status.isEmpty { replicas.removeAll { !status.contains(Self.state(of: $0)) } }
+        if services {
+            let names = Set(replicas.compactMap { ContainerID($0.name)?.service }).sorted()
+            return render(names) { names.terminated }
+        }
+        render(replicas) {
+            globals.quiet && globals.style == .table
+                ? replicas.map(\.name).terminated
+                : Self.table(replicas, now: Int64(time(nil)), isWide: globals.style == .wide)
+        }
         console.noteVolumeProblems(of: replicas)
+    }
+
+    private static func state(of replica: RuntimeService) -> String {
+        replica.status.isNodeUnavailable ? "unknown" : replica.status.displayState
     }
 
     /// Formats the replica table. `now` is in seconds since 1970.
@@ -52,7 +79,7 @@ struct Ps: AppVerb {
         var table = Table(header + (isWide ? ["DIGEST", "PID", "REASON"] : []), minimumWidth: 8)
         for replica in replicas {
             let status = replica.status
-            let state = status.isNodeUnavailable ? "unknown" : status.displayState
+            let state = state(of: replica)
             let node = status.isNodeUnavailable ? "\(replica.node) (\(status.nodeStatus))" : replica.node
             let health = status.health.isEmpty || status.replicaHealth == .healthy ? "" : " (\(status.health))"
             let isUp = !status.isNodeUnavailable && status.replicaState == .running && status.hasStartedAt

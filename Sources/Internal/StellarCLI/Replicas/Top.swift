@@ -8,7 +8,7 @@ struct Top: AppVerb {
     static let configuration = CommandConfiguration.verb(
         commandName: "top",
         abstract: "Show the CPU, memory and network usage of replicas.",
-        usage: "sctl [global options] top [<name>]",
+        usage: "sctl [global options] top [<name> ...]",
         discussion: """
             On a terminal, the table refreshes until you press q. Otherwise it is printed once. A CPU usage of 100% \
             is one full core. Memory does not include file cache that the kernel can reclaim.
@@ -23,18 +23,20 @@ struct Top: AppVerb {
     private static let keyInterval = Duration.milliseconds(50)
 
     @OptionGroup(title: "Global options") var globals: GlobalOptions
+    @OptionGroup var scope: ListingScope
 
     @Argument(
         help: ArgumentHelp(
-            "The app, service or replica: APP, APP.SERVICE or APP.SERVICE.REPLICA. (default: all)",
+            "The app, service or replica: APP, APP.SERVICE or APP.SERVICE.REPLICA. (default: this directory's project, or all)",
             valueName: "name"
         ),
         completion: NameCompletion.replicas
     )
-    var name: String?
+    var names: [String] = []
 
     func run(with client: ClusterClient) async throws {
-        var before = try await client.usage(of: name) { if globals.output == .json { console.warn($0) } }.map(
+        let names = try await listed(names, in: scope)
+        var before = try await client.usage(ofAll: names) { if globals.output == .json { console.warn($0) } }.map(
             \.source.message
         )
         if globals.output == .json { return console.print(before.jsonText) }
@@ -49,7 +51,7 @@ struct Top: AppVerb {
                 if keyboard?.pressedKeys().contains(UInt8(ascii: "q")) == true { return }
             }
             var missing: [String] = []
-            let now = try await client.usage(of: name) { missing.append($0) }.map(\.source.message)
+            let now = try await client.usage(ofAll: names) { missing.append($0) }.map(\.source.message)
             let size = isLive ? console.terminalSize() : nil
             let table = Self.table(now, since: before)
             guard let size else {

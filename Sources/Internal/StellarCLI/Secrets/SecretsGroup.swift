@@ -1,4 +1,5 @@
 import ArgumentParser
+import StellarCompose
 import StellarCore
 
 struct SecretsGroup: AsyncParsableCommand {
@@ -13,7 +14,10 @@ struct SecretsGroup: AsyncParsableCommand {
 /// The argument that names one secret.
 struct SecretNameArgument: ParsableArguments {
     @Argument(
-        help: ArgumentHelp("The secret's name: APP.NAME, such as shop.db_password.", valueName: "name"),
+        help: ArgumentHelp(
+            "The secret's name: APP.NAME, such as shop.db_password, or NAME in a project.",
+            valueName: "name"
+        ),
         completion: NameCompletion.secrets
     )
     var name = ""
@@ -21,7 +25,12 @@ struct SecretNameArgument: ParsableArguments {
     @Argument(help: .private)
     var extra: [String] = []
 
-    func validate() throws {
+    @OptionGroup var project: ProjectOption
+
+    mutating func validate() throws {
+        if !name.contains("."), let app = try ProjectOption.load(named: project.projectName).project.app {
+            name = "\(app).\(name)"
+        }
         // Do not repeat the arguments in an error: they may contain a value.
         let parts = name.split(separator: ".", maxSplits: 1).map(String.init)
         guard parts.count == 2, Name.problem(with: parts[0]) == nil else {

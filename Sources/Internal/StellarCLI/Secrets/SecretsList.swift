@@ -18,11 +18,13 @@ struct SecretsList: AppVerb {
     )
 
     @OptionGroup(title: "Global options") var globals: GlobalOptions
+    @OptionGroup var project: ProjectOption
 
     @Argument(help: ArgumentHelp("List only this app's secrets.", valueName: "app"), completion: NameCompletion.apps)
-    var app = ""
+    var app: String?
 
     func run(with client: ClusterClient) async throws {
+        let app = try await resolver(project).filter(app, for: .app).map(ApplicationName.app(of:)) ?? ""
         let secrets = try await client.secrets(of: app).map(\.source.message)
         render(secrets) {
             let now = Int64(time(nil))

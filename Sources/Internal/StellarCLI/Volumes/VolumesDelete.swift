@@ -27,7 +27,8 @@ struct VolumesCreate: Verb {
     var node: String?
 
     func run() async throws {
-        let outcome = try await withClient { try await $0.volumes.create(argument.volume, on: node ?? "") }
+        let volume = try await resolver(argument.project).volume(argument.volume, for: .change)
+        let outcome = try await withClient { try await $0.volumes.create(volume, on: node ?? "") }
         report(outcome, action: "created", text: "created \(outcome.volumeList) on \(outcome.nodeList)")
     }
 }
@@ -55,12 +56,13 @@ struct VolumesRename: Verb {
     var newName: String
 
     func run() async throws {
+        let name = try await resolver(argument.project).volume(argument.name, for: .change)
         let request = VolumeRenameRequest.with {
-            $0.name = argument.name
+            $0.name = name
             $0.newName = newName
         }
         let outcome = try await withClient(limit: nil) { try await $0.volumes.rename(request) }
-        report(outcome, action: "renamed", text: "renamed \(argument.name) to \(outcome.volumeList)")
+        report(outcome, action: "renamed", text: "renamed \(name) to \(outcome.volumeList)")
     }
 }
 
@@ -109,9 +111,9 @@ struct VolumesDelete: Verb {
         "the trash keeps the data for a day if disk space allows; to restore it: sctl volumes undelete \(volume)"
     }
 
-    private func deletePermanently() async throws {
+    private func deletePermanently(_ volume: String) async throws {
         let request = VolumePurgeRequest.with {
-            $0.name = argument.volume
+            $0.name = volume
             $0.node = node ?? ""
             $0.trashOnly = trashOnly
             $0.confirmed = yes
@@ -126,14 +128,15 @@ struct VolumesDelete: Verb {
     }
 
     func run() async throws {
-        if purge { return try await deletePermanently() }
-        let outcome = try await withClient(limit: nil) { try await $0.volumes.delete(argument.volume, on: node ?? "") }
+        let volume = try await resolver(argument.project).volume(argument.volume, for: .change)
+        if purge { return try await deletePermanently(volume) }
+        let outcome = try await withClient(limit: nil) { try await $0.volumes.delete(volume, on: node ?? "") }
         let part = node == nil ? "" : "the copy of "
         report(outcome, action: "deleted", text: "deleted \(part)\(outcome.volumeList) on \(outcome.nodeList)")
         // Without an item, undelete would not bring back this node's data if the volume has newer data elsewhere.
         console.note(
             node == nil
-                ? Self.undoHint(argument.volume)
+                ? Self.undoHint(volume)
                 : "the trash keeps the data for a day if disk space allows (see: sctl volumes list --trash)"
         )
     }
@@ -168,7 +171,10 @@ struct VolumesPrune: Verb {
     )
     var names: [String] = []
 
+    @OptionGroup var project: ProjectOption
+
     func run() async throws {
+        let names = try await resolver(project).volumes(names, for: .change)
         let unused = try await withClient { try await $0.volumes.list(.with { $0.names = names }) }
             .volumes.filter { $0.use == .unused }
         let isTable = globals.output == .table

@@ -36,11 +36,12 @@ struct VolumesExport: Verb {
     var replaced = false
 
     func run() async throws {
+        let name = try await resolver(argument.project).volume(argument.name, for: .change)
         guard isatty(STDOUT_FILENO) == 0 else {
             throw Failure("stdout is a terminal; redirect the backup to a file: sctl volumes export … > data.tar")
         }
         let isWhole = try await withClient(limit: nil) { client in
-            try await client.volumes.backup(argument.name, on: node ?? "", replaced: replaced) { responses in
+            try await client.volumes.backup(name, on: node ?? "", replaced: replaced) { responses in
                 var isWhole = false
                 for try await response in responses {
                     switch response.content {
@@ -85,6 +86,7 @@ struct VolumesImport: Verb {
     var node: String?
 
     func run() async throws {
+        let name = try await resolver(argument.project).volume(argument.name, for: .change)
         guard isatty(STDIN_FILENO) == 0 else {
             throw Failure("stdin is a terminal; give it an archive: sctl volumes import … < data.tar")
         }
@@ -92,7 +94,7 @@ struct VolumesImport: Verb {
         let isFile = fstat(STDIN_FILENO, &input) == 0 && input.st_mode & S_IFMT == S_IFREG
         let size = isFile ? UInt64(clamping: input.st_size) : 0
         let outcome = try await withClient(limit: nil) { client in
-            try await client.volumes.restore(argument.name, on: node ?? "", size: size) { call in
+            try await client.volumes.restore(name, on: node ?? "", size: size) { call in
                 var bytes = [UInt8](repeating: 0, count: Self.chunk)
                 while true {
                     let count = read(STDIN_FILENO, &bytes, bytes.count)

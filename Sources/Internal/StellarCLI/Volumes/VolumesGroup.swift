@@ -19,13 +19,15 @@ struct VolumesGroup: AsyncParsableCommand {
     )
 }
 
-/// The argument for commands that need the full name of a volume.
+/// The argument for commands that need the volume's own name.
 struct VolumeArgument: ParsableArguments {
     @Argument(
-        help: ArgumentHelp("The full name of the volume, such as shop.data.", valueName: "volume"),
+        help: ArgumentHelp("The volume, such as shop.data, or data in its project's directory.", valueName: "volume"),
         completion: NameCompletion.volumes
     )
     var volume: String
+
+    @OptionGroup var project: ProjectOption
 }
 
 /// The argument for commands that also find a volume by its app, service or replica.
@@ -35,6 +37,8 @@ struct VolumeNameArgument: ParsableArguments {
         completion: NameCompletion.volumes
     )
     var name: String
+
+    @OptionGroup var project: ProjectOption
 }
 
 /// The `--allow-empty-volumes` flag of the commands that deploy an app.

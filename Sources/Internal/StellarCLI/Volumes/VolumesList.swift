@@ -37,6 +37,7 @@ struct VolumesList: Verb {
     )
 
     @OptionGroup(title: "Global options") var globals: GlobalOptions
+    @OptionGroup var project: ProjectOption
 
     @Flag(help: "Wait for the current size of each volume, which can take minutes.")
     var size = false
@@ -51,6 +52,7 @@ struct VolumesList: Verb {
     var names: [String] = []
 
     func run() async throws {
+        let names = try await resolver(project).volumes(names, for: .read)
         let request = VolumeListRequest.with {
             $0.names = names
             $0.measure = size

@@ -25,9 +25,10 @@ struct VolumesCopy: Verb {
     var to: String
 
     func run() async throws {
+        let name = try await resolver(argument.project).volume(argument.name, for: .change)
         let console = console
         let outcome = try await withClient(limit: nil) { client in
-            try await VolumeTransferPrinter.run(client.volumes.copy, name: argument.name, to: to, console: console)
+            try await VolumeTransferPrinter.run(client.volumes.copy, name: name, to: to, console: console)
         }
         report(outcome, action: "copied", text: "copied \(outcome.volumeList) to \(outcome.nodeList)")
     }
@@ -65,11 +66,12 @@ struct VolumesMove: Verb {
     var yes = false
 
     func run() async throws {
+        let name = try await resolver(argument.project).volume(argument.name, for: .change)
         let console = console
         let outcome = try await withClient(limit: nil) { client in
             try await VolumeTransferPrinter.run(
                 client.volumes.move,
-                name: argument.name,
+                name: name,
                 to: to,
                 isConfirmed: yes,
                 console: console

@@ -38,7 +38,8 @@ struct VolumesPromote: Verb {
     var node: String?
 
     func run() async throws {
-        let request = VolumeReplaceRequest(argument, on: node, loss)
+        let name = try await resolver(argument.project).volume(argument.name, for: .change)
+        let request = VolumeReplaceRequest(name, on: node, loss)
         let outcome = try await withClient(limit: nil) { try await $0.volumes.promote(request) }
         report(outcome, action: "promoted", text: "promoted \(outcome.volumeList) on \(outcome.nodeList)")
     }
@@ -73,7 +74,8 @@ struct VolumesReset: Verb {
     var node: String?
 
     func run() async throws {
-        let request = VolumeReplaceRequest(argument, on: node, loss)
+        let name = try await resolver(argument.project).volume(argument.name, for: .change)
+        let request = VolumeReplaceRequest(name, on: node, loss)
         let outcome = try await withClient(limit: nil) { try await $0.volumes.reset(request) }
         report(outcome, action: "reset", text: "reset \(outcome.volumeList) on \(outcome.nodeList)")
     }
@@ -108,8 +110,9 @@ struct VolumesUndelete: Verb {
     var item: String?
 
     func run() async throws {
+        let volume = try await resolver(argument.project).volume(argument.volume, for: .change)
         let request = VolumeUndeleteRequest.with {
-            $0.name = argument.volume
+            $0.name = volume
             $0.item = item ?? ""
             $0.confirmed = loss.yes
         }
@@ -119,9 +122,9 @@ struct VolumesUndelete: Verb {
 }
 
 extension VolumeReplaceRequest {
-    fileprivate init(_ argument: VolumeNameArgument, on node: String?, _ loss: DataLossOption) {
+    fileprivate init(_ name: String, on node: String?, _ loss: DataLossOption) {
         self.init()
-        name = argument.name
+        self.name = name
         self.node = node ?? ""
         confirmed = loss.yes
     }

@@ -40,12 +40,25 @@ extension ReplicaCommands {
         do {
             try await prepare(container.slot, responses)
             try await volumes.using(container.volumes) { try await temporary.make(container.slot) }
+            if start.keepEntrypoint, !start.command.isEmpty {
+                let process = start.image.isEmpty ? container.slot.service.process : Service.Process()
+                start.command = try await entrypoint(of: id, with: process) + start.command
+            }
             try await run(start, id, requests, responses)
             await temporary.remove(id)
         } catch {
             await temporary.remove(id)
             throw error
         }
+    }
+
+    /// Returns the service's entrypoint, or else that of the container's image. `args` replaces both.
+    private func entrypoint(of id: ContainerID, with process: Service.Process) async throws -> [String] {
+        guard process.args.isEmpty, process.entrypoint.isEmpty else { return process.entrypoint }
+        guard let image = try await runtime.container(id.description)?.image else {
+            throw StellarError(.notFound, "\(id) was removed before its command started")
+        }
+        return try await runtime.imageConfiguration(image).entrypoint
     }
 
     /// Reserves the replica's data if the container runs the service's own command and can write to that data.

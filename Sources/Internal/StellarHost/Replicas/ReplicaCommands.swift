@@ -57,7 +57,7 @@ package struct ReplicaCommands: Sendable {
         guard !start.command.isEmpty else {
             throw StellarError(
                 .invalidArgument,
-                "no command specified; to open a shell: sctl exec -it \(start.name) -- sh"
+                "no command specified; to open a shell: sctl exec \(start.name) sh"
             )
         }
         let replica = try search.find(start.name, on: start.node)
