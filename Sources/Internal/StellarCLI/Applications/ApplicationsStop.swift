@@ -66,7 +66,8 @@ struct ApplicationsStart: AppVerb {
     var names: [String] = []
 
     func run(with client: ClusterClient) async throws {
-        let targets = try await resolver(project).targets(names, for: .change)
+        // As strict as stop, so that `sctl start APP` never starts only the service of that name.
+        let targets = try await resolver(project).targets(names, for: .destroy)
         for name in try await inStartOrder(targets) {
             try await follow(progress.progress) { try await client.start(name, progress: $0) }
         }
