@@ -71,6 +71,7 @@ package struct AppDocument: Sendable {
         loader.paths = options.files
         loader.projectName = options.name
         loader.profiles = options.profiles
+        loader.services = options.services
         loader.envFiles = options.envFiles
         return [translate(loader.load(), reader: files)]
     }

@@ -24,6 +24,8 @@ public struct ComposeProject: Sendable {
         public var environment: [String: String]?
         /// The files and directories that the project may read outside its own directory or Git repository (`--allow-path`).
         public var allowedPaths: [String]
+        /// The services that the user has named, whose profiles are enabled too.
+        package var services: [String] = []
         /// The content of the file `-`.
         package var standardInput: [UInt8] = []
         /// Asks the user whether the project may read a path that is not allowed.
@@ -56,10 +58,10 @@ public struct ComposeProject: Sendable {
     /// The absolute path of the directory that the project's relative paths start at.
     public var directory: String { document.directory }
 
-    package let document: AppDocument
+    package private(set) var document: AppDocument
     /// The encoded trees that the app's `files` refer to.
     package let files: [Data]
-    package let secrets: [String: Data]
+    package private(set) var secrets: [String: Data]
     package let unreadableSecrets: [Diagnostic]
     private let loaded: AppSpec
 
@@ -108,6 +110,13 @@ public struct ComposeProject: Sendable {
         var spec = loaded
         spec.app = app
         return spec
+    }
+
+    /// Leaves out the read-only mounts and the secrets that only other services use.
+    package mutating func limitUploads(to services: Set<String>) {
+        let used = Set(app.services.filter { services.contains($0.name) }.flatMap(\.secretNames))
+        secrets = secrets.filter { used.contains($0.key) }
+        document.contentMounts.removeAll { !services.contains($0.service) }
     }
 
     /// Throws if a secret could not be read, which a deploy cannot do without.

@@ -21,6 +21,20 @@ public struct DeployOptions: Sendable {
     public var builds: Builds?
     /// The services whose tags are looked up again, or `all`. The others keep their digests, except in an app file.
     public var pull: Set<String> = []
+    /// The services to build and deploy, or none for the whole app.
+    ///
+    /// The others stay as they run, unless they share a changed secret or writable mount with these.
+    public var services: Set<String> = []
+    /// Whether the services that ``services`` depend on are deployed too.
+    public var includesDependencies = true
+    /// Whether a deploy of some ``services`` removes those that the project no longer has, as a deploy of the whole app does.
+    public var removesOrphans = false
+    /// Replaces the containers of ``services``, or of the whole app, even if nothing has changed.
+    public var recreates = false
+    /// Whether the deploy starts its services if they are stopped.
+    public var startsStopped = false
+    /// Numbers of replicas that take the place of the project's, by service.
+    public var replicas: [String: Int] = [:]
     /// The kinds of risk that need no question.
     public var acceptedRisks: Set<DeployRisk.Kind> = []
     /// Lets a replica start on a new volume although an existing one would no longer be used.

@@ -14,7 +14,7 @@ public struct Deployment: Sendable {
     package private(set) var project: ComposeProject?
     package private(set) var spec: AppSpec
     private var answers: DeployQuestions
-    private var pulls: [String] = []
+    private var selection: ServiceSelection
     private var content = ProjectContent()
     private var seeds: VolumeSeeds?
     /// Whether the cluster has checked the request during the preparation.
@@ -28,6 +28,9 @@ public struct Deployment: Sendable {
     public var name: String { spec.app.name }
     /// The questions without an answer. If there are any, the deploy throws ``DeployRefusal`` and changes nothing.
     public var questions: [DeployQuestion] { answers.unanswered }
+
+    /// The services that the user has named, as `APP.SERVICE`, or else the app.
+    package var targets: [String] { selection.named.sorted().map { "\(name).\($0)" }.nonEmpty ?? [name] }
 
     private var options: DeployOptions { answers.options }
     private var isBeforeImport: Bool { dockerImport?.isFinished == false }
@@ -46,6 +49,7 @@ public struct Deployment: Sendable {
         self.project = project
         self.spec = spec
         answers = DeployQuestions(options: options, progress: progress)
+        selection = try ServiceSelection(options, in: spec.app, composeName: project?.document.composeName)
         guard UInt32(exactly: options.expectedVersion ?? 0) != nil else {
             throw StellarError(.invalidArgument, "the expected version must be a number from the app's history, or 0")
         }
@@ -53,7 +57,6 @@ public struct Deployment: Sendable {
             let advice = "deploy a project with the option builds, or set the service's image and set its build to nil"
             throw StellarError(.failedPrecondition, "\(name).\(service.name) needs an image build; \(advice)")
         }
-        pulls = try options.pull.sorted().flatMap(services(toPull:))
         guard let project else { return }
         let isEnabled = if case .using = options.builds { true } else { false }
         builds = try ServiceBuilds(
@@ -63,20 +66,10 @@ public struct Deployment: Sendable {
             variables: project.document.environment,
             isEnabled: isEnabled
         ).builds
+        builds = selection.needed(builds, by: self.spec.app)
+        if let services = selection.services { self.project?.limitUploads(to: services) }
         try project.checkSecrets()
         if !options.isOriginalCreate { self.spec.app.labels[DeployRisk.optionsLabel] = project.recordedOptions }
-    }
-
-    private func services(toPull word: String) throws -> [String] {
-        let all = spec.app.services.map(\.name)
-        let service = project?.document.composeName.map { ComposeNames(project: $0).service(word) } ?? word
-        if all.contains(service) { return [service] }
-        // Docker Compose spells it `--pull always`.
-        if ["all", "always"].contains(word) { return all }
-        throw StellarError(
-            .invalidArgument,
-            "\(name) has no service \(quoted(word)) to pull; use one of: \(all.joined(separator: ", "))"
-        )
     }
 
     /// Compares the app and its files with the cluster's, and asks the questions.
@@ -87,7 +80,7 @@ public struct Deployment: Sendable {
         let hasContent = project.map(ProjectContent.isNeeded) == true
         let isCompared =
             !options.isOriginalCreate || hasContent || !spec.app.seededVolumes.isEmpty || options.expectedVersion != nil
-            || options.backsUp == true
+            || options.backsUp == true || selection.services != nil || options.recreates
         let current = isCompared ? try await client.existingApp(name) : nil
         let deployed = current?.definition.decodedSpec
         try checkVersion(of: current)
@@ -95,6 +88,11 @@ public struct Deployment: Sendable {
             let advice = "run sctl cluster upgrade, or make the backup yourself: sctl backups run"
             throw StellarError(.failedPrecondition, "this node cannot back up an app before a deploy; \(advice)")
         }
+        guard selection.services == nil || current?.version != 0 else {
+            let advice = "deploy all of them, try again later, or run: sctl cluster upgrade"
+            throw StellarError(.failedPrecondition, "this node cannot deploy single services of \(name) yet; \(advice)")
+        }
+        selection.apply(to: &spec, over: deployed)
         if let deployed, !options.isOriginalCreate { try await confirmChanges(since: deployed) }
         if var project, hasContent {
             project.app = spec.app
@@ -232,7 +230,9 @@ public struct Deployment: Sendable {
         request.files = project?.files ?? []
         request.secrets = project?.secrets ?? [:]
         request.keepDigests = project.map { $0.document.composeName != nil } ?? true
-        request.pull = pulls
+        request.pull = selection.pulls
+        request.onlyServices = selection.services?.sorted() ?? []
+        request.startStopped = options.startsStopped
         // A move from Docker has its own check for empty volumes. The node's check would wrongly refuse it, because an
         // imported volume that only an image declares looks unused until that image is pulled.
         request.allowEmptyVolumes = options.allowsEmptyVolumes || dockerImport != nil

@@ -9,7 +9,7 @@ import SwiftProtobuf
 /// Deploys a project's read-only mounts. Small ones are part of the request, and large ones are pushed as images.
 struct ProjectContent: Sendable {
     /// The app label that lists the directories of read-only mounts with files that Git ignores, separated by colons.
-    private static let untrackedLabel = "stellar.untracked-content"
+    static let untrackedLabel = "stellar.untracked-content"
     private static let maximumLabelBytes = 2000
     /// Directories that running the project leaves in its source, and that no app needs.
     private static let caches: Set = ["__pycache__", ".pytest_cache", ".mypy_cache", ".ruff_cache"]
@@ -88,9 +88,12 @@ struct ProjectContent: Sendable {
             against: deployed,
             prompts: &prompts
         )
+        // In a deploy of some services, the label has the directories of the others.
+        let others = (project.app.labels[Self.untrackedLabel] ?? "").split(separator: ":").map(String.init)
+            .filter { !sources.contains(where: $0.isPath(atOrBelow:)) }
         var room = Self.maximumLabelBytes
         project.app.labels[Self.untrackedLabel] =
-            areas.prefix { area in
+            (areas + others).prefix { area in
                 room -= area.utf8.count + 1
                 return room >= 0
             }.joined(separator: ":").nonEmpty
@@ -98,17 +101,19 @@ struct ProjectContent: Sendable {
         for (source, files) in pending.values { try await prompts.confirmUpload(of: files.manifest.size, from: source) }
     }
 
-    /// Whether the deployed app has a read-only volume for the mount, with files that the project cannot provide.
+    /// Whether the app has a read-only volume for the mount, with files that the project cannot provide.
     private static func hasOtherData(
         _ volume: Volume,
         of project: ComposeProject,
         deployed: App?,
         _ api: APIClient
     ) async throws -> Bool {
-        guard let old = deployed?.services.flatMap(\.volumes).first(where: { $0.name == volume.name && $0.readOnly })
-        else { return false }
+        let old = deployed?.services.flatMap(\.volumes).first { $0.name == volume.name && $0.readOnly }
         let id = VolumeID(app: project.app.name, name: volume.name)
-        guard let base = try? await api.seedBase(of: id, deployed: old.seed) else { return true }
+        // An app that was removed has left its volumes.
+        let left = deployed == nil ? try await api.volumeSummaries(of: id.app).map(\.id) : []
+        guard old != nil || left.contains(id) else { return false }
+        guard let base = try? await api.seedBase(of: id, deployed: old?.seed ?? "") else { return true }
         let path = try project.localPath(of: volume)
         return base.isWritten || base.untracked == .never
             || !volume.isFile

@@ -12,6 +12,8 @@ package struct ComposeLoader {
     package var paths: [String] = []
     package var projectName: String?
     package var profiles: [String] = []
+    /// The services whose profiles are enabled too.
+    package var services: [String] = []
     package var envFiles: [String] = []
 
     private let workingDirectory: String
@@ -97,7 +99,7 @@ package struct ComposeLoader {
             variables: variables
         )
         let listed = variables["COMPOSE_PROFILES", default: ""].split { $0 == "," || $0 == " " }.map(String.init)
-        let resolver = ModelResolver(
+        var resolver = ModelResolver(
             context: context,
             directory: project.directory,
             variables: variables,
@@ -105,6 +107,7 @@ package struct ComposeLoader {
         )
         project.options = options(files: paths, profiles: resolver.profiles, in: project.directory)
         let merged = reader.model(of: parsed)
+        resolver.enableProfiles(of: services, in: merged)
         project.declaredServices = merged["services"] ?? project.declaredServices
         project.inactiveServices = resolver.inactiveServices(of: merged)
         let root = resolver.resolve(merged)

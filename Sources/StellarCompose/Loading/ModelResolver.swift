@@ -5,7 +5,15 @@ struct ModelResolver {
     let context: LoadContext
     let directory: String
     let variables: [String: String]
-    let profiles: Set<String>
+    var profiles: Set<String>
+
+    mutating func enableProfiles(of services: [String], in model: JSONNode) {
+        let named = Set(services.map { Name.suggestion(for: $0) })
+        for member in Normalizer.serviceSections.flatMap({ model[key: $0]?.objectMembers ?? [] })
+        where named.contains(Name.suggestion(for: member.name)) {
+            profiles.formUnion(member.node[key: "profiles"]?.arrayElements?.compactMap(\.scalarText) ?? [])
+        }
+    }
 
     func resolve(_ model: JSONNode) -> JSONNode {
         var isActive: [String: Bool] = [:]

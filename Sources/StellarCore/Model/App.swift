@@ -25,6 +25,14 @@ public struct App: Sendable, Hashable {
         }
     }
 
+    /// Removes the dependencies on services that the app lacks.
+    package mutating func dropMissingDependencies() {
+        let names = Set(services.map(\.name))
+        for (index, service) in services.enumerated() {
+            services[index].dependsOn = service.dependsOn.filter { names.contains($0.key) }
+        }
+    }
+
     /// Returns the service with the given name, or `nil` if there is none.
     public func service(named name: String) -> Service? {
         services.first { $0.name == name }

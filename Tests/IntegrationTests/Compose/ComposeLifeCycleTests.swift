@@ -59,6 +59,13 @@ struct ComposeLifeCycleTests {
             try await node.sctl("deploy", "-f", file(2))
             let notes = try await node.exec("shop.shell.0", "sh", "-c", "cat /notes/log; sort /notes/once").output
             #expect(notes.split(separator: "\n") == ["schema", "clock 1", "schema", "clock 2", "fill", "shell"])
+
+            // Neither the migration nor the unnamed services run again.
+            try await node.sctl("up", "-d", "-f", file(3), "--no-deps", "--force-recreate", "shell")
+            for _ in 1...2 { try await node.sctl("-f", file(3), "down", "--yes") }
+            try await node.sctl("compose", "-f", file(4), "up", "--wait", "clock")
+            let later = try await node.exec("shop.clock.0", "sh", "-c", "tail -n 3 /notes/log; sort /notes/once").output
+            #expect(later.split(separator: "\n") == ["clock 2", "schema", "clock 4", "fill", "shell", "shell"])
         }
     }
 }

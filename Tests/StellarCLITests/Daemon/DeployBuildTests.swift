@@ -74,6 +74,36 @@ struct DeployBuildTests {
         }
     }
 
+    @Test func onlyNamedServicesAndTheirBasesAndDependenciesAreBuilt() async throws {
+        let file = """
+            name: shop
+            services:
+              web: {build: {dockerfile_inline: FROM shop-base}, depends_on: [db]}
+              base: {build: {dockerfile_inline: FROM a}}
+              db: {build: {dockerfile_inline: FROM b}}
+              worker: {build: {dockerfile_inline: FROM c}}
+            """
+        try await ScriptedDaemon.with { daemon in
+            [
+                daemon.unary(StellarMethods.Application.get) { (_: ApplicationGetRequest) -> ApplicationGetResponse in
+                    throw RPCError(.notFound, "no such app")
+                }
+            ]
+        } _: { address, _ in
+            try await TemporaryDirectory.with { directory in
+                try TemporaryDirectory.write(file.utf8, to: "\(directory)/compose.yaml")
+                try await ClusterClient.withClient(to: .address(address)) { client in
+                    var options = DeployOptions()
+                    options.builds = .using { _, _ in [] }
+                    options.services = ["web"]
+                    let deployment = try await client.prepare(ComposeProject(directory: directory), options: options)
+                    #expect(deployment.builds.map(\.service) == ["shop.base", "shop.web", "shop.db"])
+                    #expect(deployment.spec.app.services.map(\.name) == ["web", "db"])
+                }
+            }
+        }
+    }
+
     @Test func onlyAbandonedDirectoriesAreRemoved() async throws {
         try await TemporaryDirectory.with { parent in
             try await ChildProcess.check("mkdir", ["\(parent)/sctl-unrelated"])

@@ -111,6 +111,13 @@ public nonisolated struct ApplicationCreateRequest: Sendable {
   /// Values of the app's secrets, by name, of at most 64 KiB each. Plan reads only the names.
   public var secrets: Dictionary<String,Data> = [:]
 
+  /// Changes only these services, and removes those of them that the spec lacks. The others stay as they are deployed,
+  /// unless they share a changed secret or seeded volume. Version 0.4.0 ignores this field.
+  public var onlyServices: [String] = []
+
+  /// Also starts the deployed services if they are stopped.
+  public var startStopped: Bool = false
+
   /// The content of the spec's files, which the daemon cannot read from a `source`. The spec refers to an entry with a
   /// `digest` of `sha256:` and the entry's hash in hexadecimal. Content that the app already has may be left out. At
   /// most 1 MB each, and 4 MB together.
@@ -987,7 +994,7 @@ nonisolated extension ApplicationInfoResponse: SwiftProtobuf.Message, SwiftProto
 
 nonisolated extension ApplicationCreateRequest: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".CreateRequest"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0\u{1}labels\0\u{1}services\0\u{4}a\u{1}keep_images\0\u{1}spec\0\u{3}allow_empty_volumes\0\u{3}watch_startup\0\u{3}keep_digests\0\u{1}pull\0\u{3}expected_version\0\u{1}backup\0\u{2}\u{3}files\0\u{2}\u{a}secrets\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0\u{1}labels\0\u{1}services\0\u{4}a\u{1}keep_images\0\u{1}spec\0\u{3}allow_empty_volumes\0\u{3}watch_startup\0\u{3}keep_digests\0\u{1}pull\0\u{3}expected_version\0\u{1}backup\0\u{2}\u{3}files\0\u{2}\u{a}secrets\0\u{3}only_services\0\u{3}start_stopped\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -1008,6 +1015,8 @@ nonisolated extension ApplicationCreateRequest: SwiftProtobuf.Message, SwiftProt
       case 107: try { try decoder.decodeSingularBoolField(value: &self._backup) }()
       case 110: try { try decoder.decodeRepeatedBytesField(value: &self.files) }()
       case 120: try { try decoder.decodeMapField(fieldType: SwiftProtobuf._ProtobufMap<SwiftProtobuf.ProtobufString,SwiftProtobuf.ProtobufBytes>.self, value: &self.secrets) }()
+      case 121: try { try decoder.decodeRepeatedStringField(value: &self.onlyServices) }()
+      case 122: try { try decoder.decodeSingularBoolField(value: &self.startStopped) }()
       default: break
       }
     }
@@ -1057,6 +1066,12 @@ nonisolated extension ApplicationCreateRequest: SwiftProtobuf.Message, SwiftProt
     if !self.secrets.isEmpty {
       try visitor.visitMapField(fieldType: SwiftProtobuf._ProtobufMap<SwiftProtobuf.ProtobufString,SwiftProtobuf.ProtobufBytes>.self, value: self.secrets, fieldNumber: 120)
     }
+    if !self.onlyServices.isEmpty {
+      try visitor.visitRepeatedStringField(value: self.onlyServices, fieldNumber: 121)
+    }
+    if self.startStopped != false {
+      try visitor.visitSingularBoolField(value: self.startStopped, fieldNumber: 122)
+    }
     try unknownFields.traverse(visitor: &visitor)
   }
 
@@ -1073,6 +1088,8 @@ nonisolated extension ApplicationCreateRequest: SwiftProtobuf.Message, SwiftProt
     if lhs._expectedVersion != rhs._expectedVersion {return false}
     if lhs._backup != rhs._backup {return false}
     if lhs.secrets != rhs.secrets {return false}
+    if lhs.onlyServices != rhs.onlyServices {return false}
+    if lhs.startStopped != rhs.startStopped {return false}
     if lhs.files != rhs.files {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true

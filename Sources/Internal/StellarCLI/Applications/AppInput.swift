@@ -56,7 +56,9 @@ struct AppInput: ParsableArguments {
     }
 
     /// Reads the compose project, or each app file. Warnings go to `console`.
-    func projects(console: Console) throws -> [ComposeProject] {
+    ///
+    /// - Parameter services: The services whose profiles are enabled too.
+    func projects(enabling services: [String] = [], console: Console) throws -> [ComposeProject] {
         var options = ComposeProject.Options(
             files: file,
             name: projectName,
@@ -64,6 +66,7 @@ struct AppInput: ParsableArguments {
             envFiles: envFile,
             allowedPaths: allowPath
         )
+        options.services = services
         options.confirm = { console.isInteractive && console.confirm($0.singleLine) }
         do {
             if file.contains("-") { options.standardInput = try console.readIn(2 * AppFile.maximumSize) }

@@ -1,3 +1,4 @@
+import StellarCore
 import ArgumentParser
 import StellarAPI
 import StellarClient
@@ -34,9 +35,19 @@ struct ApplicationsDelete: AppVerb {
     @Flag(name: .shortAndLong, help: "Do not ask. sctl asks unless you give full names.")
     var yes = false
 
+    /// `sctl down` sets this, so that it can be repeated. A full name must exist, because it may be a mistyped service.
+    @Flag(help: .hidden) var ifExists = false
+
     func run(with client: ClusterClient) async throws {
         let resolver = try resolver(project)
-        let targets = try await resolver.targets(names, for: .destroy)
+        var targets: [String] = []
+        for name in try await resolver.targets(names, for: .destroy) {
+            if ifExists, !names.contains(name), try await !isDeployed(name, client: client) {
+                console.note("\(name) is not deployed on \(resolver.cluster)".singleLine)
+            } else {
+                targets.append(name)
+            }
+        }
         if dry.dryRun {
             for name in targets { show(try await client.plan(deleting: name)) }
             return
@@ -48,5 +59,11 @@ struct ApplicationsDelete: AppVerb {
             report(name, "deleted")
         }
         try await wait(waiting)
+    }
+
+    private func isDeployed(_ name: String, client: ClusterClient) async throws -> Bool {
+        guard let selection = Selection(name), let app = try await client.existingApp(selection.app) else { return false }
+        guard let service = selection.service, let spec = app.definition.decodedSpec else { return true }
+        return spec.service(named: service) != nil
     }
 }

@@ -9,7 +9,7 @@ struct Deploy: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "deploy",
         abstract: "Deploy or update an app, and wait until it is ready.",
-        usage: "sctl [global options] deploy [--file <path> ...] [options]",
+        usage: "sctl [global options] deploy [--file <path> ...] [options] [<service> ...]",
         discussion: """
             Checks the file, builds any images, and deploys the app. Changes to a running app are applied as a \
             rolling update. If the new version does not become ready, Stellar rolls back, unless a new image may have \
@@ -25,9 +25,12 @@ struct Deploy: Verb {
             or if it would lose a host name, a service with data or all services. \
             'sctl apps create' skips these questions, and the five seconds on a first deploy.
 
+            'sctl up' also starts stopped services, and then follows the logs unless you add -d.
+
             EXAMPLES:
               sctl deploy               # Deploy compose.yaml from this directory
               sctl deploy -f shop.yaml  # Deploy a compose file or an app file
+              sctl deploy web           # Deploy only web and its dependencies
               sctl deploy --dry-run     # Show what would change
               sctl deploy --pull db     # Also update db to its tag's newest image
               sctl deploy --from-docker # Move the project's data from Docker first
@@ -36,6 +39,7 @@ struct Deploy: Verb {
 
     @OptionGroup(title: "Global options") var globals: GlobalOptions
     @OptionGroup var input: AppInput
+    @OptionGroup var up: UpOptions
     @OptionGroup var progress: ProgressOption
     @OptionGroup var dry: DryRunOption
     @OptionGroup var waiting: WaitOption
@@ -127,13 +131,19 @@ struct Deploy: Verb {
     )
     var backup: Bool?
 
+    func validate() throws {
+        guard fromDocker == nil || up.services.isEmpty else {
+            throw ValidationError("--from-docker moves the whole project; leave out the service names")
+        }
+    }
+
     func run() async throws { try await deploy(likeOriginal: false) }
 
     /// - Parameter likeOriginal: whether to behave like the original `apps create`, which asks no questions and does not watch the
     ///   replicas of a new app.
     func deploy(likeOriginal: Bool) async throws {
         // Validate all files before deploying any of them.
-        let projects = try input.projects(console: console)
+        let projects = try input.projects(enabling: up.services, console: console)
         var command = self
         command.globals.domains = projects.flatMap(\.app.domains)
         try await command.withOneConnection { try await command.deploy(projects, with: $0, likeOriginal: likeOriginal) }
@@ -194,10 +204,13 @@ struct Deploy: Verb {
         }
         if let open = deployments.flatMap(\.questions).nonEmpty, !dry.dryRun { throw DeployRefusal(questions: open) }
         for deployment in deployments { try await run(deployment) }
+        guard !dry.dryRun, globals.output != .json else { return }
+        try await up.followLogs(of: deployments.flatMap(\.targets), with: client, console: console)
     }
 
     private func options(for app: String, client: ClusterClient, tags: TemporaryTags) -> DeployOptions {
         var options = DeployOptions()
+        up.apply(to: &options)
         options.expectedVersion = ifVersion
         options.backsUp = backup
         let pusher = ImagePusher(

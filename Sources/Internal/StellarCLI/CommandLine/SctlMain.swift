@@ -1,5 +1,6 @@
 import ArgumentParser
 import StellarAPI
+import StellarCompose
 import StellarCore
 import StellarPlatform
 import StellarRPC
@@ -22,14 +23,25 @@ package enum SctlMain {
 
     static func run(arguments: [String], console: Console) async -> SctlExit {
         var arguments = arguments
+        do {
+            arguments = try ComposeCommandLine.translate(arguments) {
+                ProjectOutline.load(in: ".", options: ComposeProject.Options()).services.contains($0)
+            }
+        } catch {
+            return report(error, asJSON: asksForJSON(arguments), to: console)
+        }
         let leading = LeadingOptions.extract(from: &arguments)
         return await LeadingOptions.$current.withValue(leading) { await dispatch(arguments, console: console) }
     }
 
-    private static func dispatch(_ arguments: [String], console: Console) async -> SctlExit {
-        // A usage error has no parsed options.
+    /// A usage error has no parsed options.
+    private static func asksForJSON(_ arguments: [String]) -> Bool {
         let words = arguments.prefix { $0 != "--" }.flatMap { $0.split(separator: "=") }
-        let asksForJSON = zip(words, words.dropFirst()).contains { ["-o", "--output"].contains($0) && $1 == "json" }
+        return zip(words, words.dropFirst()).contains { ["-o", "--output"].contains($0) && $1 == "json" }
+    }
+
+    private static func dispatch(_ arguments: [String], console: Console) async -> SctlExit {
+        let asksForJSON = Self.asksForJSON(arguments)
         return await Console.$current.withValue(console) {
             switch CommandTopics.find(arguments) {
             case .unknown(let word, let group):

@@ -67,7 +67,8 @@ extension AppVerb {
 extension CommandConfiguration {
     /// Aliases that users are likely to type out of habit, keyed by command name.
     private static let shortNames = [
-        "deploy": ["create"], "uncordon": ["undrain"], "list": ["ls"], "delete": ["rm", "remove"], "remove": ["rm"],
+        "deploy": ["up", "create"], "convert": ["config"], "top": ["stats"], "uncordon": ["undrain"], "list": ["ls"],
+        "delete": ["rm", "remove"], "remove": ["rm"],
         "nodes": ["list", "ls"], "export": ["backup"], "import": ["restore"], "ports": ["port"],
     ]
 

@@ -22,6 +22,8 @@ struct Top: AppVerb {
     private static let (firstSpan, span) = (Duration.seconds(1), Duration.seconds(2))
     private static let keyInterval = Duration.milliseconds(50)
 
+    @Flag(help: "Print the table once, even on a terminal.") var noStream = false
+
     @OptionGroup(title: "Global options") var globals: GlobalOptions
     @OptionGroup var scope: ListingScope
 
@@ -41,7 +43,7 @@ struct Top: AppVerb {
         )
         if globals.output == .json { return console.print(before.jsonText) }
         var span = Self.firstSpan
-        let isLive = isatty(STDOUT_FILENO) == 1 && console.terminalSize() != nil
+        let isLive = !noStream && isatty(STDOUT_FILENO) == 1 && console.terminalSize() != nil
         // A background process would be stopped if it changed the terminal's settings.
         let keyboard = isLive && tcgetpgrp(STDIN_FILENO) == getpgrp() ? RawTerminal(keysOnly: true) : nil
         defer { keyboard?.restore() }

@@ -189,7 +189,7 @@ struct ApplicationService: Sendable {
             )
         }
         spec.app = try await apps.addingInactiveServices(to: spec)
-        let command = AppCommand(deploying: spec, keepImages: request.keepImages)
+        let command = try AppCommand(deploying: spec, for: request)
         try await apps.commands.run(
             command,
             files: request.uploadedFiles(),

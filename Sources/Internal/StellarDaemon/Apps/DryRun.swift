@@ -158,9 +158,23 @@ extension ApplicationCreateRequest {
 }
 
 extension AppCommand {
-    init(deploying spec: AppSpec, keepImages: Bool) {
+    init(deploying spec: AppSpec, for request: ApplicationCreateRequest) throws {
+        let only = Set(request.onlyServices)
+        // A deploy can remove every service, and add as many.
+        let limit = 2 * AppFile.maximumServices
+        guard only.count <= limit, only.allSatisfy({ Name.problem(with: $0) == nil }) else {
+            throw AppError(.invalidArgument, "only_services must have at most \(limit) valid service names")
+        }
+        let extent =
+            only.isEmpty && !request.startStopped
+            ? nil : DeployExtent(services: only.nonEmpty, startsStopped: request.startStopped)
+        guard extent == nil || !request.keepImages else {
+            throw AppError(.invalidArgument, "keep_images cannot be combined with only_services or start_stopped")
+        }
         let services = spec.servicesWithoutReplicas
-        self = keepImages ? .update(spec.app, keepingScaleOf: services) : .deploy(spec.app, keepingScaleOf: services)
+        self =
+            request.keepImages
+            ? .update(spec.app, keepingScaleOf: services) : .deploy(spec.app, keepingScaleOf: services, extent: extent)
     }
 
     fileprivate init(_ request: ApplicationPlanRequest, apps: Orchestrator) async throws {
@@ -169,7 +183,7 @@ extension AppCommand {
             if !request.create.keepImages { spec.app = apps.context.store.preferringPushedImages(in: spec.app) }
             spec.app = await apps.commands.confining(spec.app)
             spec.app = try await apps.addingInactiveServices(to: spec)
-            self.init(deploying: spec, keepImages: request.create.keepImages)
+            try self.init(deploying: spec, for: request.create)
         } else if request.hasScale {
             self = .scale(request.scale.name, replicas: Int(clamping: request.scale.replicas))
         } else if request.hasDelete {

@@ -8,7 +8,7 @@ package import StellarState
 package indirect enum AppCommand: Sendable, Hashable, Codable {
     /// Creates or replaces an app, and resolves its image tags again. The services in `keepingScaleOf` have no replica count in
     /// the app file. They keep a count that was set with `scale`, and so do those whose count in the file is unchanged.
-    case deploy(App, keepingScaleOf: Set<String> = [])
+    case deploy(App, keepingScaleOf: Set<String> = [], extent: DeployExtent? = nil)
     /// Changes an existing app, but keeps its image digests and does not rerun finished replicas.
     case update(App, keepingScaleOf: Set<String> = [])
     /// Deploys an earlier revision with its image digests and the current replica counts.
@@ -46,7 +46,7 @@ package indirect enum AppCommand: Sendable, Hashable, Codable {
     /// The command's target as the user typed it: `app`, `app.service` or `app.service.replica`.
     private var name: String {
         switch self {
-        case .deploy(let app, _), .update(let app, _), .rollback(let app, _, _): app.name
+        case .deploy(let app, _, _), .update(let app, _), .rollback(let app, _, _): app.name
         case .scale(let name, _), .stop(let name), .start(let name), .delete(let name), .rollout(let name, _): name
         case .changeSecret(let app, _, _), .restore(let app, _), .changeGroup(let app, _): app
         case .addReplica(let id, _, _): id.description
@@ -61,6 +61,10 @@ package indirect enum AppCommand: Sendable, Hashable, Codable {
 
     var isDeploy: Bool { if case .deploy = self { true } else { false } }
 
+    var extent: DeployExtent { if case .deploy(_, _, let extent?) = self { extent } else { DeployExtent() } }
+
+    var isWholeDeploy: Bool { isDeploy && extent.services == nil }
+
     var isDeployOrUpdate: Bool { if case .update = self { true } else { isDeploy } }
 
     var isRollback: Bool { if case .rollback = self { true } else { false } }
@@ -70,7 +74,7 @@ package indirect enum AppCommand: Sendable, Hashable, Codable {
 
     var scope: CommandScope {
         switch self {
-        case .deploy: .app
+        case .deploy: isWholeDeploy ? .app : .version
         case .delete: service == nil ? .app : .choice
         case .restore(_, let step): step.definition != nil && step.attempt == nil ? .app : .version
         case .rollout(_, .pause): .pause
@@ -94,14 +98,16 @@ package indirect enum AppCommand: Sendable, Hashable, Codable {
         case .stop: return try replicaCounts(in: current).keys.sorted().map { .stop(service: $0) }
         case .start: return try replicaCounts(in: current).keys.sorted().map { .start(service: $0) }
         case .delete: return service.map { [.remove(service: $0, replica: Selection(name)?.replica)] } ?? []
-        case .deploy, .update, .rollback, .changeSecret, .addReplica, .rollout, .restore, .changeGroup: return []
+        case .deploy: return current.stopped.keys.filter(extent.starts).sorted().map { .start(service: $0) }
+        case .update, .rollback, .changeSecret, .addReplica, .rollout, .restore, .changeGroup: return []
         }
     }
 
     /// Tells the agents whether this command should also restart replicas that have exited (`requested`) or not (`noticed`).
     var occasion: Occasion {
         switch self {
-        case .deploy, .rollback, .addReplica: .requested
+        case .deploy: isWholeDeploy ? .requested : .noticed
+        case .rollback, .addReplica: .requested
         case .update, .changeSecret, .scale, .stop, .start, .delete, .rollout, .restore, .changeGroup: .noticed
         }
     }
@@ -109,7 +115,7 @@ package indirect enum AppCommand: Sendable, Hashable, Codable {
     /// The command as `sctl why` and `sctl history` show it.
     package func summary(given current: DesiredApp?) -> String {
         switch self {
-        case .deploy: "deploy"
+        case .deploy: (["deploy"] + (extent.services ?? []).sorted()).joined(separator: " ")
         case .update: "update"
         case .restore: "restore from a backup"
         case .changeSecret(_, let secret, _): "set secret \(secret)"
@@ -129,7 +135,7 @@ package indirect enum AppCommand: Sendable, Hashable, Codable {
     package func spec(given current: DesiredApp?) -> App? {
         var app = startedSpec(given: current)
         for service in app?.services ?? [] where current?.stopped[service.name] != nil && !service.isGlobal {
-            app?.setReplicas(of: service.name, to: 0)
+            if !extent.starts(service.name) { app?.setReplicas(of: service.name, to: 0) }
         }
         return app
     }
@@ -137,14 +143,14 @@ package indirect enum AppCommand: Sendable, Hashable, Codable {
     /// The spec with the replica counts that the stopped services get when they are started.
     private func startedSpec(given current: DesiredApp?) -> App? {
         switch self {
-        case .deploy(var app, let services), .update(var app, let services):
+        case .deploy(var app, let services, _), .update(var app, let services):
             let unchanged = app.services.filter {
                 isDeploy && !$0.isGlobal && current?.declaredReplicas?[$0.name] == $0.replicas
             }
             for name in services.union(unchanged.map(\.name)).intersection(current?.scaled ?? []) {
                 if let replicas = current?.wantedReplicas(of: name) { app.setReplicas(of: name, to: replicas) }
             }
-            return app
+            return extent.merge(app, into: current)
         case .rollback(var app, _, _):
             for service in current?.app.services ?? [] where !service.isGlobal {
                 app.setReplicas(of: service.name, to: service.replicas)
@@ -167,8 +173,9 @@ package indirect enum AppCommand: Sendable, Hashable, Codable {
 
     /// Notes for the user about services that keep a count set with `sctl scale`.
     package func notes(given current: DesiredApp?) -> [String] {
-        zip(spec(given: nil)?.services ?? [], startedSpec(given: current)?.services ?? []).compactMap { given, kept in
-            guard given.replicas != kept.replicas else { return nil }
+        let started = startedSpec(given: current)
+        return (spec(given: nil)?.services ?? []).compactMap { given in
+            guard let kept = started?.service(named: given.name), given.replicas != kept.replicas else { return nil }
             return
                 "\(app).\(kept.name) stays scaled to \(kept.replicas); to use the app file's count: "
                 + "sctl scale \(app).\(kept.name) \(given.replicas)"
@@ -181,7 +188,7 @@ package indirect enum AppCommand: Sendable, Hashable, Codable {
     func imagesToResolve(in current: DesiredApp?) -> [Service] {
         var services = startedSpec(given: current)?.services ?? []
         switch self {
-        case .deploy: return services
+        case .deploy: return services.filter { extent.includes($0.name) }
         case .update: break
         case .addReplica(let id, let service, _):
             services = current?.app.service(named: id.service) == nil ? [service] : []
@@ -200,7 +207,7 @@ package indirect enum AppCommand: Sendable, Hashable, Codable {
 
     /// Computes the app's state after the command.
     ///
-    /// For a command with a spec, this is the state at the end of the rollout; see ``DesiredApp/firstBatch(from:_:)``.
+    /// For a command with a spec, this is the state at the end of the rollout; see ``DesiredApp/firstBatch(from:_:runsSteps:extent:)``.
     ///
     /// - Returns: nil if the app is deleted.
     /// - Throws: ``AppError`` if the command does not fit the current state, or a replica cannot be placed.
@@ -216,7 +223,7 @@ package indirect enum AppCommand: Sendable, Hashable, Codable {
         default: try next?.checkReservations(since: current, inputs.placement)
         }
         next?.addImageVolumes(inputs.placement.imageVolumes)
-        next?.scopesPorts = isDeploy || current == nil ? true : current?.scopesPorts
+        next?.scopesPorts = isWholeDeploy || current == nil ? true : current?.scopesPorts
         next?.startSchedules(after: current, now: inputs.now)
         let isNewVersion =
             isDeployOrUpdate && current?.deployBackup != nil && next?.revisionHash != current?.revisionHash
@@ -241,11 +248,14 @@ package indirect enum AppCommand: Sendable, Hashable, Codable {
         try checkAllowed(during: current?.restore)
         switch self {
         case .restore(_, let step): return try step.apply(to: current, named: app, now: inputs.now)
-        case .deploy(let spec, let undeclared):
-            var next = try deploy(images: inputs.digests)
-            next?.declaredReplicas = spec.services.filter { !undeclared.contains($0.name) }.reduce(into: [:]) {
-                $0[$1.name] = $1.replicas
-            }
+        case .deploy(let spec, let undeclared, _):
+            let kept = extent.keptImages(of: extent.merge(spec, into: current), in: current)
+            var next = try deploy(images: inputs.digests.merging(kept) { new, _ in new })
+            let counts = (current?.declaredReplicas ?? [:]).filter { !extent.includes($0.key) }
+            next?.declaredReplicas = spec.services.filter { extent.includes($0.name) && !undeclared.contains($0.name) }
+                .reduce(into: counts) {
+                    $0[$1.name] = $1.replicas
+                }
             for service in startedSpec(given: current)?.services ?? []
             where service.replicas > 0 && next?.stopped[service.name] != nil {
                 if next?.stopped.updateValue(service.replicas, forKey: service.name) != service.replicas {

@@ -28,6 +28,7 @@ struct CommandChecks {
             try await checkConflicts(of: App(name: command.app, services: [service]))
         }
         guard let spec = command.spec(given: current) else { return }
+        try command.extent.check(spec, over: current)
         try await checkCanRun(spec)
         if stage != .beforeImport { try checkVolumesExist(of: spec, isDryRun: stage == .dryRun) }
         try await VolumeCommands(context: context).inspectSeededVolumes(of: spec)

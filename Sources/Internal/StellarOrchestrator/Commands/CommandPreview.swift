@@ -24,11 +24,12 @@ package struct CommandPreview: Sendable {
         running: DesiredApp?,
         to after: DesiredApp?,
         isDeploy: Bool,
+        extent: DeployExtent,
         placement: PlacementInput
     ) throws {
         self.before = before
         self.after = after
-        let rollout = isDeploy ? try after?.firstBatch(from: running, placement).rollout : nil
+        let rollout = isDeploy ? try after?.firstBatch(from: running, placement, extent: extent).rollout : nil
         runs = rollout?.stages.mapValues(\.steps) ?? [:]
         downtime = try Self.downtime(from: running, to: after, inBatches: rollout != nil, placement: placement)
     }

@@ -89,7 +89,7 @@ extension CommandQueue.Entry {
         if let spec, (try? Requester.current.checkAccess(to: spec)) == nil { return false }
         if later.command == .delete(ticket.app) { return record.command.isDeploy || stage != .waiting }
         // A deploy keeps the effect of other commands, such as a stop, so it cancels one only if that holds it up.
-        guard later.command.isDeploy, record.command.isDeploy || stage == .slow else { return false }
+        guard later.command.isWholeDeploy, record.command.isDeploy || stage == .slow else { return false }
         return spec?.withoutSecretVersions != later.command.spec(given: current)?.withoutSecretVersions
             || later.backsUp == false && record.backsUp != false
     }

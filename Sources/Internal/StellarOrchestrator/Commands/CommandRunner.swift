@@ -152,6 +152,7 @@ package struct CommandRunner: Sendable {
             running: next.flatMap { running(current, before: $0, command) } ?? current,
             to: next,
             isDeploy: command.spec(given: current) != nil,
+            extent: command.extent,
             placement: inputs.placement
         )
         preview.ports = await context.portChanges(from: current, to: next)
@@ -332,10 +333,13 @@ package struct CommandRunner: Sendable {
                 record.command.occasion,
                 progress
             )
+            try await restartFinished(of: record.command.extent.services ?? [], in: plan, of: desired, progress)
             // A deploy or restore answers for all of the app's replicas, and a scale or start only for the ones that it adds.
             let isWholeApp = hasSpec || record.command.endsRestore
             let ids = plan.steps.filter { isWholeApp ? $0.action != .remove : $0.action == .create }.map(\.slot.id)
-                .filter { desired.rollout?.isChanging($0.service) != true }
+                .filter {
+                    desired.rollout?.isChanging($0.service) != true && record.command.extent.includes($0.service)
+                }
             // A replica whose node is away starts later. That matters only if its service has no other.
             let reached = Set(ids.filter { !unreachable.contains($0) }.map(\.service))
             let replicas = ids.filter { !unreachable.contains($0) || !reached.contains($0.service) }
@@ -343,6 +347,22 @@ package struct CommandRunner: Sendable {
             let addsReplicas = !hasSpec && !ids.isEmpty && desired.rollout == nil
             return (records.version.command, (replicas, deploys ? .serving : addsReplicas ? .routed : .ready))
         }
+    }
+
+    /// Starts the unchanged replicas of some services again if they have exited. For a whole app, the agents do that.
+    private func restartFinished(
+        of services: Set<String>,
+        in plan: AppPlan,
+        of desired: DesiredApp,
+        _ progress: @escaping ProgressHandler
+    ) async throws {
+        let finished = plan.steps.filter {
+            $0.action == .keep && services.contains($0.slot.id.service) && $0.slot.service.job == nil
+                && context.store.status(of: $0.slot.id, on: $0.node)?.isOver == true
+        }
+        guard !finished.isEmpty else { return }
+        let outcome = await context.dispatcher.restart(finished.map(\.slot.id), on: desired.assignment, progress)
+        if let error = SlotFailure.error(outcome.failures, withLog: true) { throw error }
     }
 
     private func scheduleAndCommit(
@@ -444,7 +464,12 @@ package struct CommandRunner: Sendable {
             finalState = target
             guard spec != nil else { return target }
             let running = running(previous, before: target, command)
-            let first = try target.firstBatch(from: running, placement, runsSteps: !command.isRollback)
+            let first = try target.firstBatch(
+                from: running,
+                placement,
+                runsSteps: !command.isRollback,
+                extent: command.extent
+            )
             downtime = try? CommandPreview.downtime(
                 from: running,
                 to: target,

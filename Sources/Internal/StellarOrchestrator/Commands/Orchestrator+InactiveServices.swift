@@ -16,9 +16,7 @@ extension Orchestrator {
             let advice = "Enable the profile, or remove the service with: sctl rm \(spec.app.name).SERVICE"
             return AppError(.failedPrecondition, "cannot keep \(names) from an inactive profile: \(reason). \(advice)")
         }
-        // Services share volumes and secrets, so a privileged app must not inherit code that no admin has chosen.
-        let needsAdmin = Requester.current.policy.needsAdmin(containerOf:)
-        if spec.app.services.contains(where: needsAdmin), !current.app.services.contains(where: needsAdmin) {
+        if current.becomesPrivileged(with: spec.app) {
             throw conflict("the app becomes privileged, so an admin must deploy all of its services")
         }
         var app = spec.app
@@ -28,6 +26,12 @@ extension Orchestrator {
 }
 
 extension DesiredApp {
+    /// Services share volumes and secrets, so an app that becomes privileged must not keep code that no admin has chosen.
+    func becomesPrivileged(with spec: App) -> Bool {
+        let needsAdmin = Requester.current.policy.needsAdmin(containerOf:)
+        return spec.services.contains(where: needsAdmin) && !app.services.contains(where: needsAdmin)
+    }
+
     /// The deployed services that `spec` lists as inactive, in a form that a deploy leaves alone.
     fileprivate func inactiveServices(of spec: AppSpec, status: (ContainerID, String) -> ReplicaStatus?) -> [Service] {
         let active = Set(spec.app.services.map(\.name))

@@ -60,7 +60,8 @@ package struct SecretCommands: Sendable {
             try secrets.pin(spec, isRollback: command.isRollback, input: input, now: context.clock.unixSeconds)
         }
         switch command {
-        case .deploy(let spec, let services): return .deploy(try pin(spec), keepingScaleOf: services)
+        case .deploy(let spec, let services, let extent):
+            return .deploy(try pin(spec), keepingScaleOf: services, extent: extent)
         case .update(let spec, let services): return .update(try pin(spec), keepingScaleOf: services)
         case .rollback(let spec, let images, let revision):
             return .rollback(try pin(spec), images: images, revision: revision)

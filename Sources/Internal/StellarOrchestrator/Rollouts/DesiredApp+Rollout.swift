@@ -7,9 +7,15 @@ extension DesiredApp {
     /// The first batch of the deploy that leads from `previous` to this state.
     ///
     /// - Parameter runsSteps: whether `pre_start` steps and jobs run.
-    func firstBatch(from previous: DesiredApp?, _ input: PlacementInput, runsSteps: Bool = true) throws -> DesiredApp {
+    func firstBatch(
+        from previous: DesiredApp?,
+        _ input: PlacementInput,
+        runsSteps: Bool = true,
+        extent: DeployExtent = DeployExtent()
+    ) throws -> DesiredApp {
         if runsSteps { try checkStepsCanRun(after: previous) }
-        var first = try (previous.map(rollout) ?? self).staged(after: previous, runsSteps: runsSteps).nextBatch(input)
+        var first = try (previous.map(rollout) ?? self).staged(after: previous, runsSteps: runsSteps, extent: extent)
+            .nextBatch(input)
         let migrated = (previous?.rollout?.migrated ?? []).compactMap { previous?.app.service(named: $0) }
         first.rollout?.migrated =
             Set(

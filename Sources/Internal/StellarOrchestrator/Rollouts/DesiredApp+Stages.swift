@@ -7,7 +7,7 @@ extension DesiredApp {
     ///
     /// - Parameter runsSteps: false for `sctl rollback`, which must not run the migrations of an older revision again.
     /// - Precondition: `self` is the result of ``rollout(from:)``.
-    func staged(after previous: DesiredApp?, runsSteps: Bool) -> DesiredApp {
+    func staged(after previous: DesiredApp?, runsSteps: Bool, extent: DeployExtent) -> DesiredApp {
         let (before, started) = (previous?.pinned, Set(previous?.placed.assignment.entries.map(\.slot.service) ?? []))
         var changed: [String: Rollout.Stage] = [:]
         var awaitedJobs: Set<String> = []
@@ -24,7 +24,7 @@ extension DesiredApp {
                 stage.run = unfinished.run
             } else if runsSteps, !isSame || isNew && previous?.stopped[service.name] == nil {
                 stage.steps = Array(service.deployRuns.indices)
-                awaitedJobs.formUnion(app.jobs(awaitedBy: service))
+                awaitedJobs.formUnion(app.jobs(awaitedBy: service).filter(extent.includes))
             }
             changed[service.name] = stage
         }

@@ -1,0 +1,82 @@
+import ArgumentParser
+import StellarClient
+import StellarPlatform
+
+/// The arguments that `sctl deploy` shares with `docker compose up`.
+struct UpOptions: ParsableArguments {
+    /// The earlier lines that are shown of each replica: enough for its startup, but not days of a database's log.
+    private static let recentLines = 50
+
+    @Argument(
+        help: ArgumentHelp(
+            "Build and deploy only these services and their dependencies. (default: all)",
+            valueName: "service"
+        )
+    )
+    var services: [String] = []
+
+    @Flag(help: "Do not deploy the dependencies of the named services.")
+    var noDeps = false
+
+    @Flag(help: "Replace the containers even if nothing has changed.")
+    var forceRecreate = false
+
+    @Flag(help: "Remove the services that the file no longer has. A deploy of all services always does.")
+    var removeOrphans = false
+
+    @Option(
+        help: ArgumentHelp(
+            "Use this number of replicas instead of the file's. Can be repeated.",
+            valueName: "service=number"
+        ),
+        transform: { text in
+            let parts = text.split(separator: "=")
+            guard parts.count == 2, let count = UInt16(parts[1]) else {
+                throw ValidationError("name a service and a number, as in web=3")
+            }
+            return (String(parts[0]), Int(count))
+        }
+    )
+    var scale: [(String, Int)] = []
+
+    @Flag(
+        name: [.long, .customShort("d")],
+        help: "With 'sctl up', do not follow the logs. --wait without a value is the same."
+    )
+    var detach = false
+
+    // `sctl up` stands for `sctl deploy --start --follow`.
+    @Flag(help: .hidden) var start = false
+    @Flag(help: .hidden) var follow = false
+
+    @Flag(help: .hidden) var timestamps = false
+    @Flag(help: .hidden) var noColor = false
+    @Flag(help: .hidden) var noLogPrefix = false
+
+    func apply(to options: inout DeployOptions) {
+        options.services = Set(services)
+        options.includesDependencies = !noDeps
+        options.recreates = forceRecreate
+        options.removesOrphans = removeOrphans
+        options.replicas = Dictionary(scale) { $1 }
+        options.startsStopped = start
+    }
+
+    /// Prints logs until the user interrupts, if the options ask for that.
+    func followLogs(of names: [String], with client: ClusterClient, console: Console) async throws {
+        guard follow, !detach else { return }
+        console.note("Following the logs. Press Ctrl-C to leave; the app keeps running.")
+        let isTerminal = isatty(STDOUT_FILENO) == 1
+        var printer = LogPrinter(
+            isJSON: false,
+            showsNames: !noLogPrefix,
+            showsTimes: timestamps,
+            isColoured: isTerminal && !noColor && environmentVariable("NO_COLOR") == nil,
+            isRaw: !isTerminal
+        )
+        try await client.readLogs(LogQuery(names: names, last: Self.recentLines, follow: true)) {
+            console.write(printer.lines(of: $0, console: console))
+        }
+        console.write(printer.flush())
+    }
+}

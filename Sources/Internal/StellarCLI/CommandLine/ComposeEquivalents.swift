@@ -1,0 +1,260 @@
+/// The commands and options of Docker Compose that `sctl` spells differently, or lacks. `ComposeHelpTests` compares this table
+/// with Compose's help.
+enum ComposeEquivalents {
+    enum Equivalent {
+        /// These words take its place.
+        case use([String])
+        /// The option and its value are left out.
+        case ignoreWithValue
+        /// It is refused with this advice.
+        case advice(String)
+
+        /// The flag asks for what `sctl` does anyway, or only for other decoration of the output.
+        static let ignore = use([])
+    }
+
+    /// - Parameter services: The user's arguments, for the advice.
+    static func command(_ name: String, services: [String]) -> Equivalent? {
+        let all = services.map { " \($0)" }.joined()
+        let one = services.first ?? "SERVICE"
+        return switch name {
+        case "up": .use(["deploy", "--start", "--follow"])
+        case "down": .use(["rm", "--if-exists"])
+        case "status": .use(["ps"])
+        case "build", "push":
+            .advice(
+                "A deploy builds the images and sends them to the cluster: sctl up -d --build\(all)\nTo \(name) without deploying: docker compose \(name)\(all)"
+            )
+        case "pull": .advice("To pull the newest images and deploy them: sctl up -d --pull always\(all)")
+        case "kill": .advice("To stop: sctl stop\(all)\nTo send a signal: sctl exec \(one) kill -HUP 1")
+        case "pause": .advice("Replicas cannot be paused. To stop them: sctl stop\(all)")
+        case "unpause": .advice("Replicas cannot be paused. To start stopped ones: sctl start\(all)")
+        case "attach": .advice("To see the output: sctl logs -f\(all)\nTo open a shell: sctl exec \(one) sh")
+        case "wait": .advice(runToCompletion(one))
+        case "watch": .advice("After each change, run: sctl up -d\(all)")
+        case "export": .advice("To copy files out of a replica: sctl cp \(one):PATH .")
+        case "commit": .advice("Make the changes in the Dockerfile, and run: sctl up -d --build \(one)")
+        case "bridge", "publish": .advice("It needs no cluster, so run: docker compose \(name)\(all)")
+        default: nil
+        }
+    }
+
+    /// A row for the option with this value wins over a row for the option alone.
+    ///
+    /// - Parameter command: The name that `sctl --help` lists first, or "" for an option before the command.
+    static func option(
+        _ name: String,
+        value: String?,
+        of command: String
+    ) -> (equivalent: Equivalent, includesValue: Bool)? {
+        func find(_ key: String) -> Equivalent? {
+            rows.first { $0.commands.contains(command) && $0.options.contains(key) }?.equivalent
+        }
+        if let value, let equivalent = find("\(name) \(value)") { return (equivalent, true) }
+        return find(name).map { ($0, false) }
+    }
+
+    private struct Row {
+        let commands: [String]
+        let options: [String]
+        let equivalent: Equivalent
+
+        init(_ commands: [String], _ options: String..., is equivalent: Equivalent) {
+            self.commands = commands
+            self.options = options
+            self.equivalent = equivalent
+        }
+    }
+
+    private static func runToCompletion(_ service: String) -> String {
+        "To run a service until it exits, and get its exit code: sctl run \(service)"
+    }
+
+    private static func setting(_ key: String) -> Equivalent {
+        .advice("Set \(key) for the service in the compose file, and run: sctl up -d SERVICE")
+    }
+
+    private static let listings = ["ps", "ls", "top", "images", "volumes", "version", "convert"]
+    private static let changes = ["deploy", "rm", "scale", "start", "stop", "restart"]
+    private static let readers = listings + ["logs", "events", "ports"]
+    private static let others = ["exec", "run", "cp"]
+
+    private static let rows = general + deploys + removals + containers + output
+
+    private static let general = [
+        Row([""], "--compatibility", "--all-resources", is: .ignore),
+        Row([""], "--parallel", is: .ignoreWithValue),
+        Row([""], "--ansi", is: .advice("For plain output, set NO_COLOR=1 and use --progress plain")),
+        Row([""], "--project-directory", is: .advice("Run sctl in that directory, or use -f DIRECTORY/compose.yaml")),
+        Row(changes, "--progress tty", is: .ignore),
+        Row(changes, "--progress quiet", is: .use(["--progress", "none"])),
+        Row(changes, "--progress json", is: .advice("To get the result as JSON, use -o json")),
+        Row(readers + others, "--progress", is: .ignoreWithValue),
+        Row(readers, "--dry-run", is: .ignore),
+        Row(
+            others + ["start", "stop", "restart"],
+            "--dry-run",
+            is: .advice("To list the replicas that it would affect: sctl ps SERVICE")
+        ),
+        Row(
+            others + ["ps", "logs", "start", "stop", "restart", "rm", "scale"],
+            "--file",
+            "--env-file",
+            "--profile",
+            is: .advice("Put it before the command, as in: sctl -f compose.prod.yaml ps")
+        ),
+    ]
+
+    private static let deploys = [
+        Row(["deploy"], "--wait converged", is: .use(["--wait", "converged"])),
+        Row(["deploy"], "--wait", is: .use(["--detach"])),
+        Row(
+            ["deploy"],
+            "--wait-timeout",
+            is: .advice("To stop waiting while the deploy continues: timeout SECONDS sctl up -d")
+        ),
+        Row(["deploy", "run"], "--pull missing", "--pull policy", "--quiet-pull", "--quiet-build", is: .ignore),
+        Row(["deploy"], "--pull build", is: .use(["--build"])),
+        Row(["deploy"], "--pull never", is: setting("pull_policy: never")),
+        Row(["deploy"], "--menu false", "--menu", is: .ignore),
+        Row(
+            ["deploy"],
+            "--no-recreate",
+            is: .advice("To start stopped services: sctl start\nTo add a service: sctl up -d --no-deps SERVICE")
+        ),
+        Row(
+            ["deploy"],
+            "--always-recreate-deps",
+            is: .advice("Name the dependencies too: sctl up -d --force-recreate SERVICE DEPENDENCY")
+        ),
+        Row(["deploy"], "--no-start", is: .advice("To check the deploy without starting anything: sctl up --dry-run")),
+        Row(
+            ["deploy"],
+            "--abort-on-container-exit",
+            "--abort-on-container-failure",
+            "--exit-code-from",
+            is: .advice(runToCompletion("SERVICE"))
+        ),
+        Row(
+            ["deploy"],
+            "--attach",
+            "--no-attach",
+            "--attach-dependencies",
+            is: .advice("To choose the logs: sctl up -d && sctl logs -f SERVICE...")
+        ),
+        Row(["deploy"], "-w", "--watch", is: .advice("After each change, run: sctl up -d")),
+        Row(["deploy"], "--no-cache", is: setting("build.no_cache: true")),
+        Row(["deploy"], "--build-arg", is: setting("build.args")),
+    ]
+
+    private static let removals = [
+        Row(["deploy"], "-V", "--renew-anon-volumes", is: deletingVolumes),
+        Row(["rm"], "-v", "--volumes", is: deletingVolumes),
+        Row(["rm", "run"], "--remove-orphans", is: .ignore),
+        Row(["rm"], "--rmi", is: .advice("To remove the cluster's unused images: sctl images prune")),
+        Row(["rm"], "-s", "--stop", is: .ignore),
+        Row(
+            ["rm"],
+            "-f",
+            "--force",
+            is: .advice(
+                "Stopped services have no containers to remove. To remove running ones without a question: sctl down --yes SERVICE"
+            )
+        ),
+        Row(["deploy", "rm", "stop", "restart"], "-t", "--timeout", is: setting("stop_grace_period")),
+    ]
+
+    private static let deletingVolumes = Equivalent.advice(
+        "It would delete the cluster's data. To do that, run sctl down, find the volume with sctl volumes list, and run: sctl volumes delete APP.VOLUME"
+    )
+
+    private static let containers = [
+        Row(
+            ["exec"],
+            "-d",
+            "--detach",
+            is: .advice("To run in the background: sctl exec -T SERVICE sh -c 'COMMAND >/dev/null 2>&1 &'")
+        ),
+        Row(["run"], "-d", "--detach", is: .advice("Add the command to x-jobs, deploy, and run: sctl jobs run JOB")),
+        Row(["exec"], "--privileged", is: setting("privileged: true")),
+        Row(
+            ["run"],
+            "--build",
+            is: .advice("It runs the deployed image. To build and deploy a new one: sctl up -d --build SERVICE")
+        ),
+        Row(
+            ["run"],
+            "--pull",
+            is: .advice("It runs the deployed image. To deploy the newest one: sctl up -d --pull always SERVICE")
+        ),
+        Row(["run"], "--cap-add", "--cap-drop", is: setting("cap_add or cap_drop")),
+        Row(["run"], "-l", "--label", is: setting("labels")),
+        Row(
+            ["run"],
+            "-v",
+            "--volume",
+            is: .advice("The container runs on a node. To give it a local file: sctl run SERVICE COMMAND < FILE")
+        ),
+        Row(["run"], "--env-from-file", is: .advice("Pass each variable with -e NAME=VALUE")),
+        Row(
+            ["run"],
+            "--name",
+            "--use-aliases",
+            is: .advice("For a container that others reach by name, add a service, and run: sctl up -d SERVICE")
+        ),
+        Row(
+            ["run"],
+            "-P",
+            "--service-ports",
+            is: .advice("To forward a port from this machine: sctl run -p 8080:80 SERVICE")
+        ),
+        Row(["cp"], "--all", is: .advice("Copy to each replica in turn: sctl cp FILE SERVICE.0:PATH")),
+        Row(
+            ["cp"],
+            "-a",
+            "--archive",
+            is: .advice("To keep the owners: tar -c PATH | sctl exec -u 0 SERVICE tar -xC DIRECTORY")
+        ),
+        Row(
+            ["cp"],
+            "-L",
+            "--follow-link",
+            is: .advice("Name the link's target, or run: sctl exec SERVICE cat PATH > FILE")
+        ),
+    ]
+
+    private static let output = [
+        Row(listings, "--format json", is: .use(["--output", "json"])),
+        Row(listings, "--format yaml", is: .use(["--output", "yaml"])),
+        Row(listings, "--format table", "--format pretty", is: .ignore),
+        Row(listings, "--format", is: .advice("Use --format json, and select the fields with jq")),
+        Row(["version"], "-f json", is: .use(["--output", "json"])),
+        Row(["version"], "-f", "--short", is: .advice("To print one line: sctl --version")),
+        Row(["events"], "--json", is: .use(["--output", "json"])),
+        Row(["ps", "ls", "top"], "-a", "--all", "--no-trunc", "--orphans", is: .ignore),
+        Row(["ls", "images", "volumes"], "-q", "--quiet", is: .use(["--quiet", "--output", "name"])),
+        Row(["ps"], "--filter", is: .advice("To filter by state: sctl ps --status running")),
+        Row(["ls"], "--filter", is: .advice("To filter by name: sctl ls | grep NAME")),
+        Row(["ports"], "--index", is: .ignoreWithValue),
+        Row(["ports"], "--protocol", is: .advice("To list the ports with their protocols: sctl ports SERVICE")),
+        Row(["convert"], "-q", "--quiet", is: .use(["--quiet", "--check"])),
+        Row(["convert"], "-o", "--output", is: .advice("To save the app file: sctl config > FILE")),
+        Row(
+            ["convert"],
+            "--environment",
+            "--hash",
+            "--lock-image-digests",
+            "--models",
+            "--networks",
+            "--no-consistency",
+            "--no-env-resolution",
+            "--no-interpolate",
+            "--no-normalize",
+            "--no-path-resolution",
+            "--profiles",
+            "--resolve-image-digests",
+            "--variables",
+            is: .advice("It needs no cluster, so use it with: docker compose config")
+        ),
+    ]
+}
