@@ -1,7 +1,7 @@
-import StellarCore
 import ArgumentParser
 import StellarAPI
 import StellarClient
+import StellarCore
 import StellarRPC
 import SwiftProtobuf
 
@@ -62,7 +62,9 @@ struct ApplicationsDelete: AppVerb {
     }
 
     private func isDeployed(_ name: String, client: ClusterClient) async throws -> Bool {
-        guard let selection = Selection(name), let app = try await client.existingApp(selection.app) else { return false }
+        guard let selection = Selection(name), let app = try await client.existingApp(selection.app) else {
+            return false
+        }
         guard let service = selection.service, let spec = app.definition.decodedSpec else { return true }
         return spec.service(named: service) != nil
     }
