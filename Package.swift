@@ -125,7 +125,7 @@ let publicLibraries = [
             "StellarRPCProtobuf", "StellarTransfer", logging, nioCore, nioPosix, protobuf, swiftSystem,
         ]
     ),
-    library("StellarCompose", ["CStellarYAML", "StellarCore", "StellarPlatform", "StellarTransfer", swiftSystem]),
+    library("StellarCompose", ["StellarCore", "StellarPlatform", "StellarTransfer", "StellarYAML", swiftSystem]),
     library(
         "StellarGossip",
         [
@@ -138,7 +138,7 @@ let publicLibraries = [
         "StellarRuntime",
         [
             "CStellarSeccomp", "CStellarLinux", "StellarCore", "StellarPlatform", "StellarRPC", "StellarRPCProtobuf",
-            "StellarSystem", "StellarTransfer", logging, nioCore, nioPosix, protobuf, swiftSystem,
+            "StellarSystem", "StellarTransfer", "StellarYAML", logging, nioCore, nioPosix, protobuf, swiftSystem,
         ]
     ),
     library(
@@ -297,6 +297,7 @@ let internalLibraries = [
     ),
     library("StellarPlatform", in: internals, ["CStellarOpenSSL", "CStellarShellPipe", swiftSystem]),
     library("StellarTransfer", in: internals, ["CStellarOpenSSL", "StellarCore", "StellarPlatform"]),
+    library("StellarYAML", in: internals, ["CStellarYAML", "StellarCore"]),
     library("StellarLimits", in: internals, ["StellarInvariants", nioCore]),
     library("StellarInvariants", in: internals, []),
     // A logger process runs for each container, so this target has no dependencies.
@@ -394,10 +395,10 @@ let testTargets = [
         [
             "StellarAPI", "StellarCLI", "StellarClient", "StellarCompose", "StellarCore", "StellarPlatform",
             "StellarRPC",
-            "StellarRPCProtobuf", "StellarTestKit", argumentParser, protobuf,
+            "StellarRPCProtobuf", "StellarTestKit", "StellarYAML", argumentParser, protobuf,
         ]
     ),
-    tests("StellarComposeTests", ["StellarCompose", "StellarCore", "StellarTestKit"]),
+    tests("StellarComposeTests", ["StellarCompose", "StellarCore", "StellarTestKit", "StellarYAML"]),
     tests("StellarCoreTests", ["SeededRandom", "StellarCore", "StellarTestKit"]),
     tests(
         "StellarDaemonTests",

@@ -1,5 +1,6 @@
 package import StellarCore
 import StellarPlatform
+import StellarYAML
 
 /// An app file that has been parsed or translated from a compose project, but not yet validated.
 package struct AppDocument: Sendable {

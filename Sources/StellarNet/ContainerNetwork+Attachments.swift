@@ -143,6 +143,7 @@ extension ContainerNetwork {
                 throw StellarError(.internalError, "the CNI bridge plugin did not report the port of \(address)")
             }
             try session.setGroup(of: link, to: address.rawValue)
+            try session.disableARP(on: link)
         }
     }
 

@@ -441,7 +441,13 @@ public final class ContainerNetwork: Sendable {
                 let closed = try PacketForwarding.enable(record: self.forwardingRecord, in: &session)
                 try bridge.ensure(in: &session)
                 // The bridge may be older than this daemon.
-                if let link = try session.link(named: bridge.name) { try session.disableLinkLocalLearning(on: link) }
+                if let link = try session.link(named: bridge.name) {
+                    try session.disableLinkLocalLearning(on: link)
+                    for port in try session.links() where port.master == link.index && port.kind == "veth" {
+                        // The port of a deleted namespace can disappear at any time.
+                        try? session.disableARP(on: port)
+                    }
+                }
                 return closed
             }
             place.withLock { $0.closedInterfaces = closed }

@@ -1,5 +1,6 @@
 import StellarCompose
 import StellarCore
+import StellarYAML
 import Testing
 
 @Suite struct ComposeLoaderTests {

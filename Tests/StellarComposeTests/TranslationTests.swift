@@ -66,6 +66,18 @@ struct TranslationTests {
             "shm_size: 64MB, mem_limit: 1.5g, cpus: 0.5",
             #""shm_size": "64MiB", "resources": {"memory": "1536MiB", "cpu": 0.5}"#
         ),
+        ("gpus: all, devices: [nvidia.com/gpu=all, 'a.b/c=0:1']", #""devices": ["nvidia.com/gpu=all", "a.b/c=0:1"]"#),
+        ("gpus: [{count: 2}], runtime: nvidia", #""devices": ["nvidia.com/gpu=0", "nvidia.com/gpu=1"]"#),
+        ("gpus: [{driver: cdi, device_ids: [a.b/c=d]}]", #""devices": ["a.b/c=d"]"#),
+        ("runtime: nvidia", #""devices": ["nvidia.com/gpu=all"]"#),
+        (
+            "runtime: nvidia, environment: [NVIDIA_VISIBLE_DEVICES=1]",
+            #""devices": ["nvidia.com/gpu=1"], "process": {"env": ["NVIDIA_VISIBLE_DEVICES=1"]}"#
+        ),
+        (
+            "deploy: {resources: {reservations: {devices: [{capabilities: [gpu], device_ids: ['3']}]}}}",
+            #""devices": ["nvidia.com/gpu=3"]"#
+        ),
         ("mem_reservation: 64m", #""reservations": {"memory": "64MiB"}"#),
         (
             "deploy: {resources: {reservations: {cpus: '0.0001', memory: 20M}}}",

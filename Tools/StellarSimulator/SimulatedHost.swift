@@ -43,6 +43,8 @@ final class SimulatedHost: RuntimeBackend, NetworkBackend, FilesBackend, Process
         var namespaces: Set<String> = []
         /// The IP address of each attached namespace, or nil if it has only a loopback interface.
         var attached: [String: IPv4Address?] = [:]
+        /// The processes of sidecars whose network namespace has been deleted.
+        var disconnectedPIDs: Set<UInt32> = []
         var directories: Set<String> = []
         /// The images on this host. A reference without a digest matches every digest.
         var images: Set<String> = []
@@ -446,7 +448,14 @@ final class SimulatedHost: RuntimeBackend, NetworkBackend, FilesBackend, Process
         try await step(.detach) { state in
             state.attached[id] = nil
             state.namespaces.remove(id)
+            guard let instance = state.containers[id]?.instance else { return }
+            let sidecars = state.containers.values.filter { $0.networkOwner == instance }
+            state.disconnectedPIDs.formUnion(sidecars.compactMap(\.pid))
         }
+    }
+
+    func isProcess(_ pid: UInt32, outsideNamespaceOf id: ContainerID) -> Bool {
+        state.withLock { $0.disconnectedPIDs.contains(pid) }
     }
 
     func attachedIDs() async throws -> [String] { try await step(.attachedIDs) { $0.namespaces.sorted() } }

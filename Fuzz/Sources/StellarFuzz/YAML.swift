@@ -1,7 +1,11 @@
+import StellarYAML
+
 @testable import StellarCompose
 @testable import StellarCore
+@testable import StellarRuntime
 
 @Sendable func fuzzYAML(_ input: [UInt8]) {
+    _ = try? CDIFile(input, isJSON: false)
     let document: JSONNode
     do {
         document = try YAMLReader.read(input, maximumSize: 16 << 10)

@@ -215,7 +215,10 @@ extension Reconciler {
         }
         var observation = SlotObservation(container: container)
         observation.hasCompleted = container == nil && hasCompletedBeforeMove(slot)
-        if let container, let shared { observation.hasStaleNetwork = container.networkOwner != shared.instance }
+        if let container, let shared {
+            observation.hasStaleNetwork = container.networkOwner != shared.instance
+            observation.isInOldNamespace = isInOldNamespace(container, owner: shared.owner)
+        }
         let report = store.report(of: slot.id, on: node.id)
         if let (status, time) = report, let task = container?.task,
             status.pid == task.pid && status.startedAt > 0
@@ -291,6 +294,7 @@ extension Reconciler {
             await self.recordHostPaths(of: slot)
             try await self.permit(slot)
         }
+        if !isNew, slot.service.needsFreshNetwork { try await runner.discardNetwork(of: id) }
         var address: IPv4Address?
         if slot.service.network {
             address = try await addresses.allocate([id.description], node: node.id)[id.description]

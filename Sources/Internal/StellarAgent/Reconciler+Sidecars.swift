@@ -5,7 +5,8 @@ import StellarSystem
 /// Sidecars: containers that join the network namespace of another replica, their owner.
 ///
 /// The namespace lasts as long as the owner's container, so a sidecar is unaffected when the owner's process restarts. A
-/// sidecar records which container it has joined, and is replaced when another one runs.
+/// sidecar records which container it has joined, and is replaced when another one runs. The exception is an owner that
+/// configures its network, such as a VPN client. It gets a new namespace at each start, and its sidecars restart to join it.
 extension Reconciler {
     /// How often a sidecar checks whether its owner has finished starting.
     private static let ownerInterval = Duration.milliseconds(50)
@@ -16,7 +17,7 @@ extension Reconciler {
     func sharedNetwork(for slot: Slot) async throws -> SharedNetwork? {
         guard let name = slot.service.networkOwner else { return nil }
         while let owner = networkOwner(named: name, in: slot.id.app) {
-            if machines[owner.id]?.isIdle == true {
+            if machines[owner.id]?.isIdle == true, !awaitsTunnel(slot, of: owner) {
                 let container = try await runner.runtime.container(owner.id)
                 guard let container, container.task?.isAlive == true else { return nil }
                 return SharedNetwork(owner: owner, instance: container.instance)
@@ -25,6 +26,21 @@ extension Reconciler {
             try await clock.sleep(for: Self.ownerInterval)
         }
         return nil
+    }
+
+    /// Whether a sidecar must wait for its owner's first health check, because its traffic could still bypass the VPN.
+    private func awaitsTunnel(_ sidecar: Slot, of owner: Slot) -> Bool {
+        guard owner.service.needsFreshNetwork, let machine = machines[owner.id] else { return false }
+        return machine.hasProcess && machine.status.health == .starting
+            && sidecar.service.dependsOn[owner.id.service] == .healthy
+    }
+
+    /// See ``SlotObservation/isInOldNamespace``.
+    func isInOldNamespace(_ sidecar: ObservedContainer, owner: ContainerID) -> Bool {
+        guard machines[owner]?.desired?.slot.service.needsFreshNetwork == true, let task = sidecar.task else {
+            return false
+        }
+        return task.isAlive && runner.network.isProcess(task.pid, outsideNamespaceOf: owner)
     }
 
     private func networkOwner(named service: String, in app: String) -> Slot? {

@@ -1,4 +1,5 @@
 import StellarCore
+import StellarYAML
 
 /// A compose file before interpolation.
 struct ParsedFile {

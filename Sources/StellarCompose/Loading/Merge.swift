@@ -86,6 +86,7 @@ enum Merge {
             let address = field("host_ip") ?? "0.0.0.0"
             return ["published", "target", "protocol"].reduce(address) { "\($0) \(field($1) ?? "")" }
         case "volumes", "secrets", "configs": return field("target") ?? field("source").map { "/" + $0 }
+        case "devices" where element.scalarText.map(Device.isCDIName) == true: return element.scalarText
         case "devices": return element.scalarText?.split(separator: ":").dropFirst().first.map(String.init)
         default: return element.scalarText
         }

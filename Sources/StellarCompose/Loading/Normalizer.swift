@@ -162,6 +162,7 @@ struct Normalizer {
         guard let entry = longForm(place, key: "source"), let source = entry["source"].flatMap(context.text) else {
             return nil
         }
+        if Device.isCDIName(source) { return place.node.with(.string(source)) }
         var parts = source.split(separator: ":").map(String.init)
         guard (1...3).contains(parts.count) else {
             return context.reject(place, expected: "SOURCE[:TARGET[:PERMISSIONS]]")

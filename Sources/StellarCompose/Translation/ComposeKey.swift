@@ -57,8 +57,18 @@ package struct ComposeKey: Sendable {
             "[Traefik labels](../Guides/Traefik.md) become endpoints"
         ),
         ComposeKey("init", "privileged", "read_only", "stdin_open", "tty", as: sameFlag),
-        ComposeKey("devices", "dns", "dns_search", "extra_hosts", "group_add", as: sameList),
-        ComposeKey("cap_add", as: field("capabilities.add", \.asStrings), "`NET_RAW` is not granted by default"),
+        ComposeKey(
+            "devices",
+            "gpus",
+            as: elsewhere,
+            "see [Devices and GPUs](../Guides/Compose.md#use-devices-and-gpus)"
+        ),
+        ComposeKey("dns", "dns_search", "extra_hosts", "group_add", as: sameList),
+        ComposeKey(
+            "cap_add",
+            as: field("capabilities.add", \.asStrings),
+            "on the host network, `NET_RAW` is not a default"
+        ),
         ComposeKey("cap_drop", as: field("capabilities.drop", \.asStrings)),
         ComposeKey(
             "security_opt",
@@ -78,7 +88,7 @@ package struct ComposeKey: Sendable {
         ComposeKey(
             "runtime",
             as: .translated { $0.runtime($1) },
-            "containerd runtimes, such as `io.containerd.runsc.v1`"
+            "`nvidia`, and containerd runtimes such as `io.containerd.runsc.v1`"
         ),
         ComposeKey("platform", as: .translated { $0.platform($1) }, "each node runs the image for its own CPU"),
         ComposeKey("volumes", as: .translated { $0.mounts($1) }, "see [Compose](../Guides/Compose.md)"),
@@ -162,7 +172,7 @@ package struct ComposeKey: Sendable {
             as: .refused(),
             "limit the CPU with `cpus`"
         ),
-        ComposeKey("gpus", "device_cgroup_rules", as: .refused(), "list the device files in `devices`"),
+        ComposeKey("device_cgroup_rules", as: .refused(), "list the device files in `devices`"),
         ComposeKey(
             "cgroup",
             "uts",

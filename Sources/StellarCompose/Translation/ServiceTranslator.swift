@@ -52,6 +52,7 @@ struct ServiceTranslator {
             }
         }
         process()
+        devices()
         linkAliases()
         networks()
         if isJob { output.set("job", to: service.with([:])) }
@@ -95,6 +96,8 @@ struct ServiceTranslator {
     }
 
     mutating func runtime(_ value: ComposeValue) {
+        // `devices()` translates this one.
+        if value.text == "nvidia" { return }
         if value.text == "runc" { return diagnostics.ignore(value) }
         if value.text.hasPrefix("io.containerd.") { return output.set("runtime", to: value.node) }
         diagnostics.refuse(value, "must be the name of a containerd runtime, such as io.containerd.runsc.v1")
@@ -334,7 +337,7 @@ struct ServiceTranslator {
                 limit("reservations.cpu", reservation)
             } else if reservation.key == "memory" {
                 size("reservations.memory", reservation)
-            } else {
+            } else if reservation.key != "devices" {
                 diagnostics.refuse(reservation, "is not supported; list the device files in \"devices\"")
             }
         }

@@ -192,19 +192,21 @@ extension AppDecoder {
         return parameters
     }
 
-    /// Decodes entries in the form `/dev/NAME`, `/dev/NAME:/dev/OTHER` or `/dev/NAME:/dev/OTHER:rw`.
+    /// Decodes entries in the form `/dev/NAME[:/dev/OTHER[:rw]]` or `VENDOR/CLASS=NAME`.
     mutating func devices(_ fields: DocumentReader.Fields) -> [Device] {
         var devices: [Device] = []
         for (text, place) in limitedStrings(fields, "devices", of: "strings such as \"/dev/ttyUSB0\"") {
-            let parts = text.split(separator: ":", omittingEmptySubsequences: false).map(String.init)
+            let isCDI = Device.isCDIName(text)
+            let parts = isCDI ? [text] : text.split(separator: ":", omittingEmptySubsequences: false).map(String.init)
             let paths = parts.prefix(2)
             let access = parts.count == 3 ? parts[2] : Device.fullAccess
             let isDevice =
                 parts.count <= 3 && !access.isEmpty && Set(access).isSubset(of: Device.fullAccess)
                 && paths.allSatisfy { $0.hasPrefix("/dev/") && $0 != "/dev/" && PathRule.problem(with: $0) == nil }
-            guard isDevice else {
+            guard isDevice || isCDI else {
                 let message =
-                    "invalid device \(quoted(text)): use a path such as \"/dev/ttyUSB0\" or \"/dev/sdb:/dev/disk:rw\""
+                    "invalid device \(quoted(text)): use a path such as \"/dev/ttyUSB0\" or \"/dev/sdb:/dev/disk:rw\", "
+                    + "or a CDI name such as \"nvidia.com/gpu=all\""
                 reader.report(place.path, at: place.node.offset, message)
                 continue
             }

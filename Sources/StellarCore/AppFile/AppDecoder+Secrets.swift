@@ -70,7 +70,10 @@ extension AppDecoder {
             }
         }
         let ids = 0...UInt64(UInt32.max) - 1
-        file.uid = UInt32(reader.integer(fields, "uid", "a user id", in: ids) ?? 0)
+        // Version 0.4.0 drops a uid of 0 from the container's hash, so keep it only if it differs from the default.
+        if let uid = reader.integer(fields, "uid", "a user id", in: ids), uid != 0 || file.belongsToProcess {
+            file.uid = UInt32(uid)
+        }
         file.gid = UInt32(reader.integer(fields, "gid", "a group id", in: ids) ?? 0)
         return file
     }
@@ -129,7 +132,7 @@ extension AppFile {
         members.add("name", .string(file.name))
         if file.destination != plain.destination { members.add("destination", .string(file.destination)) }
         if file.mode != plain.mode { members.add("mode", .string("0" + String(file.mode, radix: 8))) }
-        if file.uid != 0 { members.add("uid", .number("\(file.uid)")) }
+        if let uid = file.uid { members.add("uid", .number("\(uid)")) }
         if file.gid != 0 { members.add("gid", .number("\(file.gid)")) }
         return members.node
     }

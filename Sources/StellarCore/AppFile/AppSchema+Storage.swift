@@ -188,7 +188,10 @@ extension AppSchema {
             ("name", .string.described("The secret's name.")),
             ("destination", .string.described("The absolute path in the container. Default: `/run/secrets/NAME`.")),
             ("mode", .string.described("The file's permissions in octal. Default: `0444`.")),
-            ("uid", userID.described("The file's owner. Default: 0.")),
+            (
+                "uid",
+                userID.described("The file's owner. Default: 0 if everyone may read it, otherwise the process's user.")
+            ),
             ("gid", userID.described("The file's group. Default: 0.")),
         ]
     )

@@ -208,8 +208,8 @@ enum AppSchema {
     ])
     .described(
         """
-        Containers start with containerd's default capabilities, except `CAP_NET_RAW`. Names are those of \
-        capabilities(7), in any case, with or without `CAP_`.
+        Containers start with Docker's default capabilities, but without `CAP_NET_RAW` on the host network. \
+        Names are those of capabilities(7), in any case, with or without `CAP_`.
         """
     )
 

@@ -145,12 +145,13 @@ extension ServiceField {
         ServiceField(
             "devices",
             \.devices,
-            summary: "Host devices, as `PATH[:DESTINATION[:ACCESS]]`, such as `/dev/ttyUSB0` or "
-                + "`/dev/sdb:/dev/disk:r`. The access is any of `r`, `w` and `m`.",
+            summary: "Host devices or directories of them, as `PATH[:DESTINATION[:ACCESS]]`, such as `/dev/ttyUSB0` or "
+                + "`/dev/sdb:/dev/disk:r`. The access is any of `r`, `w` and `m`. "
+                + "A CDI name, such as `nvidia.com/gpu=all`, adds a device with its drivers.",
             format: FieldFormat(
                 schema: .strings,
                 decode: { $0.devices($1.fields) },
-                encode: { .strings($0.map { "\($0.source):\($0.destination):\($0.access)" }) }
+                encode: { .strings($0.map { $0.isCDI ? $0.source : "\($0.source):\($0.destination):\($0.access)" }) }
             ),
             change: .recreatesContainer,
             role: .admin,

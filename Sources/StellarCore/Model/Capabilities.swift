@@ -37,3 +37,11 @@ public struct Capabilities: Sendable, Hashable {
         "CHECKPOINT_RESTORE",
     ].map { "CAP_" + $0 }
 }
+
+extension Service {
+    /// Whether each start needs a new network namespace, because the process can leave links, routes and rules behind.
+    package var needsFreshNetwork: Bool {
+        guard networkMode != .host, networkOwner == nil else { return false }
+        return privileged || capabilities.add.contains { $0 == "CAP_NET_ADMIN" || $0 == Capabilities.all }
+    }
+}

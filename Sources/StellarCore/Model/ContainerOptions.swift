@@ -74,9 +74,9 @@ public struct ProcessLimit: Sendable, Hashable {
 
 /// A host device that is made available in a container. Using one requires the admin role.
 public struct Device: Sendable, Hashable {
-    /// The device's path on the node, such as `/dev/ttyUSB0`. It must be under `/dev`.
+    /// A device or a directory of devices under `/dev`, or a CDI name such as `nvidia.com/gpu=all`.
     public var source: String
-    /// The device's path in the container. It must be under `/dev`.
+    /// The device's path in the container, under `/dev`. A CDI device ignores this and ``access``.
     public var destination: String
     /// The container's permissions: any combination of `r` (read), `w` (write) and `m` (mknod).
     public var access: String
@@ -90,4 +90,17 @@ public struct Device: Sendable, Hashable {
 
     /// The ``access`` value that allows read, write and mknod.
     public static let fullAccess = "rwm"
+
+    /// Whether the node's Container Device Interface (CDI) files define this device.
+    package var isCDI: Bool { Self.isCDIName(source) }
+
+    /// Whether the text has the form `VENDOR/CLASS=NAME`.
+    package static func isCDIName(_ text: String) -> Bool {
+        let separators = text.filter { !($0.isASCII && ($0.isLetter || $0.isNumber) || "._-:".contains($0)) }
+        return separators == "/=" && text.split(whereSeparator: { "/=".contains($0) }).count == 3
+            && text.utf8.count <= maximumCDINameBytes
+    }
+
+    /// Several times the length of a name with a GPU's UUID.
+    private static let maximumCDINameBytes = 255
 }

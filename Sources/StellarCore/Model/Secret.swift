@@ -85,10 +85,14 @@ public struct SecretFile: Sendable, Hashable {
     public var destination: String
     /// The file's permission bits, up to `0o777`. The default is `0o444`.
     public var mode: UInt32 = 0o444
-    /// The user ID of the file's owner in the container. The default is root.
-    public var uid: UInt32 = 0
+    /// The user ID of the file's owner in the container. The default is root if ``mode`` lets everyone read the
+    /// file, and otherwise the user of the container's process.
+    public var uid: UInt32?
     /// The file's group ID in the container. The default is root.
     public var gid: UInt32 = 0
+
+    /// Whether the file's owner is the user of the container's process.
+    package var belongsToProcess: Bool { uid == nil && mode & 0o004 == 0 }
 
     /// Creates a file at `/run/secrets/NAME` that every user of the container can read.
     public init(name: String) {

@@ -22,6 +22,8 @@ package struct Link: Sendable, Hashable {
     static let upFlag: UInt32 = 1
     /// `IFF_RUNNING` of `enum net_device_flags`.
     static let runningFlag: UInt32 = 1 << 6
+    /// `IFF_NOARP` of `enum net_device_flags`.
+    static let noARPFlag: UInt32 = 1 << 7
     /// The longest name: `IFNAMSIZ` (linux/if.h) less the zero byte.
     package static let maximumNameBytes = 15
 
@@ -108,6 +110,13 @@ enum LinkRequest {
             information.attribute(Int(IFLA_INFO_KIND), string: "bridge")
             information.nested(Int(IFLA_INFO_DATA)) { $0.attribute(Int(IFLA_BR_MULTI_BOOLOPT), options) }
         }
+        return message
+    }
+
+    /// `ip link set dev INDEX arp off`
+    static func disableARP(_ index: Int32) -> NetlinkMessageBuilder {
+        var message = NetlinkMessageBuilder(type: Int(RTM_NEWLINK))
+        message.appendInformation(index: index, flags: Link.noARPFlag, change: Link.noARPFlag)
         return message
     }
 

@@ -93,6 +93,12 @@ package struct RouteSession {
         try session.execute(LinkRequest.set(link.index, mtu: bytes), "set the MTU of \(link.name) to \(bytes)")
     }
 
+    /// Makes the host ignore ARP in link-local frames on a bridge port. They skip the bridge's firewall, and could fill the
+    /// host's neighbour table.
+    mutating func disableARP(on port: Link) throws {
+        try session.execute(LinkRequest.disableARP(port.index), "configure \(port.name)")
+    }
+
     /// Sets the interface's group, a number that firewall rules can match (`IFLA_GROUP`).
     mutating func setGroup(of link: Link, to group: UInt32) throws {
         try session.execute(LinkRequest.set(link.index, group: group), "set the group of \(link.name)")

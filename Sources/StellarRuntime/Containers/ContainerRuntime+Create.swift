@@ -314,6 +314,7 @@ extension ContainerRuntime {
             devices: devices.devices,
             deviceRules: devices.rules
         )
+        input.allowsRawSockets = specification.allowsRawSockets
         let others = try await resolvingContent(of: service, container: specification.id) + volumes
         input.service.mounts = others + (try await files(specification, user: user, mapping: mapping, beside: others))
         var made = try specified(specification) { [input] () throws(StellarError) in try OCISpecification.make(input) }

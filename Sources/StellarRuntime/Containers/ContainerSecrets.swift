@@ -57,19 +57,28 @@ package struct ContainerSecrets: Sendable {
     /// - Parameter values: the value of each secret that the container uses, by name.
     package func write(_ values: [String: [UInt8]], for service: Service, container id: String) async throws {
         let environment = try Self.environment(of: service, values: values)
-        let mapping = service.userNamespace == .auto ? UserMapping(container: id) : nil
         try await remove(id)
         guard !values.isEmpty else { return }
         try await blocking {
             try mountTmpfs()
             try Self.makeDirectory("\(directory)/\(id)")
             for (file, mount) in zip(service.secrets, mounts(of: service, container: id)) {
-                let owner = ImageUser(uid: file.uid, gid: file.gid).onNode(mapping)
                 try Self.write(values[file.name] ?? [], to: mount.source, mode: file.mode)
-                guard chown(mount.source, owner.uid, owner.gid) == 0 else { throw Disk.failure("chown", mount.source) }
             }
+            try setOwners(for: service, container: id, processUser: 0)
             guard !environment.isEmpty else { return }
             try Self.write(Array(environment.joined(separator: "\0").utf8), to: environmentPath(id))
+        }
+    }
+
+    /// Sets the owners of a container's secret files. Blocks.
+    func setOwners(for service: Service, container id: String, processUser: UInt32) throws {
+        let mapping = service.userNamespace == .auto ? UserMapping(container: id) : nil
+        for (file, mount) in zip(service.secrets, mounts(of: service, container: id)) {
+            let owner = ImageUser(uid: file.belongsToProcess ? processUser : file.uid ?? 0, gid: file.gid).onNode(
+                mapping
+            )
+            guard chown(mount.source, owner.uid, owner.gid) == 0 else { throw Disk.failure("chown", mount.source) }
         }
     }
 

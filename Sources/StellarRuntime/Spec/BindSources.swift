@@ -32,10 +32,15 @@ package enum BindSources {
         }
     }
 
-    /// Looks up paths on the host, so that the scheduler can choose the node that has a service's data.
+    /// Looks up paths and CDI names on the host, so that the scheduler can choose the node that has a service's data.
     package static func find(_ paths: [String]) async throws -> HostPathContents {
         try await blocking {
-            try HostMounts.run { paths.prefix(HostPaths.maximumCount).reduce(into: [:]) { $0[$1] = hasContent($1) } }
+            try HostMounts.run {
+                let registry = paths.contains(where: Device.isCDIName) ? CDIRegistry() : nil
+                return paths.prefix(HostPaths.maximumCount).reduce(into: HostPathContents()) {
+                    $0[$1] = registry?.contains($1) == true ? true : hasContent($1)
+                }
+            }
         }
     }
 

@@ -10,6 +10,11 @@ extension OCISpecification.Device {
         let skipped: Set<String> = [
             "pts", "shm", "fd", "mqueue", "console", "null", "zero", "full", "random", "urandom",
         ]
+        return all(in: root, skipping: skipped)
+    }
+
+    /// Lists the devices in a directory and its subdirectories. As in Docker, links are left out.
+    private static func all(in root: String, skipping skipped: Set<String> = []) -> [OCISpecification.Device] {
         var devices: [OCISpecification.Device] = []
         var folders = [root]
         while let folder = folders.popLast() {
@@ -27,20 +32,60 @@ extension OCISpecification.Device {
         return devices.sorted { $0.path < $1.path }
     }
 
-    /// Looks up a device that a service requests.
+    /// Looks up the device, or the directory of devices, that a service requests.
     ///
-    /// - Throws: `StellarError` if the node has no such device.
-    init(_ device: StellarCore.Device, of service: String) throws(StellarError) {
-        var status = stat()
-        // A device often has a stable name that is a link: /dev/serial/by-id/….
-        guard stat(device.source, &status) == 0, [S_IFCHR, S_IFBLK].contains(status.st_mode & S_IFMT) else {
+    /// - Throws: `StellarError` if the node has no device there.
+    static func find(_ device: StellarCore.Device, of service: String) throws(StellarError) -> [Self] {
+        if let found = Self(path: device.destination, source: device.source) { return [found] }
+        var devices = all(in: device.source)
+        guard !devices.isEmpty else {
+            let place = access(device.source, F_OK) == 0 ? "files in \(device.source)" : device.source
             throw StellarError(
                 .failedPrecondition,
-                "service \(service): devices: this node has no device \(device.source); connect it, or pin "
-                    + "the service to the node that has it (\"node\")"
+                "service \(service): devices: this node has no device \(place); connect the device, or remove it from the list"
             )
         }
-        self.init(path: device.destination, status: status)
+        for index in devices.indices {
+            let names = devices[index].path.pathParts.dropFirst(device.source.pathParts.count)
+            devices[index].path = "/" + (device.destination.pathParts + names).joined(separator: "/")
+        }
+        return devices
+    }
+
+    /// Completes an entry of a CDI file from the node's device, whose numbers can change at each boot.
+    ///
+    /// - Throws: `StellarError` if the node lacks the device and the entry does not describe it.
+    init(_ node: CDIFile.DeviceNode, of service: String) throws(StellarError) {
+        let source = node.hostPath ?? node.path
+        if let found = Self(path: node.path, source: source) {
+            self = found
+        } else if let type = node.type, let major = node.major {
+            self = Self(
+                path: node.path,
+                type: type,
+                major: major,
+                minor: node.minor ?? 0,
+                fileMode: 0o666,
+                uid: 0,
+                gid: 0
+            )
+        } else {
+            throw StellarError(
+                .failedPrecondition,
+                "service \(service): devices: a CDI file lists \(source), which this node does not have; "
+                    + "load the driver, or generate the file again"
+            )
+        }
+        fileMode = (node.fileMode ?? fileMode) & 0o7777
+        uid = node.uid ?? uid
+        gid = node.gid ?? gid
+    }
+
+    private init?(path: String, source: String) {
+        var status = stat()
+        // A device often has a stable name that is a link: /dev/serial/by-id/….
+        guard stat(source, &status) == 0, [S_IFCHR, S_IFBLK].contains(status.st_mode & S_IFMT) else { return nil }
+        self.init(path: path, status: status)
     }
 
     private init(path: String, status: stat) {

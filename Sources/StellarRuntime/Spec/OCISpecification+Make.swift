@@ -16,7 +16,11 @@ extension OCISpecification {
     ///   that the node lacks.
     package static func make(_ input: SpecInput) throws(StellarError) -> OCISpecification {
         let service = input.service
-        let capabilities = try SpecDefaults.capabilities(service, of: input.host)
+        let capabilities = try SpecDefaults.capabilities(
+            service,
+            of: input.host,
+            allowsRawSockets: input.allowsRawSockets
+        )
         let joinsNetwork = service.networkMode == .host || service.networkOwner != nil
         let networkSettings = joinsNetwork ? [:] : SpecDefaults.networkSettings
         // The profile forbids mounts, which are the usual reason to ask for CAP_SYS_ADMIN.

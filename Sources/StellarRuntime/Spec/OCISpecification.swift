@@ -19,6 +19,16 @@ package struct OCISpecification: Codable, Hashable, Sendable {
     package var mounts: [Mount]
     package var annotations: [String: String]
     package var linux: Linux
+    /// The node's programs that runc calls, by stage, such as `createContainer`.
+    package var hooks: [String: [Hook]]?
+
+    package struct Hook: Codable, Hashable, Sendable {
+        package var path: String
+        package var args: [String]?
+        package var env: [String]?
+        /// In seconds.
+        package var timeout: Int?
+    }
 
     package struct Process: Codable, Hashable, Sendable {
         package var user: User

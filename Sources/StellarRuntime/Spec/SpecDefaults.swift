@@ -1,11 +1,10 @@
 import StellarCore
 
-/// The container defaults. They follow containerd's `oci` package, except that raw sockets are not allowed.
+/// The container defaults. They follow containerd's `oci` package.
 enum SpecDefaults {
     /// The default capabilities: enough for a process to start as root and drop privileges, but not to escape.
     ///
-    /// `CAP_NET_RAW` is omitted because it would let a container spoof its neighbours. ping works without it
-    /// (``networkSettings``).
+    /// `CAP_NET_RAW` depends on the network: see ``ContainerSpecification/allowsRawSockets``.
     static let capabilities = [
         "CAP_CHOWN", "CAP_DAC_OVERRIDE", "CAP_FSETID", "CAP_FOWNER", "CAP_MKNOD", "CAP_SETGID",
         "CAP_SETUID", "CAP_SETFCAP", "CAP_SETPCAP", "CAP_NET_BIND_SERVICE", "CAP_SYS_CHROOT", "CAP_KILL",
@@ -50,12 +49,17 @@ enum SpecDefaults {
     /// The capabilities of a service: the default ones, less `drop`, and then `add`.
     ///
     /// runc fails for capabilities that the daemon does not have, so "ALL" means all of the daemon's.
-    static func capabilities(_ service: Service, of host: HostFacts) throws(StellarError) -> [String] {
+    static func capabilities(
+        _ service: Service,
+        of host: HostFacts,
+        allowsRawSockets: Bool
+    ) throws(StellarError) -> [String] {
         let all = StellarCore.Capabilities.all
         let available = StellarCore.Capabilities.known.filter(host.capabilities.contains)
         guard !service.privileged, !service.capabilities.add.contains(all) else { return available }
         let dropped = Set(service.capabilities.drop)
-        var names = dropped.contains(all) ? [] : capabilities.filter { !dropped.contains($0) && available.contains($0) }
+        let defaults = capabilities + (allowsRawSockets ? ["CAP_NET_RAW"] : [])
+        var names = dropped.contains(all) ? [] : defaults.filter { !dropped.contains($0) && available.contains($0) }
         for name in service.capabilities.add where !names.contains(name) {
             guard available.contains(name) else {
                 throw StellarError(

@@ -23,6 +23,8 @@ package struct SpecInput: Sendable {
     package var devices: [OCISpecification.Device]
     /// The cgroup rules for the service's devices.
     package var deviceRules: [OCISpecification.DeviceRule]
+    /// See ``ContainerSpecification/allowsRawSockets``.
+    package var allowsRawSockets = false
 
     package init(
         id: String,

@@ -9,10 +9,13 @@ enum SpecMounts {
         }.map { mount(of: $0.element, input.host) }
         let taken = Set(own.map(\.destination))
         // A mount of the service at /dev/shm or /etc/hosts replaces the default one.
-        let all = (kernel(input) + files(input)).filter { !taken.contains($0.destination) } + own
-        // A link in the image or in a volume can lead any destination to /dev, whose files runc trusts. Mounting /dev, /proc and
-        // /sys last covers whatever got there that way.
-        return all.filter { !$0.destination.isKernelPath } + all.filter(\.destination.isKernelPath)
+        return withKernelPathsLast((kernel(input) + files(input)).filter { !taken.contains($0.destination) } + own)
+    }
+
+    /// A link in the image or in a volume can lead any destination to /dev, whose files runc trusts. Mounting /dev, /proc and
+    /// /sys last covers whatever got there that way.
+    static func withKernelPathsLast(_ all: [OCISpecification.Mount]) -> [OCISpecification.Mount] {
+        all.filter { !$0.destination.isKernelPath } + all.filter(\.destination.isKernelPath)
     }
 
     private static func depth(_ mount: StellarCore.Mount) -> Int { mount.destination.pathParts.count }

@@ -16,7 +16,7 @@ extension DockerParityTests {
         "Service addresses": #"names addresses\.pair"#,
         "Nameserver": #"\w+ resolver\.nameserver|(host|isolated) resolver\.options"#,
         "Host name": #"(plain|pair|sidecar|isolated) hostname"#,
-        "Raw sockets": #"(plain|pair|sidecar|isolated) net_raw\.\w+"#,
+        "Raw sockets": #"monitor net_raw\.\w+"#,
         "Default limits": #"(plain|sidecar|isolated|host) cgroup\.pids|(?!tuned)\w+ ulimit\.open_files"#,
         "Memory limits": #"(tuned|pair) cgroup\.swap"#,
         "Size of tmpfs": #"tuned size\./(scratch|root)"#,
@@ -32,8 +32,8 @@ extension DockerParityTests {
     @Test func projectUsesEverySupportedKey() throws {
         let text = try String(contentsOfFile: Self.project, encoding: .utf8)
         let unused = ComposeKey.supportedNames.filter { !text.contains("  \($0): ") && !text.contains("  \($0):\n") }
-        // BuiltCodeTests builds with Docker. The Docker Compose in these tests does not implement the other keys.
-        #expect(Set(unused.filter { !$0.hasPrefix("x-") }) == ["build", "pre_start", "triggers"])
+        // BuiltCodeTests builds with Docker. `gpus` needs a GPU, and this Docker Compose does not implement the others.
+        #expect(Set(unused.filter { !$0.hasPrefix("x-") }) == ["build", "gpus", "pre_start", "triggers"])
     }
 
     @Test func guideListsEveryDifference() async throws {
@@ -97,6 +97,7 @@ private struct ParityRun: Sendable {
         for service in ["plain", "tuned", "sidecar", "host", "isolated", "pair"] {
             add(try await shell(service, "sh /probe.sh inside '\(ipc)'"), about: service)
         }
+        add(try await shell("monitor", "sh /probe.sh inside | grep ^net_raw"), about: "monitor")
         add(try await shell("plain", "sh /probe.sh names \(node.address)"), about: "names")
         if isDocker { try await run(["kill"]) }
         return facts

@@ -96,6 +96,79 @@ struct ImageExpectationTests {
         }
     }
 
+    @Test func mediaServerBehindAVPN() async throws {
+        try await TestHost.with { host in
+            var builder = try await ImageBuilder.busybox()
+            builder.user = "app"
+            let image = try await host.push("media", builder)
+            let vendor = "test\(UInt32.random(in: 0...UInt32.max)).example"
+            try FileManager.default.createDirectory(atPath: "/var/run/cdi", withIntermediateDirectories: true)
+            defer { try? FileManager.default.removeItem(atPath: "/var/run/cdi/\(vendor).yaml") }
+            func installDriver(_ version: String) throws {
+                try """
+                kind: \(vendor)/gpu
+                devices: [{name: all, containerEdits: {deviceNodes: [{path: /dev/gpu0, hostPath: /dev/net/tun}]}}]
+                containerEdits:
+                  env: [DRIVER=\(version)]
+                  mounts: [{hostPath: \(host.file(version, version)), containerPath: /driver, options: [ro, bind]}]
+                  hooks: [{hookName: createContainer, path: /bin/sh, args: [sh, -c, ": > \(host.directory)/hook"]}]
+                """.write(toFile: "/var/run/cdi/\(vendor).yaml", atomically: true, encoding: .utf8)
+            }
+            func shell(_ service: String, _ script: String) async throws -> String {
+                try await host.sctl("exec", "media.\(service)", "--", "sh", "-ec", script)
+            }
+            try installDriver("v1")
+            _ = try host.file("key", "hidden")
+            try await host.sctl(
+                "deploy",
+                "-f",
+                host.file("compose.yaml", Self.mediaProject(image: image, vendor: vendor))
+            )
+            let look =
+                ": < /dev/gpu0; test ! -r /root-key; echo $DRIVER $(cat /driver) $(cat /run/secrets/key) /dev/dri/*"
+            try await expectEqual(shell("app", "touch /tmp/kept; " + look), "v1 v1 hidden /dev/dri/tun\n")
+            #expect(FileManager.default.fileExists(atPath: "\(host.directory)/hook"))
+
+            try installDriver("v2")
+            try FileManager.default.removeItem(atPath: "\(host.directory)/v1")
+            for (starts, target) in [(2, nil), (3, "media.vpn"), (4, "media")] as [(Int, String?)] {
+                if let target {
+                    try await host.sctl("restart", target)
+                } else {
+                    _ = try? await shell("vpn", "killall sleep")
+                }
+                try await eventually("the sidecar is in the VPN's new network") {
+                    let script = "ping -c 1 127.0.0.1 > /dev/null; wget -q -O - 127.0.0.1/kept; wc -l < /starts"
+                    return (try? await shell("vpn", script)) == "\(starts)\n"
+                }
+            }
+            try await expectEqual(shell("app", look), "v2 v2 hidden /dev/dri/tun\n")
+        }
+    }
+
+    /// The VPN fails if its route exists, and the sidecar serves nothing if it starts without that route.
+    private static func mediaProject(image: String, vendor: String) -> String {
+        """
+        name: media
+        x-common: &common {image: "\(image)", stop_grace_period: 1ms, x-stellar: {update: {min_healthy_time: 0s}}}
+        services:
+          vpn:
+            <<: *common
+            user: root
+            cap_add: [NET_ADMIN]
+            command: sh -ec 'sleep 0.5; ip route add blackhole 192.0.2.0/24; echo >> /starts; sleep 999; true'
+            healthcheck: {test: ip route | grep blackhole, interval: 1s}
+          app:
+            <<: *common
+            network_mode: service:vpn
+            depends_on: {vpn: {condition: service_healthy}}
+            command: sh -c 'ip route | grep blackhole && httpd -h /tmp; sleep 999'
+            devices: ["/dev/net/:/dev/dri/", \(vendor)/gpu=all]
+            secrets: [{source: key, mode: 0400}, {source: key, target: /root-key, mode: 0400, uid: "0"}]
+        secrets: {key: {file: ./key}}
+        """
+    }
+
     /// All replicas run the image that the tag named at the last create.
     @Test func repushedTagIsDeployedOnNextCreate() async throws {
         try await TestHost.with { host in

@@ -138,7 +138,6 @@ struct NetworkIsolationTests {
                   image: \(image)
                   environment: {PGHOST: db, PGUSER: postgres, PGPASSWORD: secret, PGCONNECT_TIMEOUT: 60}
                   stop_grace_period: 1ms
-                  cap_add: [NET_RAW]
                   x-stellar: {node: \(near.name), update: {min_healthy_time: 0s}}
                 services:
                   db:

@@ -24,7 +24,7 @@ extension StellarCluster.Node {
         return String(words[index + 1].prefix { $0 != "/" })
     }
 
-    /// Pings an address from a container's network. Not in the container: busybox's ping needs `CAP_NET_RAW`.
+    /// Pings an address from a container's network.
     func ping(_ address: String, from container: String) async throws -> ChildProcess.Result {
         let ping = ["busybox", "ping", "-c", "1", "-W", "5", address]
         return try await ChildProcess.run("nsenter", ["--net=\(stateDirectory)/ns/\(container)/net"] + ping)

@@ -74,6 +74,21 @@ def after(change, undo, *probe):
     return result
 
 
+def forge_arp():
+    """Asks for the gateway from an unused address, with and without a VLAN tag. Link-local frames skip a bridge's rules."""
+    gateway = struct.pack("I", next(int(row[2], 16) for row in map(str.split, open("/proc/net/route")) if row[1] == "00000000"))
+    with socket.socket(socket.AF_PACKET, socket.SOCK_RAW) as raw:
+        raw.bind(("eth0", 0x0806))
+        raw.settimeout(2)
+        mac, forged = raw.getsockname()[4], gateway[:3] + bytes([201])
+        request = struct.pack("!HHHBBH", 0x0806, 1, 0x0800, 6, 4, 1) + mac + forged + bytes(6) + gateway
+        for destination in "ffffffffffff", "0180c200000e":
+            for tag in "", "81000000":
+                raw.send(bytes.fromhex(destination) + mac + bytes.fromhex(tag) + request)
+        while raw.recv(100)[38:42] != forged:
+            pass
+
+
 def web():
     # First, so that the other host is known to be reachable.
     reaches_agent = eventually(write, agent, 6383)
@@ -95,6 +110,7 @@ def web():
         "Connect to the daemon": (lambda: any(succeeds(connect, host, port) for port in (2375, 7946, 9000, 9001)),),
         "Find a socket of the host": (shell, "find / /run /dev -xdev -type s | grep ."),
         "Send raw packets": (socket.socket, socket.AF_PACKET, socket.SOCK_RAW),
+        "Get an answer to a forged ARP request": (forge_arp,),
         "Mount a file system": (shell, "mount -t tmpfs none /tmp"),
         "Create a user namespace": (shell, "unshare -U true"),
         "Open a block device": (shell, "mknod /tmp/disk b 7 0; : < /tmp/disk"),

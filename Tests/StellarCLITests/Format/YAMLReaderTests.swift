@@ -1,6 +1,7 @@
 import StellarCompose
 import StellarCore
 import StellarTestKit
+import StellarYAML
 import Testing
 
 @Suite("Reading YAML")

@@ -202,6 +202,34 @@ struct OCISpecificationTests {
         #expect(specification.mounts.first { $0.destination == "/sys" }?.options.contains("rw") == true)
     }
 
+    @Test func cdiDevicesShareTheEditsOfTheirFile() throws {
+        let directory = "/tmp/stellar-cdi-\(UUID())"
+        try FileManager.default.createDirectory(atPath: directory, withIntermediateDirectories: true)
+        defer { try? FileManager.default.removeItem(atPath: directory) }
+        let file = """
+            {"kind": "a.b/gpu", "containerEdits": {"env": ["A=cdi"], "hooks": [{"hookName": "prestart", "path": "/h"}]},
+             "devices": [
+              {"name": "0", "containerEdits": {"deviceNodes": [{"path": "/dev/g0", "hostPath": "/dev/null", "major": 9}]}},
+              {"name": "1", "containerEdits": {"additionalGids": [44]}}]}
+            """
+        for (name, text) in ["broken.yaml": "[", "gpu.json": file] {
+            try text.write(toFile: "\(directory)/\(name)", atomically: true, encoding: .utf8)
+        }
+        var service = Service(name: "model", image: "img")
+        service.devices = [.init(source: "a.b/gpu=0"), .init(source: "a.b/gpu=1")]
+        var specification = try make()
+        try ServiceDevices(service, cdiDirectories: [directory]).apply(to: &specification)
+        #expect(specification.hooks == ["prestart": [.init(path: "/h")]])
+        #expect(specification.process.env.filter { $0.hasPrefix("A=") } == ["A=cdi"])
+        #expect(specification.process.user.additionalGids.contains(44))
+        #expect(specification.linux.resources.devices.map(\.major) == [nil, 1])
+        for (name, advice) in ["a.b/gpu=2": "one of a.b/gpu=0, a.b/gpu=1", "c.d/gpu=0": "broken.yaml is not a valid"] {
+            service.devices = [.init(source: name)]
+            let error = #expect(throws: StellarError.self) { try ServiceDevices(service, cdiDirectories: [directory]) }
+            #expect(error?.message.contains(advice) == true)
+        }
+    }
+
     @Test func devicesOfTheServiceAreAllowedByNumber() throws {
         var service = Service(name: "modem", image: "img")
         service.devices = [.init(source: "/dev/null", destination: "/dev/modem", access: "rw")]

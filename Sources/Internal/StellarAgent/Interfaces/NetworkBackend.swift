@@ -9,6 +9,8 @@ package protocol NetworkBackend: Sendable {
     func attach(_ id: ContainerID, loopbackOnly: Bool) async throws -> IPv4Address?
     /// Whether the namespace exists and is connected: false after a reboot.
     func isAttached(_ id: ContainerID) async throws -> Bool
+    /// Whether a process is known to be in another network namespace than the container's current one.
+    func isProcess(_ pid: UInt32, outsideNamespaceOf id: ContainerID) -> Bool
     /// The IP address of a connected namespace, if it has one.
     func address(_ id: String) async throws -> IPv4Address?
     /// Disconnects the container (CNI DEL) and deletes its namespace.

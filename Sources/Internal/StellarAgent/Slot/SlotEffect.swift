@@ -69,6 +69,8 @@ struct SlotObservation: Sendable, Hashable {
     var isAttached = false
     /// Whether the container is a sidecar of a container that has been replaced.
     var hasStaleNetwork = false
+    /// Whether the container is a running sidecar whose owner has restarted in a new network namespace.
+    var isInOldNamespace = false
     /// The address allocated to the replica, if it has a network.
     var address: IPv4Address?
     /// The start time that this node last reported for the process, in seconds since 1970.

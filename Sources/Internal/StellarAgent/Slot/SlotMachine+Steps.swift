@@ -17,7 +17,10 @@ extension SlotMachine {
         guard let desired else { return resolve(tokens, nil) }
         var run = Run(desired: desired, occasion: .requested, rest: rest, journal: journal, isRestart: true)
         run.reason = reason
-        let activity = Activity(work: .up(run, .beginningRestart), tokens: tokens)
+        return beginRestart(run, Activity(work: .up(run, .beginningRestart), tokens: tokens))
+    }
+
+    private mutating func beginRestart(_ run: Run, _ activity: Activity) -> [SlotEffect] {
         // Journal the restart before stopping the process. If the journal cannot be written (on a full disk, for example), the
         // restart fails and the process keeps running.
         if journal == nil { return perform(.begin(.create), .up(run, .beginningRestart), activity) }
@@ -208,6 +211,10 @@ extension SlotMachine {
         if observation.hasStaleNetwork { plan = .replace }
         switch plan {
         case .nothing, .remove: return end(run.rest, run, activity, nil)
+        case .adopt where observation.isInOldNamespace:
+            var run = run
+            run.isRestart = true
+            return beginRestart(run, activity)
         case .adopt:
             let pid = observation.container?.task?.pid ?? 0
             let running = SlotRunner.Running(

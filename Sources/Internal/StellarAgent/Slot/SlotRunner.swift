@@ -110,7 +110,7 @@ package struct SlotRunner: Sendable {
         return try await (attached, task)
     }
 
-    /// Starts a new task in an existing container, and recreates its network namespace if a reboot removed it.
+    /// Starts a new task in an existing container, and recreates its network namespace if that is missing.
     package func restart(
         _ slot: Slot,
         _ address: IPv4Address?,
@@ -125,6 +125,11 @@ package struct SlotRunner: Sendable {
             return try await attachAndCreateTask(slot, files: paths)
         }
         return try await start(slot, pid: pid, address: connected, report: report, permit: permit)
+    }
+
+    /// Deletes a stopped container's network namespace, which also releases its address.
+    func discardNetwork(of id: ContainerID) async throws {
+        try await queue.withUncancelledLock(.delete) { try await network.detach(id.description) }
     }
 
     package func hasImage(_ service: Service) async throws -> Bool {

@@ -151,6 +151,8 @@ package struct ContainerdBackend: RuntimeBackend {
             extensions: Self.extensions(slot)
         )
         specification.userNamespace = ContainerNetwork.userNamespacePath(beside: namespace)
+        // No process starts on the bridge before the firewall has tied its port to its addresses.
+        specification.allowsRawSockets = service.networkMode != .host
         specification.volumeOwner = slot.volumeOwner
         for (index, file) in slot.service.files.enumerated() {
             let tree = try await store.content(of: file, app: slot.id.app, clock: clock)
@@ -183,6 +185,8 @@ package struct ContainerdBackend: RuntimeBackend {
     }
 
     package func createTask(for slot: Slot, log: String) async throws -> UInt32 {
+        try await runtime.refreshDevices(of: slot.service, container: slot.id.description)
+        try await runtime.setSecretOwners(of: slot.service, container: slot.id.description)
         let limits = slot.service.logging
         let writer = helpers.logWriter.map {
             LogWriter(program: $0, maximumBytes: limits.maxSize, maximumFiles: limits.maxFiles)

@@ -1,3 +1,4 @@
+import Glibc
 import StellarAgent
 package import StellarCore
 package import StellarNet
@@ -35,6 +36,13 @@ package struct HostNetwork: NetworkBackend {
 
     package func isAttached(_ id: ContainerID) async throws -> Bool {
         try await network.check(id.description)
+    }
+
+    package func isProcess(_ pid: UInt32, outsideNamespaceOf id: ContainerID) -> Bool {
+        var joined = stat()
+        var current = stat()
+        guard stat("/proc/\(pid)/ns/net", &joined) == 0, stat(namespacePath(id), &current) == 0 else { return false }
+        return joined.st_dev == current.st_dev && joined.st_ino != current.st_ino
     }
 
     package func address(_ id: String) async throws -> IPv4Address? {

@@ -29,6 +29,8 @@ package enum FeatureLevel {
         return [
             ("backup.replaces", 1, service.backup.commands?.replaces != nil),
             ("standby.start_alone_after", 1, service.standby?.startAloneAfter != nil),
+            ("a GPU or another CDI device", 1, service.devices.contains(where: \.isCDI)),
+            ("a secret with uid 0", 1, service.secrets.contains { $0.uid == 0 }),
             ("backup_exclude", 1, !service.backupExclusions.isEmpty),
             ("start_first with a volume", 1, hasVolume && service.update.order == .startFirst),
         ]

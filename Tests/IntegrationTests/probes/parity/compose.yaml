@@ -35,7 +35,7 @@ services:
     cap_add: [NET_ADMIN]
     cap_drop: [CHOWN, NET_RAW]
     security_opt: ["no-new-privileges:true"]
-    devices: ["/dev/zero:/dev/more-zero:r"]
+    devices: ["/dev/zero:/dev/more-zero:r", "/dev/net:/dev/more-net"]
     dns: [127.0.0.53]
     dns_search: [example.test]
     extra_hosts: ["extra:192.0.2.7"]
@@ -72,6 +72,11 @@ services:
     pid: host
     ipc: host
     privileged: true
+
+  monitor:
+    <<: *probe
+    command: [sh, /probe.sh, serve, "8001"]
+    network_mode: host
 
   isolated:
     <<: *probe

@@ -42,7 +42,7 @@ filesystems() {
         [ ! -e $path ] || fact mode.$path $(stat -c '%a %u:%g' $path)
         [ ! -e $path ] || fact content.$path $(cat $path)
     done
-    for path in /etc/mtab /dev/*; do
+    for path in /etc/mtab /dev/* /dev/more-net/*; do
         # Other tests add loop devices to the host.
         case $path in /dev/loop*) ;; *) fact "file.$path" $(stat -c '%F %a %t:%T' "$path") ;; esac
     done
