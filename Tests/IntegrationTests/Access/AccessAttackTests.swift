@@ -40,7 +40,7 @@ struct AccessAttackTests {
         var codes: [String] = []
         for method in methods {
             let result = try await host.inside(
-                ["nghttp", "-vny", "-t", "20", "-d", body] + headers + options + [url + method.path]
+                nghttp + ["-t", "20", "-d", body] + headers + options + [url + method.path]
             )
             let line = result.output.split(separator: "\n").first { $0.contains("grpc-status:") }
             codes.append("\(method.path) \(line?.split(separator: " ").last ?? "")")
@@ -482,3 +482,6 @@ struct AccessAttackTests {
         }
     }
 }
+
+/// An HTTP/2 client that prints the frames and accepts any server. Loading the system's CAs would take most of its time.
+let nghttp = ["env", "SSL_CERT_FILE=/dev/null", "nghttp", "-vny"]

@@ -34,7 +34,7 @@ struct DeployRoleTests {
             let head: [UInt8] = [0, 0, 0, 0, length + 2, 0x0a, length]
             try Data(head + Array(name.utf8)).write(to: URL(filePath: body))
             let result = try await node.inside(
-                ["nghttp", "-vny", "-t", "30", "-d", body, "--cert", login, "--key", login]
+                nghttp + ["-t", "30", "-d", body, "--cert", login, "--key", login]
                     + ["-H", "content-type: application/grpc", "-H", "te: trailers"]
                     // Only a node may make requests on behalf of another caller.
                     + ["-H", "stellar-requester: stellar://relayed/admin/alice", "https://\(node.address):9000\(path)"]
