@@ -161,6 +161,7 @@ function history(app, versions) {
   const rows = versions.map(version => h('li.version',
     h('div.line',
       h('b', `v${version.number}`),
+      version.commit && h('code', { title: `Git commit ${version.commit}` }, version.commit.replace(/^(\w{7})\w*/, '$1')),
       version.current && h('span.tag.current', 'current'),
       version.failure && h('span.tag', 'failed'),
       version.image_missing && h('span.tag', 'image missing'),

@@ -17,10 +17,19 @@ config=/etc/stellar.json
 firewall_profile=/etc/ufw/applications.d/stellar
 # Exists if the installer masked the distribution's caddy.service.
 caddy_mark=/etc/systemd/system/caddy.service.masked-by-stellar
+# An empty package; see `protect_containerd`.
+guard=stellar-needs-containerd
+
+# The dependencies, as FILE:PACKAGE. containerd uses unpigz if it is installed, which almost halves the time to unpack an image.
+programs='bwrap:bubblewrap containerd:containerd ip:iproute2 iptables:iptables nft:nftables ping:iputils-ping rsync:rsync
+    restic:restic runc:runc ssh:openssh-client tini:tini unpigz:pigz wg:wireguard-tools zstd:zstd'
+libraries='libcurl.so.4:libcurl4 libnghttp2.so.14:libnghttp2-14 libseccomp.so.2:libseccomp2 libsqlite3.so.0:libsqlite3-0
+    libssl.so.3:libssl3'
 
 fail() { printf '%s\n' "$@"; exit 1; }
 has() { command -v "$1" > /dev/null; }
 has_library() { ldconfig -p | grep -qF "$1"; }
+has_package() { dpkg-query --show --showformat '${db:Status-Status}\n' "$@" 2> /dev/null | grep -qx installed; }
 checksum() { sha256sum "$@" | cut -d' ' -f1; }
 restarts() { systemctl show --property NRestarts --value stellar; }
 daemon_pid() { systemctl show --property MainPID --value stellar; }
@@ -76,19 +85,12 @@ facts() {
 }
 
 # A release brings its own Caddy, as an upload or in its Debian package. Other builds need the distribution's.
-lacks_caddy() { [ ! -e stellar-caddy ] && [ ! -e /usr/bin/stellar-caddy ] && ! has caddy; }
+lacks_caddy() { [ ! -e stellar-caddy ] && ! has stellar-caddy && ! has caddy; }
 
 # Checks for binaries, not packages, because installing Debian's containerd would remove Docker's containerd and Docker.
-# containerd uses unpigz if it is installed, which almost halves the time to unpack an image.
 missing_packages() {
-    for pair in bwrap:bubblewrap containerd:containerd iptables:iptables nft:nftables ping:iputils-ping rsync:rsync \
-        restic:restic runc:runc ssh:openssh-client tini:tini unpigz:pigz wg:wireguard-tools zstd:zstd; do
-        has "${pair%:*}" || echo "${pair#*:}"
-    done
-    for pair in libcurl.so.4:libcurl4 libnghttp2.so.14:libnghttp2-14 libseccomp.so.2:libseccomp2 \
-        libsqlite3.so.0:libsqlite3-0 libssl.so.3:libssl3; do
-        has_library "${pair%:*}" || echo "${pair#*:}"
-    done
+    for pair in $programs; do has "${pair%:*}" || echo "${pair#*:}"; done
+    for pair in $libraries; do has_library "${pair%:*}" || echo "${pair#*:}"; done
     ! lacks_caddy || echo caddy
     [ -x /usr/lib/cni/bridge ] || [ -x /opt/cni/bin/bridge ] || echo containernetworking-plugins
     [ -e /etc/ssl/certs/ca-certificates.crt ] || echo ca-certificates
@@ -100,17 +102,39 @@ missing_packages() {
 
 # Packages that came with Docker would otherwise be removed with it by `apt-get autoremove`.
 keep_packages() {
-    apt-mark showauto apparmor bubblewrap ca-certificates containerd containerd.io containernetworking-plugins iptables \
-        libcurl4 libnghttp2-14 nftables openssh-client pigz rsync runc tini zstd 2> /dev/null |
-        xargs -r apt-mark manual > /dev/null 2>&1 || true
+    names='apparmor|ca-certificates|caddy|containerd.io|containernetworking-plugins|tzdata|wireguard-go'
+    for pair in $programs $libraries; do names="$names|${pair#*:}"; done
+    # Debian 13 and Ubuntu 24.04 add t64 to the names of some libraries.
+    apt-mark showauto | grep -xE "($names)(t64)?" | xargs -r apt-mark manual > /dev/null 2>&1 || true
+}
+
+# Docker's uninstall instructions name containerd.io, so a mark does not keep it, but a protected package that depends on it
+# does (deb-control(5)). Unlike a hold, this allows upgrades, and a switch between Docker's and the distribution's package.
+protect_containerd() {
+    if has_package $guard || ! has_package containerd containerd.io; then return 0; fi
+    build=$(mktemp -d)
+    mkdir -p "$build/files/DEBIAN"
+    printf '%s\n' "Package: $guard" 'Version: 1' 'Architecture: all' 'Maintainer: Stellar' 'Protected: yes' \
+        'Depends: containerd' 'Description: keeps containerd installed on a Stellar node' > "$build/files/DEBIAN/control"
+    {
+        dpkg-deb --build "$build/files" "$build/$guard.deb" &&
+            DEBIAN_FRONTEND=noninteractive NEEDRESTART_SUSPEND=1 \
+                apt-get install --yes --no-remove -o DPkg::Lock::Timeout=60 "$build/$guard.deb"
+    } > /dev/null 2>&1 9>&- || echo "Warning: apt could not install $guard. If you remove Docker, keep containerd." >&2
+    rm -r "$build"
 }
 
 # shellcheck disable=SC2086 # The package names are separate words.
 install_packages() {
-    keep_packages
     packages=$(missing_packages | xargs)
-    [ -n "$packages" ] || return 0
-    echo "Installing $packages" >&2
+    [ -z "$packages" ] || apt_install $packages
+    keep_packages
+    protect_containerd
+}
+
+# apt_install PACKAGE...
+apt_install() {
+    echo "Installing $*" >&2
     # With its output in a file, apt finishes even if the connection drops.
     log=/var/log/stellar-install.log
     export DEBIAN_FRONTEND=noninteractive NEEDRESTART_SUSPEND=1
@@ -127,7 +151,7 @@ install_packages() {
     fi
     # Otherwise the package would start its own service.
     ! lacks_caddy || mask_caddy
-    apt-get install --yes --no-install-recommends --no-remove -o DPkg::Lock::Timeout=600 $packages >> $log 2>&1 9>&- ||
+    apt-get install --yes --no-install-recommends --no-remove -o DPkg::Lock::Timeout=600 "$@" >> $log 2>&1 9>&- ||
         fail "apt-get could not install the packages; its output is in $log on the host" "$(grep '^[EW]:' $log | tail -n 5)"
 }
 
@@ -215,6 +239,39 @@ install_node() {
     put stellar.service 644 $unit
     install_client
     systemctl daemon-reload
+}
+
+# Restores the packages and services that an existing node has lost. Prints "repaired" if there were any.
+repair() {
+    lock
+    lost=$(missing_packages)
+    install_packages
+    if [ "$(systemctl show --property LoadState --value stellar)" = not-found ]; then
+        put stellar.service 644 $unit
+        systemctl daemon-reload
+        lost=service
+    fi
+    if is_containerd_broken; then
+        echo "Restarting containerd" >&2
+        systemctl -q unmask containerd
+        systemctl restart containerd || fail "containerd does not start; see its log on the host: journalctl -u containerd"
+        lost=containerd
+    fi
+    [ -n "$lost" ] || return 0
+    # The daemon looks for some programs only when it starts.
+    systemctl try-restart stellar
+    echo repaired
+}
+
+# Whether containerd.service is stopped, or runs on a deleted directory. Docker's uninstall instructions delete it.
+is_containerd_broken() {
+    pid=$(systemctl show --property MainPID --value containerd)
+    if [ "$pid" = 0 ]; then
+        # The node may use a containerd of its own.
+        [ -z "$(ss -Hlx src "$(setting ContainerdAddr /run/containerd/containerd.sock)")" ]
+    else
+        find "/proc/$pid/fd" -lname '*/meta.db (deleted)' 2> /dev/null | grep -q .
+    fi
 }
 
 # An sctl from install.sh belongs to the user, and has to match the files that came with it.
@@ -453,6 +510,7 @@ uninstall() {
     if [ -e $caddy_mark ]; then systemctl -q unmask caddy && { systemctl -q disable caddy 2> /dev/null || true; }; fi
     has_users_client || rm -f $client
     rm -f $binary $caddy $unit $unit.bak $firewall_profile $caddy_mark
+    ! has_package $guard || dpkg --purge --force-remove-protected $guard > /dev/null 2>&1 || true
     groupdel stellar 2> /dev/null || true
     systemctl daemon-reload
 }
@@ -465,6 +523,6 @@ case $command in
     listen) listen_ports "$@" ;;
     send) send_to_ports "$@" ;;
     upload) save_upload "$@" ;;
-    facts | grant | configure | start | restart | received | reach | upgrade | replace | stop | uninstall) "$command" "$@" ;;
+    facts | repair | grant | configure | start | restart | received | reach | upgrade | replace | stop | uninstall) "$command" "$@" ;;
     *) fail "unknown command: $command" ;;
 esac

@@ -166,10 +166,12 @@ public struct AppRevision: Sendable, Hashable, Codable {
     public var isImageMissing = false
     /// Whether a concurrent command displaced it, for example during a network partition.
     public var isLost = false
+    /// The hash of its Git commit, followed by `-dirty` if tracked files had uncommitted changes; nil if unknown.
+    public var commit: String?
     package var source = SourceMessage(ApplicationVersion())
 
     private enum CodingKeys: CodingKey {
-        case number, time, command, changes, isCurrent, failure, id, node, changedFields, isImageMissing, isLost
+        case number, time, command, changes, isCurrent, failure, id, node, changedFields, isImageMissing, isLost, commit
     }
 
     init(_ version: ApplicationVersion) {
@@ -184,6 +186,7 @@ public struct AppRevision: Sendable, Hashable, Codable {
         changedFields = version.diff.map { DeployPlan.Change($0) }
         isImageMissing = version.imageMissing
         isLost = version.lost
+        commit = version.commit.nonEmpty
         source = SourceMessage(version)
     }
 

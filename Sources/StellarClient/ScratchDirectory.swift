@@ -60,6 +60,7 @@ package enum ScratchDirectory {
     }
 
     /// Moves a file or directory to `target`, and merges directories that both have. It follows no link at or below either path.
+    /// A private file stays private when it is replaced.
     ///
     /// The paths are bytes, because a name need not be UTF-8.
     package static func merge(_ source: [UInt8], into target: [UInt8]) throws {
@@ -80,6 +81,12 @@ package enum ScratchDirectory {
                     try merge(source + suffix, into: target + suffix)
                 }
                 return
+            }
+            var new = stat()
+            if existing.st_mode & S_IFMT == S_IFREG, lstat(source.cString, &new) == 0, new.st_mode & S_IFMT == S_IFREG {
+                // Whoever could read the old file may also run the new one. Some file systems have no modes.
+                let allowed = S_IRWXU | existing.st_mode | (existing.st_mode & 0o044) >> 2
+                chmod(source.cString, new.st_mode & allowed & 0o777)
             }
         }
         guard rename(source.cString, target.cString) != 0 else { return }

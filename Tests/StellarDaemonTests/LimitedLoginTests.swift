@@ -16,18 +16,31 @@ struct LimitedLoginTests {
 
     private let caller = Caller.bearer(.init(client: "", server: ""), identity: "stellar://c/deploy/ci/shop")
 
-    @Test(arguments: ["shop", "bank"])
-    func refusedRequestDoesNotUseDiskReserve(app: String) async throws {
+    @Test(.requires(.root)) func removalOnAFullDiskPausesNothingAndLeavesHalfOfTheReserve() async throws {
         try await TemporaryDirectory.with { directory in
-            let reserve = DiskReserve(in: directory, size: 4096)
-            let method = StellarMethods.Application.delete
-            let handler = RPCMethodHandler.unary(method) { (_: ApplicationDeleteRequest, _) in Google_Protobuf_Empty() }
-            let service = RPCService(name: method.service, methods: [handler]).freeingSpace(with: reserve)
-            let dispatcher = RPCDispatcher(services: [service], authorizer: AnyRole(), requestCheck: RequestCheck())
-            let request = ApplicationDeleteRequest.with { $0.name = app }
-            try? await dispatcher.call(method, message: request, as: caller) { (_: Google_Protobuf_Empty) in }
-            // Each use of the reserve ends by filling its file.
-            #expect((access(reserve.path, F_OK) == 0) == (app == "shop"))
+            try await MemoryDisk.with(at: "\(directory)/disk", kibibytes: 8192) { disk in
+                let reserve = DiskReserve(in: disk.path, size: 65_536) {
+                    Issue.record("the containers were paused")
+                    return nil
+                }
+                reserve.fill()
+                try disk.fill()
+                let method = StellarMethods.Application.delete
+                let handler = RPCMethodHandler.unary(method) { (_: ApplicationDeleteRequest, _) in
+                    // A container takes the released space.
+                    try disk.fill()
+                    return Google_Protobuf_Empty()
+                }
+                let service = RPCService(name: method.service, methods: [handler]).freeingSpace(with: reserve)
+                let dispatcher = RPCDispatcher(services: [service], authorizer: AnyRole(), requestCheck: RequestCheck())
+                let request = ApplicationDeleteRequest.with { $0.name = "shop" }
+                for _ in 1...3 {
+                    try await dispatcher.call(method, message: request, as: caller) { (_: Google_Protobuf_Empty) in }
+                }
+                var status = stat()
+                stat(reserve.path, &status)
+                #expect(status.st_size == 32_768)
+            }
         }
     }
 

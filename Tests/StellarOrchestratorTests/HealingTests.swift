@@ -210,7 +210,7 @@ struct HealingTests {
             try await nodes.settle()
             let history = try nodes["n2"].view.history(of: "demo")
             #expect(history.map(\.current) == [true, false, false])
-            #expect(history.map(\.changes) == [["web: process"], ["web: process"], []])
+            #expect(history.map(\.changes) == [["web: variable VERSION"], ["web: variable VERSION"], []])
             func environment() throws -> [String] { try desired(nodes).app.services[0].process.env }
             try await nodes["n2"].apps.rollback("demo", to: "") { _ in }
             try await eventually("it is back") { try environment() == ["VERSION=2"] }

@@ -36,10 +36,27 @@ struct HistoryTests {
             #expect(history.map(\.number) == [3, 2, 1])
             #expect(history.map(\.current) == [true, false, false])
             #expect(history.map(\.id) == [before[1].id, before[0].id, before[1].id])
-            #expect(history[0].command == "rollback to 1" && history[0].changes == ["web: process"])
+            #expect(history[0].command == "rollback to 1" && history[0].changes == ["web: variable VERSION"])
             #expect(history[2] == before[1])
             try await node.apps.rollback("demo", to: "") { _ in }
             try expectEqual(environment(nodes), ["VERSION=2"])
+        }
+    }
+
+    @Test func eachVersionHasTheCommitOfItsCode() async throws {
+        try await FakeNodes.with { nodes in
+            let node = try nodes["n1"]
+            // The second and third deploys change nothing, and the last one is a revert.
+            for (version, commit) in [
+                (1, "0000000-dirty"), (1, "aaaaaaa"), (1, "bbbbbbb"), (2, "ccccccc"), (1, "ddddddd"),
+            ] {
+                try await node.apps.commands.run(.deploy(app(version)), commit: GitCommit(commit)) { _ in }
+            }
+            try await node.apps.commands.run(.update(app(3))) { _ in }
+            try await node.apps.rollback("demo", to: "1") { _ in }
+            try await node.apps.create(app(4)) { _ in }
+            let commits = try node.view.history(of: "demo").reversed().map(\.commit)
+            #expect(commits == ["aaaaaaa", "ccccccc", "ddddddd", "ddddddd", "aaaaaaa", ""])
         }
     }
 

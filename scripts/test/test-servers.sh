@@ -3,7 +3,7 @@
 # It makes a release of the binaries in BINARIES (default: bin), and serves it to the laptop over HTTP. The journeys are:
 #
 #   readme      damaged downloads, the README's path to an HTTPS page, a second server and a CI job (`make test FULL=1`)
-#   installer   sudo, firewalls and a dropped connection (`make soak`)
+#   installer   sudo, firewalls, a dropped connection, removing Docker, and repairs (`make soak`)
 #   lifecycle   Docker on a node, upgrades under load, and removing a node (`make soak`)
 #
 # SERVERS_SUITE=trixie uses Debian 13. KEEP=1 leaves the machines running for scripts/lab/servers.sh.
@@ -253,11 +253,37 @@ keeps_containers_when_the_daemon_restarts() {
     [ "$(on 1 'ctr tasks list | sort')" = "$before" ]
 }
 
+# Docker's containerd.io is not in Debian, so this repackages Debian's containerd with the same name and relations.
+keeps_containerd_when_docker_is_removed() {
+    on 1 'apt-get install -y --no-install-recommends docker.io && apt-mark auto containerd runc tini iptables'
+    sctl cluster init root@server1
+    on 1 'apt-get purge -y --autoremove docker.io && hash containerd runc tini iptables'
+    on 1 'set -e; cd /tmp; apt-get download containerd runc; dpkg-deb -R containerd_*.deb io; dpkg-deb -x runc_*.deb io
+        sed -i "s/^Package:.*/Package: containerd.io/; /^Depends:/d" io/DEBIAN/control
+        for field in Provides Conflicts Replaces; do sed -i "/^$field:/d; 1a $field: containerd, runc" io/DEBIAN/control; done
+        dpkg-deb -Znone -b io; apt-get install -y ./io.deb'
+    refused stellar-needs-containerd on 1 'apt-get purge -y containerd.io'
+    serves
+}
+
+repairs_a_node() {
+    on 1 'dpkg --purge --force-remove-protected stellar-needs-containerd containerd.io tini
+        rm /usr/local/bin/stellar /etc/systemd/system/stellar.service'
+    "$machines" boot 1
+    has 'Repaired server1' sctl cluster init root@server1
+    serves
+    on 2 'rm -rf /var/lib/containerd'
+    has 'Repaired server2' sctl node add root@server2
+    sctl deploy
+    serves
+    [ "$(on 2 'pgrep -c containerd-shim')" = "$(on 2 'ctr tasks list --quiet | wc -l')" ]
+}
+
 installer() {
     prepare_laptop
     steps refuses_users_without_root installs_after_a_dropped_connection changes_nothing_the_second_time \
         leaves_the_users_caddy_alone names_a_blocked_port adds_a_node_with_sudo deploys_behind_ufw \
-        keeps_containers_when_the_daemon_restarts never_crashed
+        keeps_containers_when_the_daemon_restarts keeps_containerd_when_docker_is_removed repairs_a_node never_crashed
 }
 
 # A cluster's life

@@ -20,7 +20,12 @@ struct AppWriter {
     /// - Parameter desired: the app's new state; nil deletes the app.
     /// - Parameter basis: the version that `desired` was computed from.
     /// - Returns: the written revision; nil if the app has changed since `basis`.
-    func write(_ desired: DesiredApp?, for command: AppCommand, after basis: AppVersion?) async throws -> AppRecords? {
+    func write(
+        _ desired: DesiredApp?,
+        for command: AppCommand,
+        from commit: GitCommit? = nil,
+        after basis: AppVersion?
+    ) async throws -> AppRecords? {
         let name = command.app
         let allowsChoices = FeatureLevel.hasLevelOne(among: await context.members())
         var amends = allowsChoices && command.scope != .app && desired != nil
@@ -32,7 +37,8 @@ struct AppWriter {
         var desired = desired
         var changes: [StoreChange]
         if var next = desired {
-            var related = recordPlacement(in: &next) + recordHistory(of: command, in: &next, after: previous)
+            var related =
+                recordPlacement(in: &next) + recordHistory(of: command, from: commit, in: &next, after: previous)
             next.recreatedAfter = previous == nil ? records?.revision.stamp : previous?.recreatedAfter
             next.choices = previous?.choices ?? storedChoices(of: name)
             if allowsChoices, let previous { related += try recordChoices(of: command, in: &next, after: previous) }
@@ -118,6 +124,7 @@ struct AppWriter {
 
     private func recordHistory(
         of command: AppCommand,
+        from commit: GitCommit?,
         in next: inout DesiredApp,
         after previous: DesiredApp?
     ) -> [StoreChange] {
@@ -125,8 +132,21 @@ struct AppWriter {
         let history = AppHistory(of: command.app, in: context.store)
         let choosesVersion = command.scope == .app || command.isRollback
         let marks = history.inheritLineage(&next, from: previous, choosesVersion: choosesVersion)
+        let source: Revision.Source =
+            switch command {
+            case .deploy: .project(commit)
+            case .rollback(_, _, let number): .version(number)
+            case .restore, .rollout: .earlierState
+            default: .currentVersion
+            }
         return marks
-            + history.record(&next, replacing: previous, node: context.node.id, time: context.clock.unixSeconds)
+            + history.record(
+                &next,
+                from: source,
+                replacing: previous,
+                node: context.node.id,
+                time: context.clock.unixSeconds
+            )
     }
 
     private func recordChoices(

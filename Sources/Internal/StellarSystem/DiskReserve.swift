@@ -17,6 +17,8 @@ package final class DiskReserve: Sendable {
     private let pauseWriters: Pause?
     /// The number of operations that may use the reserve now.
     private let spenders = Mutex(0)
+    /// The number of operations that may use the first half of the reserve now.
+    private let borrowers = Mutex(0)
     /// The reserve on a second disk, which is filled and spent together with this one.
     private let second = Mutex<DiskReserve?>(nil)
 
@@ -43,15 +45,19 @@ package final class DiskReserve: Sendable {
     private var secondReserve: DiskReserve? { second.withLock { $0 } }
 
     /// Takes as much of the reserve as the disk has room for, unless an operation is using it.
-    package func fill() {
+    package func fill() { fill(onlyHalf: borrowers.withLock { $0 > 0 }) }
+
+    private func fullSize(on disk: DiskRoom) -> Int { min(maximumSize, Int(clamping: disk.totalBytes / 16)) }
+
+    private func fill(onlyHalf: Bool) {
         spenders.withLock { count in
             guard count == 0, let disk = room else { return }
-            secondReserve?.fill()
+            secondReserve?.fill(onlyHalf: onlyHalf)
             let file = open(path, O_WRONLY | O_CREAT | O_CLOEXEC, 0o600)
             guard file >= 0 else { return }
             defer { close(file) }
             let present = lseek(file, 0, SEEK_END)
-            var size = min(maximumSize, Int(clamping: disk.totalBytes / 16))
+            var size = fullSize(on: disk) / (onlyHalf ? 2 : 1)
             while size > present, posix_fallocate(file, 0, size) != 0 { size = size * 3 / 4 }
         }
     }
@@ -82,6 +88,26 @@ package final class DiskReserve: Sendable {
             await endSpending(resume)
             throw error
         }
+    }
+
+    /// Like ``spending(isolation:_:)``, but pauses nothing. A writer may take the released space, so the second half of the
+    /// reserve is never released, however often this is called.
+    package func borrowing<Result>(
+        isolation: isolated (any Actor)? = #isolation,
+        _ body: () async throws -> Result
+    ) async rethrows -> Result {
+        borrowers.withLock { $0 += 1 }
+        defer {
+            borrowers.withLock { $0 -= 1 }
+            fill()
+        }
+        spenders.withLock { _ in
+            for case let reserve? in [self, secondReserve] {
+                guard let disk = reserve.room, disk.isFull else { continue }
+                _ = reserve.shrink { min($0, fullSize(on: disk) / 2) }
+            }
+        }
+        return try await body()
     }
 
     /// Runs an idempotent operation that frees space. If it fails with ENOSPC, it runs once more with space from the reserve.

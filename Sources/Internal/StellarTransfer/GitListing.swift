@@ -25,24 +25,14 @@ package struct GitListing: Sendable {
     package init?(path: String, isFile: Bool, project: String?, tracksSubmodules: Bool = true) throws(StellarError) {
         let full = Array(path.utf8)
         let directory = isFile ? full.parent : full
-        // Some people keep their home directory in Git. That says nothing about the projects below it.
-        let home = Array((environmentVariable("HOME") ?? "").utf8)
         let start = project.flatMap { path.isPath(below: $0) ? Array($0.utf8) : nil } ?? directory
-        let candidates = ([start] + start.ancestors).prefix { $0 != home && !$0.isEmpty }
-        guard let top = candidates.first(where: { access(($0 + "/.git".utf8).cString, F_OK) == 0 }) else { return nil }
-        let repository = String(decoding: top, as: UTF8.self)
+        guard let repository = GitRepository(containing: start) else { return nil }
+        let top = repository.top
         let pattern = "." + String(decoding: full.dropFirst(top.count), as: UTF8.self)
 
         func list(_ options: String) throws(StellarError) -> Set<SeedManifest.Path> {
-            // A repository's configuration can name programs to run, for the file monitor and for fetching. In a Git hook,
-            // the variables describe another repository.
-            let git =
-                "unset GIT_DIR GIT_WORK_TREE GIT_INDEX_FILE; GIT_ALLOW_PROTOCOL= git -c core.fsmonitor= --literal-pathspecs"
-            let command = "\(git) -C \(repository.shellQuoted) ls-files -z \(options) -- \(pattern.shellQuoted)"
-            let pipe = openShellPipe(command, mode: "r")
-            let output = pipe.flatMap { try? FileBytes.readAll(fileno($0), limit: SeedManifest.maximumSize) }
-            guard pipe.map(closeShellPipe) == 0, let output, output.count <= SeedManifest.maximumSize else {
-                let advice = "make sure that \"git status\" works in \(repository)"
+            guard let output = repository.output(of: "ls-files -z \(options) -- \(pattern.shellQuoted)") else {
+                let advice = "make sure that \"git status\" works in \(repository.path)"
                 throw StellarError(.failedPrecondition, "cannot ask Git which files in \(path) it tracks; \(advice)")
             }
             return Set(output.split(separator: 0).map { Array($0.dropFirst(directory.count - top.count)) })

@@ -8,7 +8,7 @@ public struct DeployRisk: Sendable, Hashable, Codable {
         case downtime
         /// The app was deployed from other files or profiles, so these may be the development settings.
         case otherFiles = "other_files"
-        /// The app is no longer served at a host name.
+        /// The app is no longer served at a host name, or at one of its paths.
         case removedHost = "removed_host"
         /// A service with data, or every service, is removed.
         case removedService = "removed_service"
@@ -69,7 +69,7 @@ extension DeployRisk {
                 )
             }
         }
-        let lost = Set(old.domains).subtracting(new.domains).sorted()
+        let lost = lostRoutes(of: old, in: new)
         if !lost.isEmpty {
             risks.append(
                 Self(
@@ -80,6 +80,31 @@ extension DeployRisk {
             )
         }
         return risks + removals(from: old, in: new, volumes: volumes)
+    }
+
+    /// The hosts that the app loses, and the paths that it loses on its other hosts.
+    ///
+    /// A path may move to another service. A shorter path covers it only if that leads to the same service and port.
+    private static func lostRoutes(of old: App, in new: App) -> [String] {
+        func routes(of app: App) -> [(host: String, path: String, backend: String)] {
+            app.services.flatMap { service in
+                service.endpoints.filter { $0.protocol == .http }.compactMap { endpoint in
+                    endpoint.host.map {
+                        ($0.lowercased(), endpoint.http?.path ?? "", "\(service.name):\(endpoint.port)")
+                    }
+                }
+            }
+        }
+        let remaining = Dictionary(grouping: routes(of: new), by: \.host)
+        let lost = routes(of: old).compactMap { route -> String? in
+            guard let others = remaining[route.host] else { return route.host }
+            let match = others.filter { "\(route.path)/".hasPrefix("\($0.path)/") }.max {
+                $0.path.count < $1.path.count
+            }
+            if match?.path == route.path || match?.backend == route.backend { return nil }
+            return route.host + (route.path.nonEmpty ?? "/")
+        }
+        return Set(lost).sorted()
     }
 
     private static func removals(from old: App, in new: App, volumes: [VolumeID]) -> [Self] {

@@ -3,6 +3,7 @@ package import StellarCompose
 package import StellarCore
 import StellarPlatform
 import StellarRPC
+import StellarTransfer
 import SwiftProtobuf
 
 /// A deploy that has read its files and asked its questions, but has changed nothing yet.
@@ -15,6 +16,7 @@ public struct Deployment: Sendable {
     package private(set) var spec: AppSpec
     private var answers: DeployQuestions
     private var selection: ServiceSelection
+    private var commit: GitCommit?
     private var content = ProjectContent()
     private var seeds: VolumeSeeds?
     /// Whether the cluster has checked the request during the preparation.
@@ -69,6 +71,7 @@ public struct Deployment: Sendable {
         builds = selection.needed(builds, by: self.spec.app)
         if let services = selection.services { self.project?.limitUploads(to: services) }
         try project.checkSecrets()
+        commit = project.directory.realPath.flatMap(GitCommit.checkedOut)
         if !options.isOriginalCreate { self.spec.app.labels[DeployRisk.optionsLabel] = project.recordedOptions }
     }
 
@@ -233,6 +236,7 @@ public struct Deployment: Sendable {
         request.pull = selection.pulls
         request.onlyServices = selection.services?.sorted() ?? []
         request.startStopped = options.startsStopped
+        request.commit = commit?.description ?? ""
         // A move from Docker has its own check for empty volumes. The node's check would wrongly refuse it, because an
         // imported volume that only an image declares looks unused until that image is pulled.
         request.allowEmptyVolumes = options.allowsEmptyVolumes || dockerImport != nil

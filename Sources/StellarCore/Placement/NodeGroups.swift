@@ -74,6 +74,11 @@ extension PlacementInput {
         Set((nodes + unavailable).filter { ids.contains($0.id) }.map(\.group))
     }
 
+    /// Whether a node runs the apps of ``group``.
+    package func isInGroup(_ node: Node) -> Bool {
+        node.takesApps(of: group, isNewcomer: supportsGroups && newcomers.contains(node.id))
+    }
+
     /// Adds the app's replicas to ``occupied``.
     func including(_ assignment: Assignment) -> PlacementInput {
         var input = self
@@ -87,10 +92,8 @@ extension PlacementInput {
     ///
     /// - Parameter hasLimits: Whether host paths or devices have narrowed `permitted`.
     func nodesInGroup(for services: [Service], among permitted: [Node], hasLimits: Bool) -> Set<String> {
-        guard services.allSatisfy(\.staysInGroup) else { return Set(permitted.map(\.id)) }
-        let inside = permitted.filter {
-            $0.takesApps(of: group, isNewcomer: supportsGroups && newcomers.contains($0.id))
-        }
+        guard !ignoresGroups, services.allSatisfy(\.staysInGroup) else { return Set(permitted.map(\.id)) }
+        let inside = permitted.filter(isInGroup)
         guard inside.isEmpty else { return Set(inside.map(\.id)) }
         // A new service goes to its host paths and devices. A running one never changes groups by itself.
         let current = Set(services.flatMap { occupied[$0.name] ?? [] })

@@ -193,6 +193,8 @@ public struct PlacementInput: Sendable, Hashable {
     package var supportsGroups = true
     /// The IDs of the nodes that never ran a version without groups.
     package var newcomers: Set<String> = []
+    /// Lets replicas use the nodes of every group.
+    package var ignoresGroups = false
     /// The IDs of the ``nodes`` whose disks have just filled up. They get a replica only if no other node can take it.
     package var fullDisks: Set<String> = []
     /// The complete app, if only some of its services are being placed.

@@ -77,6 +77,10 @@ struct DataDeployTests {
                 "two \(codes.count) \(codes.count) \(codes.count)"
             )
             try await node.inProject("sctl exec site.web -- test ! -e /src/old.py")
+            let head = try await node.inProject("git rev-parse HEAD").prefix(7)
+            try await expectValue(node.sctl("history", "site")) {
+                $0.contains("\(head) ") && $0.contains("\(head)-dirty")
+            }
         }
     }
 

@@ -33,6 +33,7 @@ struct OutageTests {
             try await eventually("the state is unknown") {
                 try await host.run("why", "early").output.contains("cannot list its containers")
             }
+            try await expectValue(host.run("why", "early")) { !$0.output.contains("1 of 1") }
 
             try await host.containerd.start()
             // The existing app restarts by itself, and a new one can be created.

@@ -93,6 +93,16 @@ struct UntrustedProjectTests {
         }
     }
 
+    @Test(arguments: [80, 81]) func lostPathIsRefusedUnlessItsBackendStillServesIt(port: Int) async throws {
+        let endpoints = #"["a.test:80/http", "a.test/api:\#(port)/http"]"#
+        let file = #"{"name": "project", "services": [{"name": "web", "image": "a", "endpoints": \#(endpoints)}]}"#
+        let old = try AppSpec(JSONReader.read(Array(file.utf8), maximumSize: 1000)).app
+        let labels = "[traefik.enable=true, 'traefik.http.routers.a.rule=Host(`a.test`)']"
+        let output = try await run("$0 deploy", service: "build: ., expose: [80], labels: \(labels)", over: old)
+        #expect(output.contains("no longer be served at a.test/api") == (port == 81), "\(output)")
+        #expect(output.contains("built [") == (port == 80), "\(output)")
+    }
+
     @Test func firstDeployAsksAboutPrivileges() async throws {
         let service = "build: ., x-stellar: {api: admin}"
         let declined = try await run(#"echo n | script -qec "$0 deploy" /dev/null"#, service: service)

@@ -61,11 +61,20 @@ struct CopyTests {
         }
     }
 
-    @Test func pipeIsNotReplaced() async throws {
+    @Test(arguments: [("600", "644", "600"), ("644", "600", "600"), ("600", "755", "700")])
+    func replacedFileStaysPrivate(old: String, source: String, expected: String) async throws {
         try await TemporaryDirectory.with { folder in
-            try await shell("mkfifo pipe", in: folder)
-            try? await copy("a", to: "\(folder)/pipe", from: "touch a; tar -cf - a")
-            try await shell("test -p pipe", in: folder)
+            try await shell("touch a; chmod \(old) a", in: folder)
+            try await copy("a", to: "\(folder)/a", from: "echo new > a; chmod \(source) a; tar -cf - a")
+            try await expectEqual(shell("cat a; find a -perm \(expected)", in: folder), "new\na\n")
+        }
+    }
+
+    @Test func pipesAndLinksAreNotReplaced() async throws {
+        try await TemporaryDirectory.with { folder in
+            try await shell("mkfifo pipe; touch file; ln -s file link", in: folder)
+            for name in ["pipe", "link"] { try? await copy("a", to: "\(folder)/\(name)", from: "touch a; tar -cf - a") }
+            try await shell("test -p pipe; test -L link", in: folder)
         }
     }
 

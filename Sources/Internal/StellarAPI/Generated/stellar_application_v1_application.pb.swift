@@ -108,6 +108,10 @@ public nonisolated struct ApplicationCreateRequest: Sendable {
   /// Clears the value of `backup`. Subsequent reads from it will return its default value.
   public mutating func clearBackup() {self._backup = nil}
 
+  /// The project's Git commit, for the history: 7 to 64 lowercase hexadecimal digits, followed by `-dirty` if tracked
+  /// files have uncommitted changes. A new commit alone adds no version.
+  public var commit: String = String()
+
   /// Values of the app's secrets, by name, of at most 64 KiB each. Plan reads only the names.
   public var secrets: Dictionary<String,Data> = [:]
 
@@ -601,6 +605,9 @@ public nonisolated struct ApplicationVersion: Sendable {
   /// Whether a concurrent command displaced the version, for example during a network partition.
   public var lost: Bool = false
 
+  /// The Git commit, as in CreateRequest; empty if unknown. A rollback has that of the version that it returned to.
+  public var commit: String = String()
+
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
   public init() {}
@@ -994,7 +1001,7 @@ nonisolated extension ApplicationInfoResponse: SwiftProtobuf.Message, SwiftProto
 
 nonisolated extension ApplicationCreateRequest: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".CreateRequest"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0\u{1}labels\0\u{1}services\0\u{4}a\u{1}keep_images\0\u{1}spec\0\u{3}allow_empty_volumes\0\u{3}watch_startup\0\u{3}keep_digests\0\u{1}pull\0\u{3}expected_version\0\u{1}backup\0\u{2}\u{3}files\0\u{2}\u{a}secrets\0\u{3}only_services\0\u{3}start_stopped\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0\u{1}labels\0\u{1}services\0\u{4}a\u{1}keep_images\0\u{1}spec\0\u{3}allow_empty_volumes\0\u{3}watch_startup\0\u{3}keep_digests\0\u{1}pull\0\u{3}expected_version\0\u{1}backup\0\u{1}commit\0\u{2}\u{2}files\0\u{2}\u{a}secrets\0\u{3}only_services\0\u{3}start_stopped\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -1013,6 +1020,7 @@ nonisolated extension ApplicationCreateRequest: SwiftProtobuf.Message, SwiftProt
       case 105: try { try decoder.decodeRepeatedStringField(value: &self.pull) }()
       case 106: try { try decoder.decodeSingularUInt32Field(value: &self._expectedVersion) }()
       case 107: try { try decoder.decodeSingularBoolField(value: &self._backup) }()
+      case 108: try { try decoder.decodeSingularStringField(value: &self.commit) }()
       case 110: try { try decoder.decodeRepeatedBytesField(value: &self.files) }()
       case 120: try { try decoder.decodeMapField(fieldType: SwiftProtobuf._ProtobufMap<SwiftProtobuf.ProtobufString,SwiftProtobuf.ProtobufBytes>.self, value: &self.secrets) }()
       case 121: try { try decoder.decodeRepeatedStringField(value: &self.onlyServices) }()
@@ -1060,6 +1068,9 @@ nonisolated extension ApplicationCreateRequest: SwiftProtobuf.Message, SwiftProt
     try { if let v = self._backup {
       try visitor.visitSingularBoolField(value: v, fieldNumber: 107)
     } }()
+    if !self.commit.isEmpty {
+      try visitor.visitSingularStringField(value: self.commit, fieldNumber: 108)
+    }
     if !self.files.isEmpty {
       try visitor.visitRepeatedBytesField(value: self.files, fieldNumber: 110)
     }
@@ -1087,6 +1098,7 @@ nonisolated extension ApplicationCreateRequest: SwiftProtobuf.Message, SwiftProt
     if lhs.pull != rhs.pull {return false}
     if lhs._expectedVersion != rhs._expectedVersion {return false}
     if lhs._backup != rhs._backup {return false}
+    if lhs.commit != rhs.commit {return false}
     if lhs.secrets != rhs.secrets {return false}
     if lhs.onlyServices != rhs.onlyServices {return false}
     if lhs.startStopped != rhs.startStopped {return false}
@@ -1690,7 +1702,7 @@ nonisolated extension ApplicationHistoryResponse: SwiftProtobuf.Message, SwiftPr
 
 nonisolated extension ApplicationVersion: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".Version"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}id\0\u{3}created_at\0\u{1}node\0\u{1}command\0\u{1}changes\0\u{1}current\0\u{1}failure\0\u{1}number\0\u{1}diff\0\u{3}image_missing\0\u{1}lost\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}id\0\u{3}created_at\0\u{1}node\0\u{1}command\0\u{1}changes\0\u{1}current\0\u{1}failure\0\u{1}number\0\u{1}diff\0\u{3}image_missing\0\u{1}lost\0\u{1}commit\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -1709,6 +1721,7 @@ nonisolated extension ApplicationVersion: SwiftProtobuf.Message, SwiftProtobuf._
       case 9: try { try decoder.decodeRepeatedMessageField(value: &self.diff) }()
       case 10: try { try decoder.decodeSingularBoolField(value: &self.imageMissing) }()
       case 11: try { try decoder.decodeSingularBoolField(value: &self.lost) }()
+      case 12: try { try decoder.decodeSingularStringField(value: &self.commit) }()
       default: break
       }
     }
@@ -1752,6 +1765,9 @@ nonisolated extension ApplicationVersion: SwiftProtobuf.Message, SwiftProtobuf._
     if self.lost != false {
       try visitor.visitSingularBoolField(value: self.lost, fieldNumber: 11)
     }
+    if !self.commit.isEmpty {
+      try visitor.visitSingularStringField(value: self.commit, fieldNumber: 12)
+    }
     try unknownFields.traverse(visitor: &visitor)
   }
 
@@ -1767,6 +1783,7 @@ nonisolated extension ApplicationVersion: SwiftProtobuf.Message, SwiftProtobuf._
     if lhs.diff != rhs.diff {return false}
     if lhs.imageMissing != rhs.imageMissing {return false}
     if lhs.lost != rhs.lost {return false}
+    if lhs.commit != rhs.commit {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }

@@ -100,7 +100,7 @@ extension ApplicationVersion: JSONMessage {
             "id": id, "number": number, "created_at": createdAt, "node": node, "command": command,
             "changes": changes, "current": current, "failure": failure, "diff": diff.isEmpty ? nil : diff,
             "image_missing": imageMissing ? imageMissing : nil,
-            "lost": lost ? lost : nil,
+            "lost": lost ? lost : nil, "commit": commit.isEmpty ? nil : commit,
         ]
     }
 }

@@ -329,9 +329,7 @@ struct RestorePlan: Sendable {
         if desired.group != nil { desired.chooseGroup(input, keeping: desired.assignment, mayLeave: true) }
         input.group = desired.group
         // An app that predates groups may also leave its nodes if none of them is available.
-        if !input.nodes.contains(where: { $0.takesApps(of: nil, isNewcomer: input.newcomers.contains($0.id)) }) {
-            input.newcomers = []
-        }
+        input.ignoresGroups = input.group == nil && !input.nodes.contains(where: input.isInGroup)
         for index in desired.app.services.indices {
             drop(
                 obstacles(toServiceAt: index, of: desired),

@@ -2,6 +2,7 @@ import ArgumentParser
 import StellarAPI
 import StellarClient
 import StellarCompose
+import StellarCore
 import StellarPlatform
 import SwiftProtobuf
 
@@ -13,6 +14,8 @@ struct ApplicationsHistory: AppVerb {
         discussion: """
             Shows the last ten versions and what changed in each. Changing an app's settings or images adds a \
             version, and so does 'sctl rollback'. Scaling does not.
+
+            COMMIT is the Git commit that was checked out, with -dirty if tracked files had uncommitted changes.
 
             A node that is low on disk space removes the images of old versions. You cannot roll back to a version \
             that is marked 'image missing'.
@@ -39,7 +42,7 @@ struct ApplicationsHistory: AppVerb {
 
     /// Formats the revision table. `now` is in seconds since 1970.
     static func table(_ versions: [ApplicationVersion], now: Int64) -> String {
-        var table = Table(["VERSION", "ID", "AGE", "NODE", "COMMAND", "CHANGES"], minimumWidth: 0)
+        var table = Table(["VERSION", "ID", "COMMIT", "AGE", "NODE", "COMMAND", "CHANGES"], minimumWidth: 0)
         for version in versions {
             let changes = version.changes.joined(separator: "; ").singleLine
             var marks = (version.current ? ["current"] : []) + (version.failure.isEmpty ? [] : ["failed"])
@@ -49,6 +52,7 @@ struct ApplicationsHistory: AppVerb {
             table.add(
                 "\(version.number)\(note)",
                 version.id,
+                GitCommit(version.commit)?.abbreviated ?? "-",
                 version.createdAt.ago(now: now),
                 version.node,
                 version.command.singleLine,

@@ -16,8 +16,8 @@ struct ClusterInit: Verb {
             sudo. The new cluster becomes your current context, which is named after the node unless you pass \
             --context.
 
-            It is safe to run this command again. If the server is already a node, it installs nothing and logs you \
-            in.
+            It is safe to run this command again. If the server is already a node, it reinstalls missing \
+            packages and services, and logs you in.
 
             With --restore, the server gets the apps, data, certificates and logins of a lost cluster from its \
             backups. If the restore is interrupted, run the same command again to continue. Once all data is back, \
@@ -90,11 +90,14 @@ struct ClusterInit: Verb {
         if let storage { return try await restore(from: storage, with: installer, context: name) }
         try SavedContext.use(name)
         try await noteProblems(in: name)
-        let outcome = installer.isNew ? "Created a cluster on \(node)" : "\(node) is already part of a cluster"
+        let (outcome, text) =
+            if installer.isNew { ("created", "Created a cluster on \(node)") } else if installer.isRepaired {
+                ("repaired", "Repaired \(node)")
+            } else { ("unchanged", "\(node) is already part of a cluster") }
         report(
             node,
-            installer.isNew ? "created" : "unchanged",
-            "\(outcome). You are logged in (context \(name)).".singleLine
+            outcome,
+            "\(text). You are logged in (context \(name)).".singleLine
         )
         let sctl = StellarEndpoint.socket == nil ? "sctl" : "sctl --context \(name)"
         console.note("Next, in a directory with a compose file: \(sctl) deploy".singleLine)

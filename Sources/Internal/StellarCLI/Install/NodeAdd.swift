@@ -17,7 +17,8 @@ struct NodeAdd: Verb {
             The command lists each port that becomes public on the server. It asks first if a port has been private \
             so far.
 
-            It is safe to run this command again. If the server is already in the cluster, it saves the SSH address. \
+            It is safe to run this command again. If the server is already in the cluster, it saves the SSH address, \
+            and reinstalls missing packages and services. \
             If the server has lost contact with a WireGuard cluster, it also gives it a current peer.
 
             EXAMPLES:
@@ -44,6 +45,7 @@ struct NodeAdd: Verb {
                 "\(installer.name) is connected to the cluster again.".singleLine
             )
         }
+        if installer.isRepaired { return report(installer.name, "repaired", "Repaired \(installer.name).".singleLine) }
         let network = enrollment.overlay == "routes" ? "direct routing" : "overlay \(enrollment.overlay)"
         let (outcome, text) =
             installer.isNew

@@ -45,7 +45,7 @@ struct InstallOptions: ParsableArguments {
     }
 }
 
-/// Turns a server into a node. On a server that already is one, it only gives the SSH user access and starts the daemon.
+/// Turns a server into a node. On a server that already is one, it restores missing parts and gives the SSH user access.
 struct NodeInstaller {
     let host: RemoteHost
     let facts: HostDescription
@@ -55,6 +55,8 @@ struct NodeInstaller {
     let chosenAddress: IPv4Address?
     /// nil if the server keeps the binary that it has.
     private let binary: NodeBinary?
+    /// Whether ``install()`` has restored parts of an existing node.
+    private(set) var isRepaired = false
     private var installed: NodeConfiguration
     private var console: Console { Console.current }
 
@@ -69,7 +71,7 @@ struct NodeInstaller {
         guard facts.obstacles.isEmpty else { throw Failure(facts.obstacles, status: .conflict) }
         let isNew = facts.cluster == nil
         var binaries = try NodeBinaries(options.binary)
-        binary = isNew && !facts.isPackaged ? try binaries.binary(for: facts) : nil
+        binary = (isNew || facts.checksum == nil) && !facts.isPackaged ? try binaries.binary(for: facts) : nil
         if binary == nil, let chosen = binaries.chosen, chosen.checksum != facts.checksum {
             let advice = facts.isPackaged ? "upgrade its package with apt" : "use: sctl cluster upgrade --binary FILE"
             throw Failure("\(host.name) has another version of Stellar; to replace it, \(advice)", status: .conflict)
@@ -166,15 +168,27 @@ struct NodeInstaller {
     }
 
     /// Installs the dependencies, the binary and the service. It does not start the service.
-    func install() throws {
+    mutating func install() throws {
         if isNew {
             try checkWebPorts()
             if let binary { try host.upload(binary) }
             try host.run("install", binary.map { [$0.checksum] } ?? [])
             try host.run("firewall", ["\(configuration.apiPort)", "\(configuration.wireguardPort)"])
             try SavedContext.forget(host.target)
+        } else {
+            try repair()
         }
         if isNew || !facts.isRoot { try host.run("grant") }
+    }
+
+    private mutating func repair() throws {
+        if let binary {
+            try host.upload(binary)
+            try host.run("install", [binary.checksum])
+        } else {
+            try host.uploadUnit()
+        }
+        isRepaired = try host.run("repair").contains("repaired") || binary != nil
     }
 
     private func checkWebPorts() throws {

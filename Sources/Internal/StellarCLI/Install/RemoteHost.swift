@@ -125,6 +125,10 @@ final class RemoteHost {
         if let client = binary.client { try upload(client, as: "sctl") }
         if let caddy = binary.caddy { try upload(caddy, as: "stellar-caddy") }
         try upload(binary.bytes, as: "stellar")
+        try uploadUnit()
+    }
+
+    func uploadUnit() throws {
         try upload(Array(String(cString: stellar_service_unit()).utf8), as: "stellar.service")
     }
 

@@ -15,7 +15,8 @@ struct Copy: Verb {
             with / or . is always local. If <to> is an existing directory, the files are copied into it and replace \
             any with the same names.
 
-            The container needs sh and tar. Copied files belong to you, or to the container's user.
+            The container needs sh and tar. Copied files belong to you, or to the container's user. They \
+            have the source's permissions, but a local file that is replaced never becomes accessible to more users.
 
             EXAMPLES:
               sctl cp shop.db:/data/dump.sql .          # Copy from a replica
@@ -135,13 +136,7 @@ struct Copy: Verb {
     /// Unpacks the untrusted archive that `write` sends to a descriptor, and moves only its entry `name` to `target`.
     static func receive(_ name: String, at target: String, write: (CInt) async throws -> Int) async throws -> ExitCodes
     {
-        var existing = stat()
-        if stat(target, &existing) == 0,
-            ![S_IFREG, S_IFDIR].contains(existing.st_mode & S_IFMT) || target == "/dev/stdout"
-        {
-            throw Failure("\(target) is not a file or directory; to print a file, use: sctl exec NAME -- cat PATH")
-        }
-        let isDirectory = access("\(target)/.", F_OK) == 0
+        let isDirectory = try isDirectory(destination: target)
         return try await ScratchDirectory.during(in: isDirectory ? target : parts(of: target).folder) { scratch in
             // The script cleans up after a failure, because sctl may have been killed.
             let script =
@@ -163,6 +158,16 @@ struct Copy: Verb {
             )
             return codes
         }
+    }
+
+    /// - Throws: ``Failure`` if the copy would replace a device, a pipe or a link, such as `/dev/stdout`.
+    private static func isDirectory(destination: String) throws -> Bool {
+        if access("\(destination)/.", F_OK) == 0 { return true }
+        var status = stat()
+        if lstat(destination, &status) != 0 || [S_IFREG, S_IFDIR].contains(status.st_mode & S_IFMT) { return false }
+        throw Failure(
+            "\(destination) is a link, device or pipe; copy to a file, or print with: sctl exec NAME -- cat PATH"
+        )
     }
 
     private func send(_ path: String, to name: String, _ target: String) async throws {

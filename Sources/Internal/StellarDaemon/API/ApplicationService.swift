@@ -136,8 +136,7 @@ struct ApplicationService: Sendable {
         [
             .unary(StellarMethods.Application.plan, checkedBy: permissions) {
                 (request: ApplicationPlanRequest, _) in
-                if request.hasCreate { try Requester.current.checkAccess(to: AppSpec(request: request.create).app) }
-                return try await apps.plan(request)
+                try await apps.plan(request)
             }.accepting(requestsUpTo: ApplicationCreateRequest.maximumSize),
             .unary(StellarMethods.Application.why) { (request: ApplicationWhyRequest, _) in
                 var response = ApplicationWhyResponse()
@@ -176,20 +175,7 @@ struct ApplicationService: Sendable {
         note: (String) async throws -> Void,
         _ progress: @escaping ProgressHandler
     ) async throws {
-        var spec = try AppSpec(request: request)
-        let app = request.keepImages ? spec.app : apps.context.store.preferringPushedImages(in: spec.app)
-        try Requester.current.checkAccess(to: app)
-        for (named, pushed) in zip(spec.app.services, app.services) where named.image != pushed.image {
-            try await note("\(app.name).\(named.name) uses the pushed image \(pushed.image)")
-        }
-        spec.app = await apps.commands.confining(app)
-        if spec.app != app {
-            try await note(
-                "\(app.name) uses a network of its own, because this login was created without --networks default"
-            )
-        }
-        spec.app = try await apps.addingInactiveServices(to: spec)
-        let command = try AppCommand(deploying: spec, for: request)
+        let command = try await apps.deployCommand(for: request, note: note)
         try await apps.commands.run(
             command,
             files: request.uploadedFiles(),
@@ -198,11 +184,12 @@ struct ApplicationService: Sendable {
             allowsEmptyVolumes: request.allowEmptyVolumes,
             expectedVersion: request.requiredVersion,
             backsUp: request.backsUp,
+            commit: request.gitCommit(),
             waitsUntilReady: waitsUntilReady,
             watchesStartup: request.watchStartup,
             progress
         )
-        guard let deployed = apps.context.cache.current.apps[app.name] else { return }
+        guard let deployed = apps.context.cache.current.apps[command.app] else { return }
         for text in command.notes(given: deployed) + deployed.imageVolumeNotes + deployed.bindMountNotes {
             try await note(text)
         }
@@ -241,8 +228,7 @@ struct ApplicationService: Sendable {
         }
         let desired = app.flatMap { apps.context.cache.current.apps[$0] }
         if let warning = await apps.context.minorityWarning() { outcome.warn([warning]) }
-        // Repeat what the progress has said, where it is easy to miss.
-        outcome.warn(await apps.context.portWarnings(from: before.first { $0.app.name == app }, to: desired))
+        if desired != nil { outcome.warnOfPorts() }
         if outcome.error == nil {
             // Warn about problems that may keep clients from reaching the replicas.
             if warnsOfProblems { outcome.warn(await problems().map { "\(node): \($0)" }) }

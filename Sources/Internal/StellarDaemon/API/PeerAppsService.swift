@@ -41,7 +41,7 @@ struct PeerAppsService: Sendable {
                     try await respond(writer) { try await node.prepare(images, $0).message }
                 },
                 .serverStreaming(StellarMethods.PeerApps.apply) {
-                    (request: PeerAppApplyRequest, writer: RPCResponseWriter<PeerAppEvent>, _) in
+                    (request: PeerAppApplyRequest, writer: RPCResponseWriter<PeerAppEvent>, call) in
                     let records = try Self.records(in: request)
                     func apply() async throws {
                         try await respond(writer) {
@@ -50,7 +50,7 @@ struct PeerAppsService: Sendable {
                     }
                     // Deleting an app frees space.
                     guard records.revision.value == nil, let reserve else { return try await apply() }
-                    try await reserve.spending { try await apply() }
+                    try await reserve.use(for: call) { try await apply() }
                 },
                 .serverStreaming(StellarMethods.PeerApps.restart) { (request: PeerAppRestartRequest, writer, _) in
                     let ids = try request.slots.map { try Self.id($0) }

@@ -69,7 +69,9 @@ struct PeerVolumesService: Sendable {
         progress: @escaping VolumeProgressHandler
     ) async throws -> [StoreEntry] {
         guard [.delete, .purge].contains(request.action) else { return try await node.perform(request, progress) }
-        return try await reserve.spending { try await node.perform(request, progress) }
+        return try await reserve.use(isLimited: !Requester.current.apps.isEmpty) {
+            try await node.perform(request, progress)
+        }
     }
 
     /// Checks that this node expects the transfer.

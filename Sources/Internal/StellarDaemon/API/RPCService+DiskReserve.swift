@@ -1,49 +1,51 @@
 import NIOCore
 import StellarAPI
 import StellarRPC
+import StellarState
 import StellarSystem
-import SwiftProtobuf
 
 extension RPCService {
-    /// The methods that free disk space, with the types of their requests.
-    private static let methodsThatFreeSpace: [RPCMethod: any Message.Type] = [
-        StellarMethods.Application.delete: ApplicationDeleteRequest.self,
-        StellarMethods.Application.deleteStream: ApplicationDeleteRequest.self,
-        StellarMethods.Application.stopStream: ApplicationStopRequest.self,
-        StellarMethods.Images.delete: ImagesDeleteRequest.self,
-        StellarMethods.Images.prune: ImagesPruneRequest.self,
-        StellarMethods.Volumes.delete: VolumeDeleteRequest.self,
-        StellarMethods.Volumes.purge: VolumePurgeRequest.self,
-        StellarMethods.Node.deleteContainer: RuntimeDeleteContainerRequest.self,
-        StellarMethods.Node.deleteImage: RuntimeDeleteImageRequest.self,
+    /// The methods that free disk space.
+    private static let methodsThatFreeSpace: Set<RPCMethod> = [
+        StellarMethods.Application.delete,
+        StellarMethods.Application.deleteStream,
+        StellarMethods.Application.stopStream,
+        StellarMethods.Images.delete,
+        StellarMethods.Images.prune,
+        StellarMethods.Volumes.delete,
+        StellarMethods.Volumes.purge,
+        StellarMethods.Node.deleteContainer,
+        StellarMethods.Node.deleteImage,
     ]
 
     /// Lets the methods that free disk space use the reserve.
     func freeingSpace(with reserve: DiskReserve) -> RPCService {
         let handlers = methods.map { handler -> RPCMethodHandler in
-            guard let type = Self.methodsThatFreeSpace[RPCMethod(name, handler.name)] else { return handler }
-            // Using the reserve freezes the containers of all apps, so a request that is refused must not get that far.
-            @Sendable func admit(_ bytes: ByteBuffer, of call: RPCServerCall) async throws {
-                guard call.caller.isLimited else { return }
-                guard let request = try? type.init(serializedBytes: Array(bytes.readableBytesView)) else {
-                    throw RPCError(.invalidArgument, "the request is not a valid \(type.protoMessageName)")
-                }
-                try await withStatus { try call.accept(request) }
-            }
+            guard Self.methodsThatFreeSpace.contains(RPCMethod(name, handler.name)) else { return handler }
             switch handler.body {
             case .unary(let body):
                 return .unary(bytes: handler.name) { request, call in
-                    try await admit(request, of: call)
-                    return try await reserve.spending { try await body(request, call) }
+                    try await reserve.use(for: call) { try await body(request, call) }
                 }
             case .serverStreaming(let body):
                 return .serverStreaming(bytes: handler.name) { request, call in
-                    try await admit(request, of: call)
-                    try await reserve.spending { try await body(request, call) }
+                    try await reserve.use(for: call) { try await body(request, call) }
                 }
             case .streaming: preconditionFailure("no single request")  // why: the table has no such method
             }
         }
         return RPCService(name: name, methods: handlers, authorizer: authorizer)
+    }
+}
+
+extension DiskReserve {
+    /// Runs a call that frees space. A login that is limited to some apps must not pause the others, even through another node.
+    func use<Result>(for call: RPCServerCall, _ body: () async throws -> Result) async rethrows -> Result {
+        let relayed = call.metadata[Requester.header].flatMap { Requester(relayed: $0, policy: PrivilegePolicy()) }
+        return try await use(isLimited: call.caller.isLimited || relayed?.apps.isEmpty == false, body)
+    }
+
+    func use<Result>(isLimited: Bool, _ body: () async throws -> Result) async rethrows -> Result {
+        try await isLimited ? borrowing(body) : spending(body)
     }
 }

@@ -64,6 +64,7 @@ package struct AppsView: Sendable {
                 version.id = ids.id(for: revision.hash)
                 version.node = revision.node
                 version.command = revision.command
+                version.commit = revision.commit?.description ?? ""
                 version.createdAt.seconds = revision.time
                 version.changes = revision.changes
                 version.current = revision == current

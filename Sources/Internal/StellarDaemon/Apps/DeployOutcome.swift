@@ -12,6 +12,7 @@ struct DeployOutcome {
     private(set) var result = ApplicationResult()
     /// The reason the command must fail, if any.
     private(set) var error: (any Error)?
+    private var portChanges: [String] = []
 
     init(app: String) {
         result.app = app
@@ -22,7 +23,13 @@ struct DeployOutcome {
         for warning in warnings where !result.warnings.contains(warning) { result.warnings.append(warning) }
     }
 
+    /// Repeats the port changes, which are easy to miss in the progress.
+    mutating func warnOfPorts() {
+        if ![.rolledBack, .superseded].contains(result.outcome) { warn(portChanges) }
+    }
+
     mutating func add(_ event: SlotProgress) {
+        if case .portChange(let text) = event.finding { portChanges.append(text) }
         if case .warning(let text) = event.finding { warn([text]) }
         if case .url(let url, let service, let status) = event.finding, !result.urls.contains(where: { $0.url == url })
         {

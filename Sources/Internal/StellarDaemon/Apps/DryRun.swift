@@ -5,6 +5,29 @@ import StellarState
 import SwiftProtobuf
 
 extension Orchestrator {
+    /// Builds the command for a deploy or its dry run.
+    ///
+    /// - Parameter note: receives a message for each way in which the command differs from the request.
+    func deployCommand(
+        for request: ApplicationCreateRequest,
+        note: (String) async throws -> Void
+    ) async throws -> AppCommand {
+        var spec = try AppSpec(request: request)
+        let app = request.keepImages ? spec.app : context.store.preferringPushedImages(in: spec.app)
+        try Requester.current.checkAccess(to: app)
+        for (named, pushed) in zip(spec.app.services, app.services) where named.image != pushed.image {
+            try await note("\(app.name).\(named.name) uses the pushed image \(pushed.image)")
+        }
+        spec.app = await commands.confining(app)
+        if spec.app != app {
+            try await note(
+                "\(app.name) uses a network of its own, because this login was created without --networks default"
+            )
+        }
+        spec.app = try await addingInactiveServices(to: spec)
+        return try AppCommand(deploying: spec, for: request)
+    }
+
     /// Describes what a command would do, for `--dry-run`.
     func plan(_ request: ApplicationPlanRequest) async throws -> ApplicationPlanResponse {
         let nodes = await context.nodes()
@@ -152,6 +175,15 @@ extension ApplicationCreateRequest {
 
     var backsUp: Bool? { hasBackup ? backup : nil }
 
+    /// Returns nil if the request names no commit.
+    func gitCommit() throws -> GitCommit? {
+        guard !commit.isEmpty else { return nil }
+        guard let parsed = GitCommit(commit) else {
+            throw AppError(.invalidArgument, "invalid commit: use a Git hash, optionally followed by -dirty")
+        }
+        return parsed
+    }
+
     var imagePulls: ImagePulls {
         ImagePulls(keepsDigests: keepDigests, services: Set(pull.filter { Name.problem(with: $0) == nil }))
     }
@@ -179,11 +211,7 @@ extension AppCommand {
 
     fileprivate init(_ request: ApplicationPlanRequest, apps: Orchestrator) async throws {
         if request.hasCreate {
-            var spec = try AppSpec(request: request.create)
-            if !request.create.keepImages { spec.app = apps.context.store.preferringPushedImages(in: spec.app) }
-            spec.app = await apps.commands.confining(spec.app)
-            spec.app = try await apps.addingInactiveServices(to: spec)
-            try self.init(deploying: spec, for: request.create)
+            self = try await apps.deployCommand(for: request.create) { _ in }
         } else if request.hasScale {
             self = .scale(request.scale.name, replicas: Int(clamping: request.scale.replicas))
         } else if request.hasDelete {

@@ -153,13 +153,14 @@ struct RemoteNode: AppNode {
         _ progress: @escaping ProgressHandler,
         _ call: @escaping @Sendable (APIClient.PeerApps, Receive) async throws -> Void
     ) async throws -> AppOutcome {
-        let client = try await clients.client(view, limit: nil)
+        var client = try await clients.client(view, limit: nil)
+        client.options.metadata[Requester.header] = Requester.current.relayed
         let events = ReceivedEvents(
             firstWithin: await clients.wasSilent(view) ? PeerTimeout.quick : PeerTimeout.firstMessage,
             distance: view.distance
         )
         do {
-            try await race {
+            try await race { [client] in
                 try await call(client.peerApps) { event in
                     events.receive(event)
                     if event.hasProgress, let line = SlotProgress(event.progress) { progress(line) }

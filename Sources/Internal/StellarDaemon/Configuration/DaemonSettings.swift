@@ -213,9 +213,9 @@ package struct DaemonSettings: Sendable {
         default: [String](),
         flag: .hidden("trusted-interface"),
         help: """
-            The interfaces that Stellar does not separate from its containers, such as `incusbr0` or `tailscale0`. \
-            Containers can connect to the hosts behind them. Those hosts can reach unpublished ports, even on \
-            internal networks, if one of your FORWARD rules accepts the traffic.
+            Bridges and VPN interfaces to exempt from the containers' firewall, such as `incusbr0` or `tailscale0`. \
+            Containers can then connect to hosts on these interfaces. If your own FORWARD rules allow it, those \
+            hosts can connect to any container port, even an unpublished one on an internal network.
             """
     )
     let metadataAccess = Setting(

@@ -40,6 +40,7 @@ package struct CommandRunner: Sendable {
     ///   - allowsEmptyVolumes: lets a replica start on a new volume although an existing one is no longer used.
     ///   - expectedVersion: refuses the command unless the app is at this version; 0 if it must not exist.
     ///   - backsUp: whether a deploy backs up the app first; nil does so if a new image may migrate its data.
+    ///   - commit: the source of a deploy, for the history.
     ///   - waitsUntilReady: if false, a command that starts no rollout returns as soon as its processes run.
     ///   - watchesStartup: whether new replicas must keep running for a while, as in a rollout.
     /// - Returns: the write of the revision; nil for a delete that only cancelled a pending deploy.
@@ -53,6 +54,7 @@ package struct CommandRunner: Sendable {
         allowsEmptyVolumes: Bool = false,
         expectedVersion: Int? = nil,
         backsUp: Bool? = nil,
+        commit: GitCommit? = nil,
         waitsUntilReady: Bool = true,
         watchesStartup: Bool = false,
         _ progress: @escaping ProgressHandler
@@ -66,7 +68,8 @@ package struct CommandRunner: Sendable {
             allowsEmptyVolumes: allowsEmptyVolumes,
             pulls: pulls,
             expectedVersion: expectedVersion,
-            backsUp: backsUp
+            backsUp: backsUp,
+            commit: commit
         )
         let ticket = pending.queue.add(record)
         defer { pending.queue.remove(ticket) }
@@ -429,7 +432,7 @@ package struct CommandRunner: Sendable {
             try pending.checkNotSuperseded(name, since: start, peers: peers)
             // Write the revision even if it equals the current one, so that it overrides any different revision on an
             // unreachable node.
-            if let records = try await context.writer.write(desired, for: command, after: basis) {
+            if let records = try await context.writer.write(desired, for: command, from: record.commit, after: basis) {
                 return (previous, desired, records)
             }
         }

@@ -16,18 +16,14 @@ extension OrchestratorContext {
         return (after.opened(since: before), after.closed(since: before))
     }
 
-    /// The port changes for a command's result. Host names are left out, because the result has their URLs.
-    package func portWarnings(from old: DesiredApp?, to new: DesiredApp?) async -> [String] {
-        let changes = await portChanges(from: old, to: new)
-        return (changes.opened + changes.closed).filter { !$0.subject.isProxied }.map(\.message)
-    }
-
     /// Tells the user which ports a command makes public or closes.
     func announcePorts(from old: DesiredApp?, to new: DesiredApp?, _ progress: ProgressHandler) async {
         guard let new else { return }
         let changes = await portChanges(from: old, to: new)
         for change in changes.opened + changes.closed {
             progress(SlotProgress(.note(change.message), app: new.app.name))
+            // The result has the URLs of host names already.
+            if !change.subject.isProxied { progress(SlotProgress(.portChange(change.message), app: new.app.name)) }
         }
     }
 }

@@ -19,6 +19,7 @@ package struct PendingCommand: Sendable, Hashable {
         var pulls: ImagePulls?
         var expectedVersion: Int?
         var backsUp: Bool?
+        var commit: GitCommit?
     }
 
     var record: Record

@@ -563,11 +563,8 @@ extension DesiredApp {
         var input = input
         input.markUnavailable { $0.id != node.id }
         input.homes = [:]
+        input.ignoresGroups = ignoringConstraints
         var trial = self
-        if ignoringConstraints {
-            trial.group = nil
-            input.newcomers = []
-        }
         for slot in slots { trial.assignment[slot.id] = nil }
         return slots.allSatisfy { slot in
             var service = slot.service

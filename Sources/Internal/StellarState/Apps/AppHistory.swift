@@ -3,8 +3,18 @@ package import StellarStore
 
 /// One entry in an app's history: a deployed spec, with the image digests that it used.
 ///
-/// Only ``failure`` and ``wasLost`` change after the entry is written.
+/// Only ``failure``, ``wasLost`` and ``commit`` change after the entry is written.
 package struct Revision: StoredValue {
+    /// Where a command takes its code from, which determines the ``commit``.
+    package enum Source {
+        case project(GitCommit?)
+        /// The entry with this number.
+        case version(String)
+        /// A backup, or the state before a rollout. The history may no longer have it.
+        case earlierState
+        case currentVersion
+    }
+
     /// Counts the app's entries from 1. Concurrent commands on different nodes can use the same number.
     package var number: Int
     /// The node that ran the command.
@@ -29,6 +39,8 @@ package struct Revision: StoredValue {
     var resized: [String: Int]?
     /// True if the entry was among ``AppHistory/lost(in:)``, and the user has chosen a version since.
     package var wasLost: Bool?
+    /// Not part of ``app``, so that a new commit alone changes nothing.
+    package var commit: GitCommit?
 
     fileprivate var key: NestedKey<String> { NestedKey(app.name, "\(number)/\(node)") }
 
@@ -106,7 +118,7 @@ package struct AppHistory {
         }
     }
 
-    /// Continues the lineage of `previous` in `next`. Call it before ``record(_:replacing:node:time:)``.
+    /// Continues the lineage of `previous` in `next`. Call it before ``record(_:from:replacing:node:time:)``.
     ///
     /// - Parameter choosesVersion: whether the command settles which version should run.
     /// - Returns: the writes that mark the versions that were lost, and that forget the deletions that were.
@@ -149,6 +161,7 @@ package struct AppHistory {
     /// - Parameter time: seconds since 1970.
     package func record(
         _ next: inout DesiredApp,
+        from source: Revision.Source = .currentVersion,
         replacing previous: DesiredApp?,
         node: String,
         time: Int64
@@ -156,7 +169,7 @@ package struct AppHistory {
         next.latestRevision = max(previous?.latestRevision ?? 0, revisions.first?.number ?? 0)
         let hash = next.revisionHash
         let resized = previous.flatMap(next.resizedServices)
-        guard hash != previous?.revisionHash || resized != nil else { return [] }
+        guard hash != previous?.revisionHash || resized != nil else { return completeCommit(of: next, from: source) }
         // Only the first step of a restore is a new version. A rollback must not return to one of the others.
         if let hold = previous?.restore, next.restore?.id ?? hold.id == hold.id { return [] }
         next.latestRevision = min(next.latestRevision, .max - 1) + 1
@@ -180,7 +193,8 @@ package struct AppHistory {
             predecessor: predecessor,
             changes: previous.map(next.changeSummary) ?? [],
             changesCode: previous?.hasSameCode(as: next.app, images: next.images) != true,
-            resized: resized
+            resized: resized,
+            commit: commit(of: next, from: source, replacing: previous)
         )
         next.lineage?.append(entry.key.child)
         // Keep the rollback target, however many deploys have failed since.
@@ -191,6 +205,30 @@ package struct AppHistory {
         )
         let expired = revisions.filter { !kept.contains($0.key) }.dropFirst(Self.limit - 1 - kept.count)
         return writes + [Tables.history.put(entry, at: entry.key)] + expired.map { Tables.history.delete($0.key) }
+    }
+
+    private func commit(
+        of next: DesiredApp,
+        from source: Revision.Source,
+        replacing previous: DesiredApp?
+    ) -> GitCommit? {
+        switch source {
+        case .project(let commit): return commit
+        case .currentVersion: return previous.flatMap(current)?.commit
+        case .earlierState: return current(in: next)?.commit
+        case .version(let number):
+            let entries = revisions.filter { String($0.number) == number }
+            return (entries.first { $0.hasSameCode(as: next) } ?? entries.first)?.commit
+        }
+    }
+
+    /// Gives an unchanged version its commit, if it was first deployed without one or before its changes were committed.
+    private func completeCommit(of desired: DesiredApp, from source: Revision.Source) -> [StoreChange] {
+        guard case .project(let commit?) = source, !commit.isDirty, var entry = current(in: desired),
+            entry.commit?.isDirty != false
+        else { return [] }
+        entry.commit = commit
+        return [Tables.history.put(entry, at: entry.key)]
     }
 
     /// The write that sets ``Revision/failure`` in the newest entry of `desired`, or no write if nothing would change.
@@ -235,7 +273,7 @@ extension DesiredApp {
     /// The ``Revision/hash`` of this state.
     package var revisionHash: String { Revision.id(of: app, images) }
 
-    /// The differences from an earlier state, one line for each service: `web: image nginx:1 → nginx:2, process`.
+    /// The differences from an earlier state, one line for each service: `web: image nginx:1 → nginx:2, variable PORT`.
     package func changeSummary(since earlier: DesiredApp) -> [String] {
         let names = Set((app.services + earlier.app.services).map(\.name)).sorted()
         return names.compactMap { name in
@@ -275,6 +313,7 @@ extension DesiredApp {
             switch field {
             case "image": "image \(short(old.image)) → \(short(new.image))"
             case "files" where (1...3).contains(files.count): files.map { "file \($0)" }.joined(separator: ", ")
+            case "process": processChanges(of: new, since: old)
             case "secret_versions":
                 Set(new.secretVersions.keys).union(old.secretVersions.keys).sorted()
                     .filter { new.secretVersions[$0] != old.secretVersions[$0] }
@@ -282,6 +321,20 @@ extension DesiredApp {
             default: field
             }
         }
+    }
+
+    /// The most variables that a summary names for one service, and the most characters of each name.
+    private static let variableLimits = (count: 10, length: 64)
+
+    /// Names the variables that were added, changed or removed, without their values.
+    private static func processChanges(of new: Service, since old: Service) -> String {
+        let prefix = "process.env."
+        let fields = new.fieldChanges(since: old).map(\.field).filter { $0.hasPrefix("process.") }
+        let names = fields.filter { $0.hasPrefix(prefix) }.map { $0.dropFirst(prefix.count) }
+        var parts = names.prefix(variableLimits.count).map { "variable \($0.prefix(variableLimits.length))" }
+        if parts.count < names.count { parts.append("and \(names.count - parts.count) more") }
+        if names.isEmpty || names.count < fields.count { parts.insert("process", at: 0) }
+        return parts.joined(separator: ", ")
     }
 
     /// An image name without Docker Hub's default prefix.

@@ -106,6 +106,8 @@ package struct SlotProgress: Sendable, Hashable {
         case warning(String)
         /// A message for the user to see at once.
         case note(String)
+        /// A warning about a port, which applies only if the deploy stays in effect.
+        case portChange(String)
         /// `service` is `app.service`, and `status` is nil if the URL was not requested.
         case url(String, service: String, status: Int?)
     }
