@@ -107,7 +107,7 @@ public struct DeployRefusal: LocalizedError, Sendable, Hashable, Codable, Custom
 
 /// Gets the answers from the options or the user. It collects the open questions, so that one refusal can name them all.
 struct DeployQuestions: Sendable {
-    let options: DeployOptions
+    var options: DeployOptions
     let progress: ClusterClient.ProgressHandler
     private(set) var risks: [DeployRisk] = []
     private(set) var unanswered: [DeployQuestion] = []

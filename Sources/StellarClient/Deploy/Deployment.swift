@@ -34,6 +34,9 @@ public struct Deployment: Sendable {
     /// The services that the user has named, as `APP.SERVICE`, or else the app.
     package var targets: [String] { selection.named.sorted().map { "\(name).\($0)" }.nonEmpty ?? [name] }
 
+    /// The services for which the user wants new images.
+    package var pulls: [String] { selection.pulls }
+
     private var options: DeployOptions { answers.options }
     private var isBeforeImport: Bool { dockerImport?.isFinished == false }
 
@@ -78,7 +81,7 @@ public struct Deployment: Sendable {
     /// Compares the app and its files with the cluster's, and asks the questions.
     ///
     /// - Parameter findImports: For a move from Docker: returns the volumes whose data comes from there.
-    package mutating func prepare(findImports: ((Deployment) async throws -> Set<VolumeID>)? = nil) async throws {
+    package mutating func prepare(findImports: ((inout Deployment) async throws -> Set<VolumeID>)? = nil) async throws {
         if findImports != nil { dockerImport = (volumes: [], isFinished: false) }
         let hasContent = project.map(ProjectContent.isNeeded) == true
         let isCompared =
@@ -97,6 +100,7 @@ public struct Deployment: Sendable {
         }
         selection.apply(to: &spec, over: deployed)
         if let deployed, !options.isOriginalCreate { try await confirmChanges(since: deployed) }
+        if let deployed { try await keepCopiedImages(of: deployed) }
         if var project, hasContent {
             project.app = spec.app
             content = try await client.call {
@@ -112,7 +116,7 @@ public struct Deployment: Sendable {
             spec.app = project.app
         }
         project?.app = spec.app
-        let imported = try await findImports?(self) ?? []
+        let imported = try await findImports?(&self) ?? []
         dockerImport?.volumes = imported
         try await compareSeeds(with: deployed, adopting: imported)
         if let deployed, !options.isOriginalCreate {
@@ -167,7 +171,28 @@ public struct Deployment: Sendable {
         if spec.app.labels[label] == nil { spec.app.labels[label] = old.labels[label] }
         let removesService = old.services.contains { spec.app.service(named: $0.name) == nil }
         let volumes = removesService ? try await client.volumes(of: name).map(\.id) : []
-        try await answers.confirm(DeployRisk.all(replacing: old, with: spec, volumes: volumes))
+        var risks = DeployRisk.all(replacing: old, with: spec, volumes: volumes)
+        if let origin = old.labels[DockerOrigin.directoryLabel] {
+            if let project, origin != fingerprint(of: project.directory) {
+                risks += DockerOrigin.risks(replacing: old, with: spec.app)
+            } else {
+                spec.app.labels[DockerOrigin.directoryLabel] = origin
+            }
+        }
+        try await answers.confirm(risks)
+    }
+
+    /// Keeps each image that was copied from Docker, until another one is named, built, pushed or pulled.
+    private mutating func keepCopiedImages(of old: App) async throws {
+        for (index, service) in spec.app.services.enumerated() {
+            let copy = DockerOrigin.copiedImage(of: service, in: name)
+            guard old.service(named: service.name)?.image.hasPrefix(copy) == true, service.pullPolicy != .always,
+                !pulls.contains(service.name) || service.pullPolicy == .never,
+                try await client.imageNames().union(builds.map(\.image)).isDisjoint(with: service.pushedNames(in: name))
+            else { continue }
+            spec.app.services[index].image = copy
+            await answers.note("\(service.name) keeps the image that was copied from Docker")
+        }
     }
 
     private mutating func compareSeeds(with deployed: App?, adopting: Set<VolumeID>) async throws {
@@ -187,6 +212,18 @@ public struct Deployment: Sendable {
         seeds = local
     }
 
+    /// Makes a move from Docker use Docker's images, by service, and prefer the node that Docker runs on.
+    package mutating func adopt(images: [String: String], node: String?) {
+        for (index, service) in spec.app.services.enumerated() {
+            spec.app.services[index].image = images[service.name] ?? service.image
+        }
+        let needed = spec.app.services.filter { images[$0.name] == nil }.flatMap { $0.pushedNames(in: name) }
+        // One build may be the base of another, so keep all or none.
+        if !builds.contains(where: { needed.contains($0.image) }) { builds = [] }
+        spec.app.labels[Placement.dockerNodeLabel] = node
+        spec.app.labels[DockerOrigin.directoryLabel] = project.map { fingerprint(of: $0.directory) }
+    }
+
     /// Continues after Docker's containers have stopped, which may have written to the project's directories until then.
     ///
     /// - Parameter adopting: The volumes that are copies of those directories.
@@ -196,7 +233,14 @@ public struct Deployment: Sendable {
         for (number, service) in spec.app.services.enumerated() {
             for index in service.mounts.indices { spec.app.services[number].mounts[index].createsSource = false }
         }
-        try await compareSeeds(with: nil, adopting: adopting)
+        // The app is down, so do not ask about conflicts: Docker's files win.
+        answers.options.onConflict = options.onConflict ?? .keep
+        do {
+            try await compareSeeds(with: nil, adopting: adopting)
+        } catch let error as StellarError where error.code == .aborted && options.onConflict == .keep {
+            answers.options.onConflict = .skip
+            try await compareSeeds(with: nil, adopting: adopting)
+        }
     }
 
     // MARK: Planning

@@ -43,7 +43,8 @@ struct ProjectContent: Sendable {
 
     /// Reads the files, and names their images in the project's app. Changes nothing in the cluster.
     ///
-    /// - Parameter fromDocker: Whether the project is moving from Docker, whose copies of large mounts then become volumes.
+    /// - Parameter fromDocker: Whether the project is moving from Docker, whose copies of the mounts that are large or
+    ///   empty here then become volumes.
     init(
         preparing project: inout ComposeProject,
         over deployed: App?,
@@ -58,7 +59,11 @@ struct ProjectContent: Sendable {
         for mount in project.document.contentMounts {
             guard let index = project.app.services.firstIndex(where: { $0.name == mount.service }) else { continue }
             let service = project.app.services[index]
-            let isMoving = fromDocker && service.mounts.contains { $0.contentPath == mount.volume.source }
+            let isLarge = service.mounts.contains { $0.contentPath == mount.volume.source }
+            let kind = project.document.reader.kind(
+                of: LexicalPath.absolute(mount.volume.source, in: project.directory)
+            )
+            let isMoving = fromDocker && (isLarge || kind == nil || kind == .emptyDirectory)
             if !service.isGlobal,
                 try await Self.hasOtherData(mount.volume, of: project, deployed: deployed, api) || isMoving
             {

@@ -39,3 +39,13 @@ extension Service {
         }
     }
 }
+
+extension Service.Process {
+    /// The sorted names of the variables that differ between two lists of `NAME=VALUE`, in which later entries win.
+    package static func variables(differingBetween one: [String], and other: [String]) -> [String] {
+        let entries = [one, other].map { list in
+            Dictionary(list.filter { $0.contains("=") }.map { (String($0.prefix { $0 != "=" }), $0) }) { $1 }
+        }
+        return Set(entries.flatMap(\.keys)).filter { entries[0][$0] != entries[1][$0] }.sorted()
+    }
+}

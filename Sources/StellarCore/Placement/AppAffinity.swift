@@ -4,8 +4,10 @@ struct AppAffinity {
     private var settled: [String: Set<String>] = [:]
     /// How many of the remaining services fit on each node together.
     private var capacity: [String: Int] = [:]
+    private let preferred: String?
 
     init(of app: App, input: PlacementInput) {
+        preferred = app.labels[Placement.dockerNodeLabel]
         var load = input.load ?? [:]
         for service in app.services {
             let placing = ServicePlacement(service, of: app, input: input, load: [:])
@@ -36,6 +38,6 @@ struct AppAffinity {
 
     /// Lower is better.
     func rank(of node: String, for service: String) -> [Int] {
-        [-companions(of: service, on: node), -capacity[node, default: 0]]
+        [-companions(of: service, on: node), -capacity[node, default: 0], node == preferred ? 0 : 1]
     }
 }

@@ -61,6 +61,8 @@ extension Placement {
             groups.removeAll { !used.isSubset(of: [$0]) }
         }
         guard groups.count > 1 else { return groups.first }
+        let preferred = input.nodes.first { $0.id == app.labels[dockerNodeLabel] }?.group
+        groups = groups.filter { $0 == preferred } + groups.filter { $0 != preferred }
         let options = app.services.filter { !$0.isGlobal }.compactMap { service in
             let placing = ServicePlacement(service, of: app, input: input, load: [:])
             return input.groups(of: placing.currentNodes).nonEmpty ?? Set(placing.permittedNodes.map(\.group)).nonEmpty

@@ -3,6 +3,9 @@
 /// Placement is a pure function of the app, the nodes and the previous assignment. Any node that has the same inputs
 /// computes the same result.
 public enum Placement {
+    /// The app label that names the node on which Docker ran the app. The app prefers it, because DNS records point there.
+    package static let dockerNodeLabel = "stellar.docker-node"
+
     /// Returns the nodes that are eligible to run a service, in their original order.
     ///
     /// If ``Service/node`` is set, only that node is eligible. Otherwise, ``Service/placementPreference`` decides.

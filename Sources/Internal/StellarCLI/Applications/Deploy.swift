@@ -108,11 +108,14 @@ struct Deploy: Verb {
         defaultAsFlag: "localhost",
         parsing: .next,
         help: ArgumentHelp(
-            "Copy the project's volumes and directories from Docker, stop it there, and then deploy. Needs the admin role.",
+            "Copy the project's data and images from Docker, stop it there, and then deploy. Needs the admin role.",
             valueName: "user@host"
         )
     )
     var fromDocker: String?
+
+    @Flag(help: "With --from-docker, do not ask if your files differ from what Docker runs.")
+    var allowDifferences = false
 
     @Option(
         help: ArgumentHelp(

@@ -1,4 +1,3 @@
-import StellarCompose
 import StellarCore
 
 /// A directory or file on the Docker host, and the volume that it becomes.
@@ -16,13 +15,13 @@ struct DockerData: Equatable {
     /// - Parameter replicas: The replicas that the app will have.
     /// - Throws: ``Failure`` if a container has data for which the app has no place.
     static func find(
-        in containers: [DockerHost.Container],
+        in containers: [DockerContainer],
         for app: App,
         replicas: Set<ContainerID>
     ) throws -> [VolumeID: String] {
         var paths: [VolumeID: String] = [:]
         for (key, containers) in Dictionary(grouping: containers, by: { $0[compose: "service"] }) {
-            guard let service = containers[0].service(in: app) else { continue }
+            guard let service = app.service(named: containers[0].serviceName) else { continue }
             let numbered = containers.sorted {
                 Int($0[compose: "container-number"]) ?? 0 < Int($1[compose: "container-number"]) ?? 0
             }
@@ -46,7 +45,7 @@ struct DockerData: Equatable {
 
     /// The volume that takes the place of a mount; nil if there is nothing to copy.
     private static func volume(
-        for mount: DockerHost.Container.Mount,
+        for mount: DockerContainer.Mount,
         of service: Service,
         named key: String
     ) throws -> Volume? {
@@ -59,7 +58,8 @@ struct DockerData: Equatable {
             }
             return volume
         }
-        let isFromProject = mount.type == "bind" && service.files.contains { $0.destination.pathParts == place }
+        let shipped = service.files.map(\.destination) + service.secrets.map(\.destination)
+        let isFromProject = mount.type == "bind" && shipped.contains { $0.pathParts == place }
         let isOnNode = mount.type == "bind" && service.mounts.contains { $0.destination.pathParts == place }
         if isFromProject || isOnNode || !mount.isWritable || mount.source.hasSuffix(".sock") { return nil }
         // Docker names an anonymous volume with 64 hexadecimal digits. One that the file does not list is the image's.
@@ -79,10 +79,4 @@ struct DockerData: Equatable {
     private static let sameFiles = "deploy the compose files that Docker runs"
 
     private static func refusal(_ message: String) -> Failure { Failure(message.singleLine, status: .conflict) }
-}
-
-extension DockerHost.Container {
-    func service(in app: App) -> Service? {
-        app.service(named: ComposeNames(project: self[compose: "project"]).service(self[compose: "service"]))
-    }
 }

@@ -7,29 +7,6 @@ import StellarTransfer
 
 /// The machine that runs a project on Docker. Its commands run as root, because only root can read Docker's volumes.
 struct DockerHost {
-    /// A container, as `docker inspect` describes it.
-    struct Container: Decodable {
-        struct Mount: Decodable, Hashable {
-            var type: String
-            var source: String
-            var destination: String
-            var name: String?
-            var isWritable: Bool
-
-            private enum CodingKeys: String, CodingKey {
-                case type = "Type", source = "Source", destination = "Destination", name = "Name", isWritable = "RW"
-            }
-        }
-
-        var name: String
-        var isRunning: Bool
-        var labels: [String: String]?
-        var mounts: [Mount]?
-
-        /// A label that Docker Compose sets, such as `project` or `service`.
-        subscript(compose key: String) -> String { labels?["com.docker.compose.\(key)"] ?? "" }
-    }
-
     /// A volume, as `docker volume inspect` describes it.
     struct Volume: Decodable {
         var path: String
@@ -70,10 +47,10 @@ struct DockerHost {
     var name: String { remote?.name ?? "this machine" }
 
     /// The containers of all projects, oldest first. A volume that stands for a directory is listed as a bind mount.
-    func containers(given volumes: [Volume]) throws -> [Container] {
-        let format =
-            #"{"name":{{json .Name}},"isRunning":{{json .State.Running}},"labels":{{json .Config.Labels}},"mounts":{{json .Mounts}}}"#
-        let found: [Container] = try list("docker ps -aq | xargs -r docker inspect --format '\(format)'")
+    func containers(given volumes: [Volume]) throws -> [DockerContainer] {
+        let found: [DockerContainer] = try list(
+            "docker ps -aq | xargs -r docker inspect --format '\(DockerContainer.format)'"
+        )
         return found.reversed().map { container in
             var container = container
             container.name.trimPrefix("/")
@@ -90,6 +67,67 @@ struct DockerHost {
         let format =
             #"{"name":{{json .Name}},"path":{{json .Mountpoint}},"driver":{{json .Driver}},"options":{{json .Options}},"labels":{{json .Labels}}}"#
         return try list("docker volume ls -q | xargs -r docker volume inspect --format '\(format)'")
+    }
+
+    /// The images of containers, by ID. Docker may have deleted the image of a running container.
+    func images(of containers: [DockerContainer]) throws -> [String: DockerImage] {
+        let ids = Set(containers.map(\.imageID.shellQuoted)).joined(separator: " ")
+        let found: [DockerImage] = try list("docker image inspect --format '{{json .}}' \(ids) 2>/dev/null || true")
+        return Dictionary(found.map { ($0.id, $0) }) { first, _ in first }
+    }
+
+    /// Downloads an image to this machine.
+    func export(_ id: String) throws -> ImageArchive {
+        try ScratchDirectory.with { directory in
+            let unpack = ["tar"] + ImageArchive.tarArguments(unpacking: "-", into: directory)
+            let script = [command("docker save \(id.shellQuoted)"), unpack]
+                .map { $0.map(\.shellQuoted).joined(separator: " ") }.joined(separator: " | ")
+            guard try Program("sh").output(of: ["-c", script], input: remote?.password ?? []).status == 0 else {
+                throw Failure(
+                    "cannot copy an image from \(name); check the free space there and in \(TemporaryFile.directory)"
+                )
+            }
+            return try ImageArchive(directory: directory)
+        }
+    }
+
+    /// The checksums of the files that a container has at a path. Files that are too large for a `FileTree` are not read.
+    func checksums(at path: String, in container: DockerContainer) throws -> DockerComparison.Checksums {
+        let source = container.mounts?.first { $0.destination.pathParts == path.pathParts }?.source
+        // Compose copies a config or secret into the container, unless it comes from a file.
+        let script =
+            source.map {
+                "timeout 60 find -L \($0.shellQuoted) -type f '(' -size +\(FileTree.maximumSize)c -printf 'large  %p\\n' "
+                    + "-o -exec sha256sum {} + ')' | head -n \(FileTree.maximumEntries + 1)"
+            } ?? "docker cp \("\(container.name):\(path)".shellQuoted) - | tar -xOf - | sha256sum"
+        let lines = try run("exec 2>/dev/null; \(script)", or: "cannot read the project's files").split(separator: "\n")
+        return lines.reduce(into: [:]) { checksums, line in
+            let parts = line.split(separator: "  \(source ?? "-")", maxSplits: 1, omittingEmptySubsequences: false)
+            if parts.count == 2 { checksums[String(parts[1]).pathParts] = String(parts[0]) }
+        }
+    }
+
+    /// The name of the node that runs on this host, if any.
+    func node(among nodes: [ClusterNode]) throws -> String? {
+        let words = try run("exec 2>/dev/null; ip -o address || hostname -I || true", or: "cannot list its addresses")
+            .split { $0.isWhitespace || $0 == "/" }
+        return nodes.first { node in
+            let address = node.localAddresses.first ?? String(node.address.prefix { $0 != ":" })
+            return node.status == "alive" && words.contains(address[...])
+        }?.id
+    }
+
+    /// The host's address on Docker's default bridge, which its containers reach and the internet does not.
+    var bridgeAddress: String {
+        let output = try? run("ip -o -4 address show docker0 2>/dev/null", or: "Docker has no bridge")
+        return output?.split { $0 == " " || $0 == "/" }.map(String.init).first { IPv4Address($0) != nil }
+            ?? "172.17.0.1"
+    }
+
+    /// The names of the processes that listen on a TCP port.
+    func listeners(on port: UInt16) throws -> [String] {
+        try run("ss -Hltnp 'sport = :\(port)' 2>/dev/null | cut -sd '\"' -f 2", or: "cannot list its ports")
+            .split(separator: "\n").map(String.init)
     }
 
     private func list<Item: Decodable>(_ script: String) throws -> [Item] {

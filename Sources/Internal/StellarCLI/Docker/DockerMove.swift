@@ -11,6 +11,9 @@ import SwiftProtobuf
 
 /// Moves a project's data from Docker into new volumes, for `sctl deploy --from-docker`. Docker's data is only read.
 final class DockerMove {
+    /// How long to wait for a change to take effect on another node.
+    private static let settleLimit = Duration.seconds(60)
+
     private let verb: Deploy
     private let host: DockerHost
     private let app: App
@@ -18,7 +21,12 @@ final class DockerMove {
     private let nodes: [ContainerID: String]
     private var data: [DockerData] = []
     /// The project's containers, oldest first. Compose creates a service after those that it depends on.
-    private var containers: [DockerHost.Container] = []
+    private var containers: [DockerContainer]
+    private var images: DockerImages
+    /// The node that runs on the Docker host, if any.
+    private let hostNode: String?
+    /// The ports that the app makes Stellar's proxy open on the Docker host.
+    private var proxyPorts: [UInt16] = []
     private var tokens: [VolumeID: String] = [:]
     /// The app's volumes from before the move.
     private let existing: Set<VolumeID>
@@ -40,19 +48,21 @@ final class DockerMove {
         var deployment = deployment
         var move: DockerMove?
         try await deployment.prepare {
-            move = try await DockerMove($0, from: address, by: verb)
+            move = try await DockerMove(&$0, from: address, by: verb)
             return move?.volumeIDs ?? []
         }
         guard let move, !verb.dry.dryRun else { return try await deploy(deployment) }
         try await deployment.upload(progress: progress)
+        try await move.images.fetch(from: move.host, by: verb)
+        deployment.adopt(images: move.images.names, node: move.hostNode)
         try await move.run {
             try await deployment.finishImport(adopting: move.localVolumes)
             try await deploy(deployment)
         }
     }
 
-    /// Finds the data and prints where it will go. Changes nothing.
-    private init(_ deployment: Deployment, from address: String, by verb: Deploy) async throws {
+    /// Compares the deployment with what Docker runs, and prints what will move. Changes neither Docker nor the cluster.
+    private init(_ deployment: inout Deployment, from address: String, by verb: Deploy) async throws {
         guard let compose = deployment.project, let name = compose.document.composeName else {
             throw Failure("--from-docker needs a compose file, not an app file")
         }
@@ -65,19 +75,28 @@ final class DockerMove {
             }
             return Set(try await client.volumes(of: app.name).map(\.id))
         }
-        nodes = try await deployment.plannedNodes()
         host = try DockerHost(address)
-        try findData(of: compose)
-        for container in containers where container.isRunning && container.service(in: app) == nil {
-            let key = container[compose: "service"]
-            guard deployment.spec.inactiveServices.contains(ComposeNames(project: name).service(key))
-            else {
-                throw Failure(
-                    "Docker runs the service \(key), which these files lack; add it, or stop it".singleLine,
-                    status: .conflict
-                )
-            }
-            console.warn("the profile of \(key) is not enabled, so it will be stopped but not deployed")
+        hostNode = try host.node(among: await verb.withClient { try await $0.cluster.nodes() })
+        let volumes = try host.volumes()
+        let all = try host.containers(given: volumes)
+        let own = all.filter { $0[compose: "project"] == name && $0[compose: "oneoff"] != "True" }
+        containers = own
+        let inactive = Set(deployment.spec.inactiveServices)
+        let comparison = DockerComparison(
+            app: app,
+            files: compose.files,
+            secrets: compose.secrets,
+            containers: own.filter { !inactive.contains($0.serviceName) },
+            others: all.filter { other in other.isRunning && !own.contains { $0.name == other.name } },
+            images: try host.images(of: own)
+        )
+        images = try DockerImages(of: comparison, except: deployment.pulls)
+        deployment.adopt(images: images.names, node: hostNode)
+        nodes = try await deployment.plannedNodes()
+        try findData(of: compose, among: volumes, containers: all)
+        try await checkPorts(against: comparison.others)
+        for service in inactive.intersection(own.filter(\.isRunning).map(\.serviceName)).sorted() {
+            console.warn("the profile of \(service) is not enabled, so it will be stopped but not deployed")
         }
         if let taken = existing.intersection(volumeIDs).sorted().nonEmpty {
             let advice = taken.map { "  sctl volumes delete \($0)" }
@@ -88,22 +107,85 @@ final class DockerMove {
             )
         }
         for item in data { console.note("\(item.path) on \(host.name) becomes volume \(item.volume)".singleLine) }
-        for (replica, node) in nodes.sorted(by: { $0.key < $1.key }) where replica.replica == 0 {
-            for path in app.service(named: replica.service)?.writableFolders.sorted() ?? [] {
-                console.warn(
-                    "\(path) is outside the project, so it is not copied; \(replica.service) needs it on \(node)"
-                )
-            }
+        for note in images.notes { console.note(note) }
+        for proxy in comparison.replacedProxies {
+            console.note(
+                "Stellar's proxy replaces \(proxy.serviceName), whose configuration and certificates are not copied"
+            )
         }
+        try confirm(comparison.differences(reading: host.checksums) + pathsLeftBehind)
         guard running.isEmpty || verb.yes || verb.dry.dryRun || console.isInteractive else {
             throw Failure("this stops \(project) on Docker; to confirm, add --yes", status: .conflict)
         }
     }
 
-    private func findData(of compose: ComposeProject) throws {
-        let volumes = try host.volumes()
-        let all = try host.containers(given: volumes)
-        containers = all.filter { $0[compose: "project"] == project && $0[compose: "oneoff"] != "True" }
+    private var pathsLeftBehind: [String] {
+        let lines = nodes.filter { $0.value != hostNode }.flatMap { replica, node in
+            (app.service(named: replica.service)?.writableFolders ?? []).map {
+                "\(replica.service): \($0) is outside the project, so you must copy it to \(node) yourself"
+            }
+        }
+        return Set(lines).sorted()
+    }
+
+    /// Every script needs `--yes` for the move itself, so that flag does not answer this question.
+    private func confirm(_ differences: [String]) throws {
+        for difference in differences { console.warn(difference.singleLine) }
+        guard !differences.isEmpty, !verb.allowDifferences else { return }
+        var advice = ["To move it with these differences, add --allow-differences."]
+        if let files = containers.last?[compose: "project.config_files"].nonEmpty {
+            advice.insert(
+                "Docker started it from \(files) on \(host.name). Compare your files and .env with those there."
+                    .singleLine,
+                at: 0
+            )
+        }
+        let problem = "\(project) would not run as it does on Docker"
+        if verb.dry.dryRun {
+            for line in ["\(problem)."] + advice { console.note(line) }
+        } else if !console.isInteractive || !console.confirm("\(problem). Move it anyway?") {
+            throw Failure("\(problem), so nothing was changed", status: .conflict, notes: advice)
+        }
+    }
+
+    /// Throws if the app needs a port of the Docker host that stopping the project does not free. The cluster checks its other nodes.
+    private func checkPorts(against others: [DockerContainer]) async throws {
+        guard let hostNode else { return }
+        if !app.domains.isEmpty {
+            let ports = try await verb.withCluster { try await $0.proxyPorts() }
+            proxyPorts = [ports.http, ports.https].map { UInt16(clamping: $0) }
+        }
+        let usesHostNetwork = containers.contains { $0.isRunning && $0.host.networkMode == "host" }
+        for port in proxyPorts.map({ PublishedPort($0...$0, to: $0) }) + app.services.flatMap(\.ports)
+        where !containers.contains(where: { $0.isRunning && $0.ports.contains(where: port.overlaps) }) {
+            let number = port.ports.lowerBound
+            var holder = others.first { $0.ports.contains(where: port.overlaps) }.map { "the container \($0.name)" }
+            if holder == nil, !usesHostNetwork, port.transport == .tcp, port.place == .everywhere {
+                holder = try host.listeners(on: number).first { !$0.hasPrefix("caddy") && !$0.hasPrefix("stellar") }
+            }
+            guard let holder else { continue }
+            let address = "\(host.bridgeAddress):8081"
+            let behindProxy = [
+                "If that proxy serves other sites too, keep it until they have all moved:",
+                "  1. In place of x-ports or Traefik labels, publish a port on Docker's bridge: ports: [\"\(address):80\"]",
+                "  2. Apply that with docker compose up -d, and point the proxy at \(address).",
+                "  3. Run this command again.",
+                "After the last site, stop that proxy, and deploy each site with x-ports.",
+            ]
+            throw Failure(
+                "\(app.name) needs port \(port.nodePorts) on \(hostNode), which \(holder) uses; nothing was changed"
+                    .singleLine,
+                status: .conflict,
+                notes: proxyPorts.contains(number) ? behindProxy : ["Publish another port, or free this one."]
+            )
+        }
+    }
+
+    private func findData(
+        of compose: ComposeProject,
+        among volumes: [DockerHost.Volume],
+        containers all: [DockerContainer]
+    ) throws {
         let paths = try findPaths(of: compose, among: volumes)
         for (id, path) in paths.sorted(by: { $0.key < $1.key }) {
             let others = all.filter { other in other.isRunning && !containers.contains { $0.name == other.name } }
@@ -143,6 +225,7 @@ final class DockerMove {
     private func findPaths(of compose: ComposeProject, among volumes: [DockerHost.Volume]) throws -> [VolumeID: String]
     {
         var paths = try DockerData.find(in: containers, for: app, replicas: Set(nodes.keys))
+        let inactive = containers.filter { compose.spec.inactiveServices.contains($0.serviceName) }
         // After `docker compose down`, only the named volumes and the directories are left.
         for volume in volumes where volume.labels?["com.docker.compose.project"] == project {
             let id = VolumeID(
@@ -152,15 +235,12 @@ final class DockerMove {
             guard paths[id] == nil, volume.device == nil, !paths.values.contains(volume.path) else { continue }
             // The service of an inactive profile finds its data when it is deployed later.
             if !app.services(using: id).isEmpty
-                || containers.contains(where: { $0.mounts?.contains { $0.name == volume.name } == true })
+                || inactive.contains(where: { $0.mounts?.contains { $0.name == volume.name } == true })
             {
                 paths[id] = volume.path
             } else {
                 console.warn("this deploy does not use Docker's volume \(volume.name), so it is not copied")
             }
-        }
-        if containers.isEmpty, !paths.isEmpty {
-            console.warn("\(project) has no containers, so its anonymous volumes cannot be found")
         }
         let shared = app.services.flatMap(\.volumes).filter { $0.scope != .replica }
         guard !containers.isEmpty || !paths.isEmpty || host.isLocal && shared.allSatisfy({ !$0.source.isEmpty }) else {
@@ -198,7 +278,7 @@ final class DockerMove {
             let current = try host.containers(given: host.volumes())
             guard
                 containers.allSatisfy({ old in
-                    current.contains { $0.name == old.name && Set($0.mounts ?? []) == Set(old.mounts ?? []) }
+                    current.contains { $0.name == old.name && $0.created == old.created }
                 })
             else {
                 throw Failure("\(project) has changed on Docker during the copy; try again", status: .conflict)
@@ -214,6 +294,10 @@ final class DockerMove {
             for container in containers.reversed() { try host.docker("stop", [container.name]) }
             try await copy("Sending the last changes to", [(.replace, time), (.finish, nil)])
             for item in data { try await call("commit", item.volume) }
+            // The connected node learns of another node's new volumes through gossip.
+            try await wait(for: "the new volumes") {
+                try await volumeIDs.isSubset(of: verb.withCluster { try await $0.volumes(of: app.name).map(\.id) })
+            }
             try Interruption.check()
             try await deploy()
         } catch {
@@ -232,10 +316,6 @@ final class DockerMove {
     /// - Returns: the time on the Docker host before the copy began.
     private func copyWhileRunning() async throws -> Int {
         for item in data { try await call("begin", item.volume) }
-        // This shortens the downtime. The other nodes get the images from this one.
-        for image in Set(app.services.map(\.image)).sorted() where ImageReference(image)?.owner == nil {
-            try? await verb.withClient(limit: nil) { try await $0.node.pullImage(image, snapshotter: "") { _ in } }
-        }
         let time = try host.markTime(flushing: data.map(\.path))
         try await copy("Copying", [(.copyRest, nil)])
         for item in data { try await call(TransferStep.flush.rawValue, item.volume) }
@@ -263,6 +343,9 @@ final class DockerMove {
         guard !running.isEmpty else { return notes }
         // Docker finishes an interrupted stop by itself, and ignores a start until then.
         try? host.docker("stop", running)
+        for port in proxyPorts where containers.flatMap(\.ports).contains(where: { $0.ports.contains(port) }) {
+            try? await wait(for: "Stellar's proxy to stop") { try host.listeners(on: port).isEmpty }
+        }
         guard (try? host.docker("start", running)) != nil else {
             return notes + [
                 "\(project) is DOWN. Run this on \(host.name): docker start \(running.joined(separator: " "))"
@@ -270,6 +353,16 @@ final class DockerMove {
             ]
         }
         return notes + ["Docker runs \(project) again, with its data unchanged."]
+    }
+
+    private func wait(for subject: String, until isDone: () async throws -> Bool) async throws {
+        let deadline = ContinuousClock.now + Self.settleLimit
+        while try await !isDone() {
+            guard ContinuousClock.now < deadline else {
+                throw Failure("timed out waiting for \(subject); see: sctl cluster health")
+            }
+            try await Task.sleep(for: .milliseconds(100))
+        }
     }
 
     // MARK: Calls to the node

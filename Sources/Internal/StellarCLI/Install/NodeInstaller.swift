@@ -198,7 +198,11 @@ struct NodeInstaller {
                 throw Failure("\(problem); to free them, run there: systemctl disable --now caddy", status: .conflict)
             }
         } else if let process = facts.listener(on: 80) ?? facts.listener(on: 443) {
-            console.note("Warning: \(process) uses port 80 or 443. Stop it before you deploy web apps.".singleLine)
+            let message =
+                process.hasPrefix("docker")
+                ? "Docker uses port 80 or 443. Leave it running, and move its projects with: sctl deploy --from-docker"
+                : "Warning: \(process) uses port 80 or 443. Stop it before you deploy web apps."
+            console.note(message.singleLine)
         }
     }
 

@@ -167,6 +167,7 @@ extension PortTable {
         return "\(claim.service) publishes port \(claim.port), which Stellar's proxy needs to serve \(host) of "
             + "app \(served.name). Either serve \(claim.service) through the proxy too, by replacing the port with an "
             + "HTTP endpoint (\"endpoints\", or x-ports in a compose file), or move it to another port, such as 8080"
+            + (claim.app == served.name ? ". If it is the app's own reverse proxy, remove the service" : "")
     }
 }
 
