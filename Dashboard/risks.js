@@ -8,6 +8,7 @@ import { appLink, card, empty, lastBackup, pageHeader, sortedNodes, status, tabl
 const EFFECTS = {
   lost: { tone: 'warning', label: 'Data is lost' },
   down: { tone: 'warning', label: 'Stays down' },
+  unreachable: { tone: 'warning', label: 'Is unreachable' },
   image: { tone: 'warning', label: 'Needs a new push' },
   stale: { tone: 'info', label: 'Recent writes are lost' },
   interrupted: { tone: 'info', label: 'Is interrupted' },
@@ -24,7 +25,7 @@ export function risksPage() {
     const rows = risks.filter(risk => risk.node === node.id).map(risk =>
       [h('b', risk.effect === 'image' ? risk.subject : appLink(risk.subject)), status(EFFECTS[risk.effect]), h('span.muted', risk.detail)]);
     return h('div.risks', card(`If ${node.id} dies`, null, rows.length
-      ? table(['Service, volume or image', 'Effect', '~Why'], rows)
+      ? table(['Name', 'Effect', '~Why'], rows)
       : empty('No running service or data depends on this node alone.')));
   });
   const volumes = state.volumes.filter(volume => !['copy', 'diverged', 'new'].includes(volume.role)).map(volume =>

@@ -269,7 +269,6 @@ struct TranslationTests {
         #expect(first.volumes.map(\.name) == ["file-a-conf", "dir-empty", "dir-data"])
         #expect(first.volumes.map(\.source) == ["./a.conf", "./empty", "./data"])
         #expect(first.files.map(\.destination) == ["/h"] && first.mounts.isEmpty)
-        #expect(translate(text, files: files).messages(.note).count { $0.contains("add :ro") } == 1)
 
         // The user has since run the project with Docker on their laptop.
         files["data/table"] = "rows"

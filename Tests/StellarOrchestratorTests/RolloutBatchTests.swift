@@ -128,7 +128,7 @@ import Testing
         #expect(fits == (bytes == 1))
     }
 
-    @Test(arguments: [0, 1]) func aCrashGetsNoRestartAdvice(status: UInt32) throws {
+    @Test(arguments: [0, 1, nil]) func aCrashGetsNoRestartAdvice(status: UInt32?) throws {
         let state = try desired(app(1, "worker") { $0.restart = .always })
         let id = ContainerID(app: "shop", service: "web", replica: 0)
         var replica = try #require(state.replicas(among: [id], areWatched: true).first)

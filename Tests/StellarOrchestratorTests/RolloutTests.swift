@@ -57,6 +57,10 @@ struct RolloutTests {
                 count(nodes) == 3 && log.last.values.allSatisfy { [.running, .removed].contains($0) },
                 "\(log.last)"
             )
+            let new = Dictionary(grouping: log.all.filter { $0.version == .new }, by: \.id).values.map {
+                $0.map(\.state)
+            }
+            #expect(new.count == 3 && new.allSatisfy { $0.firstIndex(of: .running) == $0.count - 1 }, "\(new)")
             let desired = try #require(try nodes["n1"].reconciler.cache.current.apps["demo"])
             #expect(desired.rollout == nil && desired.rollbackReason.isEmpty)
         }

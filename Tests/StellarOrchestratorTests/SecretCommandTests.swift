@@ -113,7 +113,7 @@ struct SecretCommandTests {
             let refusal = await message {
                 try await Requester.$current.withValue(limited) { try await set("x", on: apps) }
             }
-            #expect(refusal.contains("limited to the apps other"))
+            #expect(refusal.contains("limited to the apps other") && refusal.contains("-p APP"))
             #expect(apps.secrets.secrets(of: "demo").versions.isEmpty)
         }
     }

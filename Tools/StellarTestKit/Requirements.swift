@@ -108,6 +108,9 @@ extension Requirement {
     /// The load generator of nghttp2.
     package static let h2load = Requirement("h2load", remedy: "apt-get install nghttp2-client") { finds(["h2load"]) }
 
+    /// A terminal emulator.
+    package static let tmux = Requirement("tmux", remedy: "apt-get install tmux") { finds(["tmux"]) }
+
     /// Caddy, which is the proxy.
     package static let caddy = Requirement("caddy", remedy: "apt-get install caddy curl") { finds(["caddy", "curl"]) }
 

@@ -19,7 +19,7 @@ package="binutils ca-certificates curl dpkg-dev libnghttp2-dev libyaml-dev opens
 servers="$demo apt-utils dnsmasq-base e2fsprogs iproute2 jq mmdebstrap nginx openssh-client openssl pebble procps python3 runc skopeo"
 # `make test`, and `make test FULL=1`.
 test="$unit $run $demo buildah e2fsprogs fish libprotobuf-dev nghttp2-client openssh-server postgresql python3-croniter python3-grpcio
-    python3-grpc-tools python3-jsonschema python3-pkg-resources python3-protobuf sqlite3 strace wireguard-go wireguard-tools zsh"
+    python3-grpc-tools python3-jsonschema python3-pkg-resources python3-protobuf sqlite3 strace tmux wireguard-go wireguard-tools zsh"
 full="$test $servers $package chromium chromium-driver golang-github-hashicorp-memberlist-dev golang-go golang-golang-x-net-dev
     gunicorn knot knot-dnsutils ldnsutils lego libnss3-tools lintian musl-tools podman prometheus protobuf-compiler
     protobuf-compiler-grpc python3-flask python3-pip python3-psycopg2 rsyslog serf systemd"

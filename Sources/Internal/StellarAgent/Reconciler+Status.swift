@@ -76,11 +76,21 @@ extension Reconciler {
     /// At daemon startup, registers in DNS the replicas whose last reported process is still alive, so that they get traffic
     /// before containerd has been inspected.
     package nonisolated func announceKnown() {
-        for row in store.rows(in: Tables.replicas, under: node.id) {
-            guard let process = Int32(exactly: row.value.pid), process > 0, runner.processes.isAlive(row.value.pid)
-            else { continue }
+        for row in store.rows(in: Tables.replicas, under: node.id) where hasLiveProcess(row.value) {
             directory.set(row.key.child, on: node.id, row.value.replica)
         }
+    }
+
+    /// The replicas that have outlived the previous daemon, and that this one has yet to inspect. Their stored status holds.
+    package var uninspected: Set<ContainerID> {
+        let rows = store.rows(in: Tables.replicas, under: node.id).filter { row in
+            (machines[row.key.child].map { $0.status == SlotStatus() } ?? !isRecovered) && hasLiveProcess(row.value)
+        }
+        return Set(rows.map(\.key.child))
+    }
+
+    private nonisolated func hasLiveProcess(_ status: ReplicaStatus) -> Bool {
+        (1...UInt32(Int32.max)).contains(status.pid) && runner.processes.isAlive(status.pid)
     }
 
     private func statusChanges() -> [StoreChange] {

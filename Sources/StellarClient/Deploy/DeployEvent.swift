@@ -26,6 +26,8 @@ public enum DeployEvent: Sendable, Hashable, Codable {
         public var node: String?
         /// The new state.
         public var state: ReplicaState
+        /// The replica's version in a rolling update; nil if this event does not say.
+        public var version: ReplicaVersion?
         /// The reason for a wait or a failure.
         public var reason: String?
         /// The last lines of output of a failed replica, oldest first.
@@ -36,6 +38,7 @@ public enum DeployEvent: Sendable, Hashable, Codable {
             replica = id.isTemporary ? nil : id
             node = id.isTemporary ? nil : progress.node.nonEmpty
             state = known
+            version = ReplicaVersion(rawValue: progress.version)
             reason = progress.message.nonEmpty
             log = progress.log
         }

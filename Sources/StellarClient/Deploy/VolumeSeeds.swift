@@ -40,6 +40,7 @@ struct VolumeSeeds: Sendable {
         var git: GitListing?
         var untracked: UntrackedFiles?
         var requested: [SeedManifest.Path]
+        var isMountedWritable: Bool
         var manifest = SeedManifest([])
         var digest = ""
         /// nil if there is nothing to upload.
@@ -123,7 +124,10 @@ struct VolumeSeeds: Sendable {
                     local: local,
                     git: git,
                     untracked: choice,
-                    requested: requested[id] ?? []
+                    requested: requested[id] ?? [],
+                    isMountedWritable: project.app.services.flatMap(\.volumes).contains {
+                        $0.name == volume.name && !$0.readOnly
+                    }
                 )
             )
         }
@@ -199,6 +203,9 @@ struct VolumeSeeds: Sendable {
             throw StellarError(.invalidArgument, "\(seed.source) does not exist; create it, or remove the mount")
         }
         seed.plan(.upload, of: selection)
+        if seed.isMountedWritable, !base.isWritten, seed.untracked != .never, seed.manifest.size > 0 {
+            await prompts.note("If the app never writes to \(seed.source), add :ro, so that it needs no volume")
+        }
         guard !seed.isNew else { return try await prompts.confirmUpload(of: seed.manifest.size, from: seed.source) }
         if let old = base.manifest, old.digest == seed.digest {
             let tracksSameFiles = old.entries.map(\.isTracked) == seed.manifest.entries.map(\.isTracked)

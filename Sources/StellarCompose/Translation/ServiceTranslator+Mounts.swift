@@ -281,11 +281,8 @@ extension ServiceTranslator {
             if kind != project.files.kind(of: path) {
                 diagnostics.warn(mount, "\(source) does not exist here, so the cluster must already have it")
             }
-            let mayBeConfiguration =
-                [.file, .directory].contains(kind) && users.contains { $0.path == path && !$0.mount.isReadOnly }
             diagnostics.note(
                 "\(source) is stored in the volume \(name), which ties \(services.joined(separator: " and ")) to one node"
-                    + (mayBeConfiguration ? ". If nothing writes to it, add :ro" : "")
             )
         }
         let extra = mount.with([

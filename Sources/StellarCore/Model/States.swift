@@ -22,6 +22,14 @@ public enum ReplicaState: String, Sendable, Codable {
     case removed
 }
 
+/// Which version of its service a replica runs during a rolling update. A rollback does not swap the two.
+public enum ReplicaVersion: String, Sendable, Codable {
+    /// The version from before the update.
+    case old
+    /// The version that is being deployed.
+    case new
+}
+
 /// The progress of pulling an image or one of its layers.
 public enum PullState: String, Sendable, Codable {
     /// The image's tag is being looked up.

@@ -125,6 +125,7 @@ private struct Notes {
         try await shell("echo newer > /uploads/photo; truncate -s 15000G /logs/hole")
         try await node.refuses("backups", "run", saying: "cannot back up volume notes.logs: it has more than")
         try await shell("rm /logs/hole /uploads/photo; touch /db/endless")
+        try await node.refuses("backups", "restore", "notes.photos", "--yes", saying: "notes.uploads")
         try await node.sctl("backups", "restore", "notes.uploads", "--yes")
         try await expectEqual(shell("cat /uploads/photo"), "newer\n")
 

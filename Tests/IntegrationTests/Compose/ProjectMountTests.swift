@@ -39,6 +39,7 @@ struct ProjectMountTests {
             try await node.inProject("git init -q; git add .")
             let refusal = try await node.inProject("! sctl deploy 2>&1")
             #expect(refusal.contains("./uploads/old has changed both") && !refusal.contains("big"), "\(refusal)")
+            #expect(refusal.contains("./site.conf, add :ro") && !refusal.contains("./uploads, add :ro"), "\(refusal)")
             try await expectEqual(node.inProject("get version old"), "oneedited")
             try await node.inProject("sctl deploy --on-conflict keep")
             try await expectEqual(node.inProject("get version old new big"), "twoeditedvisitorsmall\n")
@@ -100,7 +101,7 @@ struct ProjectMountTests {
     @Test func unwrittenConfigurationUpdatesWithoutDowntime() async throws {
         try await withProject("") { node in
             try await expectValue(node.inProject("sctl deploy 2>&1")) {
-                $0.contains("to one node. If nothing writes to it, add :ro")
+                $0.contains("to one node") && $0.contains("add :ro")
             }
             let answers = try await node.inProject(
                 """

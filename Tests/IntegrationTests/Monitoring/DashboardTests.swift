@@ -48,6 +48,7 @@ struct DashboardTests {
             _ = try await cluster.push("library/busybox", .busybox())
             for node in nodes {
                 node.flags = node === nodes[0] ? [] : ["--peer", nodes[0].address]
+                try node.useOwnHosts("127.0.0.1 localhost\n\(nodes[1].address) shop.test\n")
                 try await node.start()
             }
             for node in nodes { try await node.sees(nodes.map { ($0, "alive") }) }
@@ -202,6 +203,7 @@ struct DashboardTests {
         try await node.sctl("exec", "shop.db", "--", "sh", "-c", "head -c 3072 /dev/urandom > /data/file")
         try await node.sctl("backups", "setup", "\(node.directory)/repository")
         try await node.sctl("backups", "run")
+        try await browser.waitFor("shop.test points only to this node")
         try await browser.waitFor("shop.data Recent writes are lost", "You can restore its backup", "ago, 3 KiB")
         try await expectValue(browser.text()) { !$0.contains("Data is lost") }
     }

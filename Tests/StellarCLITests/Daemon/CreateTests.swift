@@ -135,7 +135,7 @@ struct CreateTests {
             #expect(transcript.error.hasPrefix(TerminalPainter.hideCursor))
             // A note can announce a public port, so it appears while the command is still running.
             #expect(transcript.error.contains(Self.hint) && transcript.error.hasSuffix(TerminalPainter.showCursor))
-            #expect(transcript.error.contains("✔ example.redis.0  running\u{1B}[K\n"))
+            #expect(transcript.error.contains("✔ example.redis.0  running\nFinished in "))
         }
     }
 
@@ -150,12 +150,17 @@ struct CreateTests {
                 },
                 daemon.streaming(StellarMethods.Application.createStream, ApplicationCreateRequest.self) { writer in
                     try await writer.send(Self.progress { $0.state = "creating" })
-                    throw RPCError(.unavailable, "shutting down")
+                    throw RPCError(.unavailable, "the server is shutting down")
                 },
             ]
         } _: { address, daemon in
             socket.withLock { $0 = String(address.trimmingPrefix("unix://")) }
-            await expectEqual(Transcript(input: Self.file).sctl("-a", address, "deploy", "-f", "-"), .unavailable)
+            let transcript = Transcript(input: Self.file)
+            await expectEqual(transcript.sctl("-a", address, "deploy", "-f", "-"), .unavailable)
+            #expect(
+                transcript.error.contains("daemon is restarting")
+                    && transcript.error.contains("To check: sctl why example")
+            )
             #expect(daemon.requests.map { $0.prefix { $0 != ":" } } == ["Get", "CreateStream"])
         }
     }

@@ -1,3 +1,4 @@
+import StellarCore
 import Testing
 
 @testable import StellarCLI
@@ -33,6 +34,7 @@ struct ProgressFrameTests {
                 "  ffffffffffff  exists",
                 "• example.redis.0  pulling  on ctr-00",
                 "✔ example.web.0    running",
+                "0s elapsed",
             ]
         )
     }
@@ -63,7 +65,43 @@ struct ProgressFrameTests {
     func nonsense(_ offset: Int64, _ total: Int64) {
         var model = ProgressModel()
         _ = model.apply(ProgressEvent(layer: "l", layerStatus: "downloading", offset: offset, total: total))
-        #expect(ProgressFrame.lines(model, size: TerminalSize(columns: 80, rows: 5)).count == 1)
+        #expect(ProgressFrame.lines(model, size: TerminalSize(columns: 80, rows: 5)).count == 2)
+    }
+
+    @Test func aRollbackInPlaceKeepsTheFailure() {
+        var model = ProgressModel()
+        let events = [
+            ProgressEvent(slot: "a.web.7", state: "pulling"),
+            ProgressEvent(slot: "a.db", state: "waiting", message: "waiting for cache"),
+            ProgressEvent(slot: "a.db", state: "starting"),
+            ProgressEvent(slot: "a.db.0", state: "creating", version: .new),
+            ProgressEvent(
+                slot: "a.db.0",
+                state: "failed",
+                version: .new,
+                message: "its database files are incompatible"
+            ),
+            ProgressEvent(slot: "a.db.0", state: "creating", version: .old),
+            ProgressEvent(slot: "a.db.0", state: "running", version: .old),
+        ]
+        for (index, event) in events.enumerated() { _ = model.apply(event, at: .seconds(index * index)) }
+        #expect(
+            ProgressFrame.finalLines(model, columns: 32, elapsed: .seconds(61), failure: "Rolled back") == [
+                "✔ a.db.0 (old)  running  11s", "✘ a.db.0 (new)  failed  7s", "    its database files are",
+                "    incompatible", "✘ Rolled back after 1m1s",
+            ]
+        )
+    }
+
+    @Test func aReasonIsNeverCutOff() {
+        let reason = "wget: 服务器 returned " + String(repeating: "x", count: 90) + " 404"
+        var model = ProgressModel()
+        _ = model.apply(ProgressEvent(slot: "a.b.0", state: "starting", message: reason))
+        for columns in 3...150 {
+            let lines = ProgressFrame.lines(model, size: TerminalSize(columns: columns, rows: 200))
+            #expect(lines.allSatisfy { $0.displayWidth < columns })
+            #expect(lines.joined().filter { $0 != " " }.contains(reason.filter { $0 != " " }))
+        }
     }
 
     @Test("A frame overwrites the previous one, also a longer one")

@@ -70,7 +70,7 @@ struct ProgressModelTests {
         for number in 0..<(ProgressModel.limit + 50) {
             _ = model.apply(ProgressEvent(slot: "s\(number)", state: "x", layer: "l", layerStatus: "y"))
         }
-        #expect(model.slots.count == ProgressModel.limit)
+        #expect(model.rows.count == ProgressModel.limit)
         #expect(model.downloads.count == ProgressModel.limit)
         #expect(model.apply(ProgressEvent(slot: "s1", state: "running")) == ["s1: running"])
     }

@@ -38,6 +38,11 @@ struct LogVerbTests {
         #expect(text(printer.lines(joiner.add([record("shop.web.0", "? yes")]))) == "shop.web.0  | a question? yes\n")
     }
 
+    @Test func aJobRunIsNamedByItsNumber() {
+        var printer = LogPrinter()
+        #expect(text(printer.lines([record("shop.migrate.1000001", "done")])) == "shop.migrate #1 | done\n")
+    }
+
     @Test("Terminal output keeps colours but not cursor movement")
     func terminal() {
         let line = record("a.b.0", "\u{1B}[31mred\u{1B}[0m\u{1B}[2J\u{07}\tend")

@@ -141,57 +141,93 @@ public nonisolated struct ApplicationCreateRequest: Sendable {
 
 /// A progress update. The stream ends with OK when all reachable nodes have finished, and otherwise with an error that
 /// names the first replica that is not running. A replica on an unreachable node has the state `waiting`.
-public nonisolated struct ApplicationCreateProgress: Sendable {
+public nonisolated struct ApplicationCreateProgress: @unchecked Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
   /// The replica's ID, such as example.redis.0; empty for an update about the whole app.
-  public var slot: String = String()
+  public var slot: String {
+    get {_storage._slot}
+    set {_uniqueStorage()._slot = newValue}
+  }
 
   /// The replica's node, or the called node if the update is not about a placed replica. May be empty for a warning.
-  public var node: String = String()
+  public var node: String {
+    get {_storage._node}
+    set {_uniqueStorage()._node = newValue}
+  }
 
   /// waiting, pulling, creating, starting, running, restarting, stopped, failed, deleting or removed. Empty if the
   /// update has only a message.
-  public var state: String = String()
+  public var state: String {
+    get {_storage._state}
+    set {_uniqueStorage()._state = newValue}
+  }
 
   /// While pulling: the digest of the layer; empty for an update about the whole image.
-  public var layer: String = String()
+  public var layer: String {
+    get {_storage._layer}
+    set {_uniqueStorage()._layer = newValue}
+  }
 
   /// While pulling: resolving, resolved, waiting, downloading, exists, downloaded, unpacking or done.
-  public var layerStatus: String = String()
+  public var layerStatus: String {
+    get {_storage._layerStatus}
+    set {_uniqueStorage()._layerStatus = newValue}
+  }
 
   /// While pulling: the number of bytes processed so far.
-  public var offset: Int64 = 0
+  public var offset: Int64 {
+    get {_storage._offset}
+    set {_uniqueStorage()._offset = newValue}
+  }
 
   /// While pulling: the total number of bytes to process.
-  public var total: Int64 = 0
+  public var total: Int64 {
+    get {_storage._total}
+    set {_uniqueStorage()._total = newValue}
+  }
 
   /// A human-readable message. If the state is failed, the reason.
-  public var message: String = String()
+  public var message: String {
+    get {_storage._message}
+    set {_uniqueStorage()._message = newValue}
+  }
 
   /// If the state is failed: the replica's last lines of output, oldest first.
-  public var log: [String] = []
+  public var log: [String] {
+    get {_storage._log}
+    set {_uniqueStorage()._log = newValue}
+  }
 
   /// While pulling: the image.
-  public var image: String = String()
+  public var image: String {
+    get {_storage._image}
+    set {_uniqueStorage()._image = newValue}
+  }
 
   /// Set only in the last message, which has no other field. A command that is refused or superseded has no result.
   public var result: ApplicationResult {
-    get {_result ?? ApplicationResult()}
-    set {_result = newValue}
+    get {_storage._result ?? ApplicationResult()}
+    set {_uniqueStorage()._result = newValue}
   }
   /// Returns true if `result` has been explicitly set.
-  public var hasResult: Bool {self._result != nil}
+  public var hasResult: Bool {_storage._result != nil}
   /// Clears the value of `result`. Subsequent reads from it will return its default value.
-  public mutating func clearResult() {self._result = nil}
+  public mutating func clearResult() {_uniqueStorage()._result = nil}
+
+  /// In a rolling update: old or new. A rollback does not swap the two. Empty if the update does not say.
+  public var version: String {
+    get {_storage._version}
+    set {_uniqueStorage()._version = newValue}
+  }
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
   public init() {}
 
-  fileprivate var _result: ApplicationResult? = nil
+  fileprivate var _storage = _StorageClass.defaultInstance
 }
 
 /// How a command ended. Unless it succeeded, the call also ends with an error.
@@ -1110,83 +1146,146 @@ nonisolated extension ApplicationCreateRequest: SwiftProtobuf.Message, SwiftProt
 
 nonisolated extension ApplicationCreateProgress: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".CreateProgress"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}slot\0\u{1}node\0\u{1}state\0\u{1}layer\0\u{3}layer_status\0\u{1}offset\0\u{1}total\0\u{1}message\0\u{1}log\0\u{1}image\0\u{1}result\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}slot\0\u{1}node\0\u{1}state\0\u{1}layer\0\u{3}layer_status\0\u{1}offset\0\u{1}total\0\u{1}message\0\u{1}log\0\u{1}image\0\u{1}result\0\u{1}version\0")
+
+  fileprivate class _StorageClass {
+    var _slot: String = String()
+    var _node: String = String()
+    var _state: String = String()
+    var _layer: String = String()
+    var _layerStatus: String = String()
+    var _offset: Int64 = 0
+    var _total: Int64 = 0
+    var _message: String = String()
+    var _log: [String] = []
+    var _image: String = String()
+    var _result: ApplicationResult? = nil
+    var _version: String = String()
+
+      // This property is used as the initial default value for new instances of the type.
+      // The type itself is protecting the reference to its storage via CoW semantics.
+      // This will force a copy to be made of this reference when the first mutation occurs;
+      // hence, it is safe to mark this as `nonisolated(unsafe)`.
+      static nonisolated(unsafe) let defaultInstance = _StorageClass()
+
+    private init() {}
+
+    init(copying source: _StorageClass) {
+      _slot = source._slot
+      _node = source._node
+      _state = source._state
+      _layer = source._layer
+      _layerStatus = source._layerStatus
+      _offset = source._offset
+      _total = source._total
+      _message = source._message
+      _log = source._log
+      _image = source._image
+      _result = source._result
+      _version = source._version
+    }
+  }
+
+  fileprivate mutating func _uniqueStorage() -> _StorageClass {
+    if !isKnownUniquelyReferenced(&_storage) {
+      _storage = _StorageClass(copying: _storage)
+    }
+    return _storage
+  }
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
-    while let fieldNumber = try decoder.nextFieldNumber() {
-      // The use of inline closures is to circumvent an issue where the compiler
-      // allocates stack space for every case branch when no optimizations are
-      // enabled. https://github.com/apple/swift-protobuf/issues/1034
-      switch fieldNumber {
-      case 1: try { try decoder.decodeSingularStringField(value: &self.slot) }()
-      case 2: try { try decoder.decodeSingularStringField(value: &self.node) }()
-      case 3: try { try decoder.decodeSingularStringField(value: &self.state) }()
-      case 4: try { try decoder.decodeSingularStringField(value: &self.layer) }()
-      case 5: try { try decoder.decodeSingularStringField(value: &self.layerStatus) }()
-      case 6: try { try decoder.decodeSingularInt64Field(value: &self.offset) }()
-      case 7: try { try decoder.decodeSingularInt64Field(value: &self.total) }()
-      case 8: try { try decoder.decodeSingularStringField(value: &self.message) }()
-      case 9: try { try decoder.decodeRepeatedStringField(value: &self.log) }()
-      case 10: try { try decoder.decodeSingularStringField(value: &self.image) }()
-      case 11: try { try decoder.decodeSingularMessageField(value: &self._result) }()
-      default: break
+    _ = _uniqueStorage()
+    try withExtendedLifetime(_storage) { (_storage: _StorageClass) in
+      while let fieldNumber = try decoder.nextFieldNumber() {
+        // The use of inline closures is to circumvent an issue where the compiler
+        // allocates stack space for every case branch when no optimizations are
+        // enabled. https://github.com/apple/swift-protobuf/issues/1034
+        switch fieldNumber {
+        case 1: try { try decoder.decodeSingularStringField(value: &_storage._slot) }()
+        case 2: try { try decoder.decodeSingularStringField(value: &_storage._node) }()
+        case 3: try { try decoder.decodeSingularStringField(value: &_storage._state) }()
+        case 4: try { try decoder.decodeSingularStringField(value: &_storage._layer) }()
+        case 5: try { try decoder.decodeSingularStringField(value: &_storage._layerStatus) }()
+        case 6: try { try decoder.decodeSingularInt64Field(value: &_storage._offset) }()
+        case 7: try { try decoder.decodeSingularInt64Field(value: &_storage._total) }()
+        case 8: try { try decoder.decodeSingularStringField(value: &_storage._message) }()
+        case 9: try { try decoder.decodeRepeatedStringField(value: &_storage._log) }()
+        case 10: try { try decoder.decodeSingularStringField(value: &_storage._image) }()
+        case 11: try { try decoder.decodeSingularMessageField(value: &_storage._result) }()
+        case 12: try { try decoder.decodeSingularStringField(value: &_storage._version) }()
+        default: break
+        }
       }
     }
   }
 
   public func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
-    // The use of inline closures is to circumvent an issue where the compiler
-    // allocates stack space for every if/case branch local when no optimizations
-    // are enabled. https://github.com/apple/swift-protobuf/issues/1034 and
-    // https://github.com/apple/swift-protobuf/issues/1182
-    if !self.slot.isEmpty {
-      try visitor.visitSingularStringField(value: self.slot, fieldNumber: 1)
+    try withExtendedLifetime(_storage) { (_storage: _StorageClass) in
+      // The use of inline closures is to circumvent an issue where the compiler
+      // allocates stack space for every if/case branch local when no optimizations
+      // are enabled. https://github.com/apple/swift-protobuf/issues/1034 and
+      // https://github.com/apple/swift-protobuf/issues/1182
+      if !_storage._slot.isEmpty {
+        try visitor.visitSingularStringField(value: _storage._slot, fieldNumber: 1)
+      }
+      if !_storage._node.isEmpty {
+        try visitor.visitSingularStringField(value: _storage._node, fieldNumber: 2)
+      }
+      if !_storage._state.isEmpty {
+        try visitor.visitSingularStringField(value: _storage._state, fieldNumber: 3)
+      }
+      if !_storage._layer.isEmpty {
+        try visitor.visitSingularStringField(value: _storage._layer, fieldNumber: 4)
+      }
+      if !_storage._layerStatus.isEmpty {
+        try visitor.visitSingularStringField(value: _storage._layerStatus, fieldNumber: 5)
+      }
+      if _storage._offset != 0 {
+        try visitor.visitSingularInt64Field(value: _storage._offset, fieldNumber: 6)
+      }
+      if _storage._total != 0 {
+        try visitor.visitSingularInt64Field(value: _storage._total, fieldNumber: 7)
+      }
+      if !_storage._message.isEmpty {
+        try visitor.visitSingularStringField(value: _storage._message, fieldNumber: 8)
+      }
+      if !_storage._log.isEmpty {
+        try visitor.visitRepeatedStringField(value: _storage._log, fieldNumber: 9)
+      }
+      if !_storage._image.isEmpty {
+        try visitor.visitSingularStringField(value: _storage._image, fieldNumber: 10)
+      }
+      try { if let v = _storage._result {
+        try visitor.visitSingularMessageField(value: v, fieldNumber: 11)
+      } }()
+      if !_storage._version.isEmpty {
+        try visitor.visitSingularStringField(value: _storage._version, fieldNumber: 12)
+      }
     }
-    if !self.node.isEmpty {
-      try visitor.visitSingularStringField(value: self.node, fieldNumber: 2)
-    }
-    if !self.state.isEmpty {
-      try visitor.visitSingularStringField(value: self.state, fieldNumber: 3)
-    }
-    if !self.layer.isEmpty {
-      try visitor.visitSingularStringField(value: self.layer, fieldNumber: 4)
-    }
-    if !self.layerStatus.isEmpty {
-      try visitor.visitSingularStringField(value: self.layerStatus, fieldNumber: 5)
-    }
-    if self.offset != 0 {
-      try visitor.visitSingularInt64Field(value: self.offset, fieldNumber: 6)
-    }
-    if self.total != 0 {
-      try visitor.visitSingularInt64Field(value: self.total, fieldNumber: 7)
-    }
-    if !self.message.isEmpty {
-      try visitor.visitSingularStringField(value: self.message, fieldNumber: 8)
-    }
-    if !self.log.isEmpty {
-      try visitor.visitRepeatedStringField(value: self.log, fieldNumber: 9)
-    }
-    if !self.image.isEmpty {
-      try visitor.visitSingularStringField(value: self.image, fieldNumber: 10)
-    }
-    try { if let v = self._result {
-      try visitor.visitSingularMessageField(value: v, fieldNumber: 11)
-    } }()
     try unknownFields.traverse(visitor: &visitor)
   }
 
   public static func ==(lhs: ApplicationCreateProgress, rhs: ApplicationCreateProgress) -> Bool {
-    if lhs.slot != rhs.slot {return false}
-    if lhs.node != rhs.node {return false}
-    if lhs.state != rhs.state {return false}
-    if lhs.layer != rhs.layer {return false}
-    if lhs.layerStatus != rhs.layerStatus {return false}
-    if lhs.offset != rhs.offset {return false}
-    if lhs.total != rhs.total {return false}
-    if lhs.message != rhs.message {return false}
-    if lhs.log != rhs.log {return false}
-    if lhs.image != rhs.image {return false}
-    if lhs._result != rhs._result {return false}
+    if lhs._storage !== rhs._storage {
+      let storagesAreEqual: Bool = withExtendedLifetime((lhs._storage, rhs._storage)) { (_args: (_StorageClass, _StorageClass)) in
+        let _storage = _args.0
+        let rhs_storage = _args.1
+        if _storage._slot != rhs_storage._slot {return false}
+        if _storage._node != rhs_storage._node {return false}
+        if _storage._state != rhs_storage._state {return false}
+        if _storage._layer != rhs_storage._layer {return false}
+        if _storage._layerStatus != rhs_storage._layerStatus {return false}
+        if _storage._offset != rhs_storage._offset {return false}
+        if _storage._total != rhs_storage._total {return false}
+        if _storage._message != rhs_storage._message {return false}
+        if _storage._log != rhs_storage._log {return false}
+        if _storage._image != rhs_storage._image {return false}
+        if _storage._result != rhs_storage._result {return false}
+        if _storage._version != rhs_storage._version {return false}
+        return true
+      }
+      if !storagesAreEqual {return false}
+    }
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }

@@ -186,11 +186,12 @@ public nonisolated struct MonitorRisk: Sendable {
   /// The node whose failure has this effect. Empty for the loss of all nodes, whose subject is "cluster".
   public var node: String = String()
 
-  /// The name of the service or volume.
+  /// The name of the service, volume or app.
   public var subject: String = String()
 
   /// For a service, interrupted (it restarts on another node) or down (it cannot be rescheduled). For a volume, stale
-  /// (another live node or a backup has older data) or lost (neither has).
+  /// (another live node or a backup has older data) or lost (neither has). For an app, unreachable (a host name points
+  /// only to this node).
   public var effect: String = String()
 
   /// A human-readable explanation of the effect, or advice on what to do.

@@ -291,7 +291,10 @@ private struct SavedParts {
     ///
     /// - Parameter isNamed: whether the operator gave the backup's id.
     func reasonToSkip(for names: RestoreNames, isNamed: Bool, isDeployed: Bool) -> String? {
-        if let volume = names.volume { return volumes.contains(volume) ? nil : "lacks volume \(volume)" }
+        if let volume = names.volume {
+            let others = volumes.isEmpty ? "" : ", but has \(volumes.names)"
+            return volumes.contains(volume) ? nil : "lacks volume \(volume)\(others)"
+        }
         if !backup.apps.contains(names.app), !isNamed || volumes.isEmpty {
             let advice = "; to restore what it has (\(volumes.names)), add --at \(backup.id)"
             return "does not have all of \(names.app)" + (volumes.isEmpty ? "" : advice)

@@ -27,13 +27,13 @@ extension Verb {
         printsResult: Bool = false,
         _ command: @escaping @Sendable (@escaping ClusterClient.ProgressHandler) async throws -> DeployResult
     ) async throws {
+        try await connect()
         let reporter = ProgressReporter(console: console, mode: mode)
         func show(_ report: ApplicationResult) {
             for warning in report.warnings { console.warn(warning) }
             if printsResult, globals.output == .json { console.print(report.jsonText(indent: 1)) }
         }
         do {
-            try await connect()
             let result = try await reporter.run(outlivesUs: true) {
                 try await command { reporter.report(ProgressEvent($0)) }
             }
@@ -46,12 +46,13 @@ extension Verb {
             if error.outcome == .waitingForNode { throw Failure(cause, status: .waitingForNode) }
             guard reporter.model.hasFailed || !error.failures.isEmpty else { throw cause }
             throw await replicaFailure(cause, after: reporter.model, creating: app)
-        } catch let error as RPCError where reporter.model.hasFailed {
+        } catch let error as RPCError where reporter.model.hasFailed && !error.isShutdown {
             throw await replicaFailure(error, after: reporter.model, creating: app)
         } catch let error as RPCError where error.code == .unavailable {
             var failure = Failure(error, endpoint: try? globals.endpoint())
+            let name = app ?? reporter.model.rows.first.map { String($0.name.prefix { $0 != "." }) }
             // A failure without a code means that the connection was lost.
-            if failure.code == nil, let name = reporter.model.slots.first?.name.prefix(while: { $0 != "." }) {
+            if failure.code == nil, let name {
                 failure.notes.append("The cluster may still finish the command. To check: sctl why \(name)")
             }
             throw failure

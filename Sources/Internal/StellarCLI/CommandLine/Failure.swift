@@ -45,6 +45,11 @@ struct Failure: Error, Equatable, JSONMessage {
             )
         case let error as StellarError: self = .noEndpoint(error)
         case let error as RPCError where error.tls != nil: self = .insecure(error, endpoint)
+        case let error as RPCError where error.isShutdown:
+            self.init(
+                "the node's daemon is restarting or stopping; retry in a moment, or use another node with --addr",
+                status: .unavailable
+            )
         case let error as RPCError where error.isAboutTheConnection(to: endpoint):
             self = .unreachable(error.message, endpoint)
         case let error as RPCError

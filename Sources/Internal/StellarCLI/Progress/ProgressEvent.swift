@@ -8,6 +8,7 @@ struct ProgressEvent: Equatable, Sendable {
     var slot = ""
     var node = ""
     var state = ""
+    var version: ReplicaVersion?
     /// The image that the replica is pulling.
     var image = ""
     /// The layer being pulled. For the image as a whole, this is empty in a deploy, and the image's name in a pull.
@@ -33,6 +34,7 @@ extension ProgressEvent {
             slot = status.replica?.description ?? status.service
             node = status.node?.singleLine ?? ""
             state = status.state.rawValue
+            version = status.version
             message = status.reason?.singleLine ?? ""
             log = status.log.map(\.singleLine)
         case .pull(let pull):

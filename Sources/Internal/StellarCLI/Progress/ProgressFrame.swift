@@ -7,40 +7,88 @@ struct ProgressFrame {
     private static let barWidths = 10...30
     /// The number of digest characters to show, the same as in Docker.
     private static let digestLength = 12
+    private static let indent = "    "
 
-    /// Returns at most `size.rows - 1` lines of at most `size.columns - 1` characters. The cursor needs the last row,
-    /// and writing to the last column makes some terminals wrap.
-    static func lines(_ model: ProgressModel, size: TerminalSize) -> [String] {
+    /// The lines of one row or download.
+    private typealias Block = (condition: ProgressRow.Condition, lines: [String])
+
+    /// The frame of a running command: at most `size.rows - 1` lines of at most `size.columns - 1` characters. The cursor
+    /// needs the last row, and writing to the last column makes some terminals wrap.
+    static func lines(_ model: ProgressModel, size: TerminalSize, elapsed: Duration = .zero) -> [String] {
         let columns = max(1, size.columns - 1)
-        let rows = max(1, size.rows - 1)
-        let slots = model.slots.map { slotLine($0, model: model) }
-        let downloads = model.downloads.map { ($0.isDone, line($0, columns: columns)) }
-        return fit(downloads: downloads, slots: slots, rows: rows)
-            .map { $0.fitting(columns) }
+        let blocks = blocks(model.downloads, columns: columns) + blocks(model.rows, columns: columns, at: elapsed)
+        var room = max(0, size.rows - 2)
+        var shown = blocks.map { _ in ArraySlice<String>() }
+        for index in blocks.indices.sorted(by: { blocks[$0].condition > blocks[$1].condition }) {
+            shown[index] = blocks[index].lines.prefix(room)
+            room -= shown[index].count
+        }
+        let hidden = blocks.indices.count { shown[$0].count < blocks[$0].lines.count }
+        let footer = "\(time(elapsed)) elapsed" + (hidden > 0 ? ", … and \(hidden) more" : "")
+        return Array(shown.joined()) + [footer.fitting(columns)]
     }
 
-    /// Fits the lines into `rows`. Drops finished downloads first and then the topmost lines, and says how many it hid.
-    private static func fit(downloads: [(done: Bool, line: String)], slots: [String], rows: Int) -> [String] {
-        let all = downloads.map(\.line) + slots
-        guard all.count > rows else { return all }
-        let busy = downloads.filter { !$0.done }.map(\.line)
-        let kept = busy + slots
-        let room = rows - 1
-        return Array(kept.suffix(max(0, room))) + ["… and \(all.count - min(room, kept.count)) more"]
+    /// The frame that stays on the screen. It is never redrawn, so it may be taller than the terminal.
+    ///
+    /// - Parameter failure: How the command ended, such as `Rolled back`; nil if it succeeded.
+    static func finalLines(_ model: ProgressModel, columns: Int, elapsed: Duration, failure: String?) -> [String] {
+        let columns = max(1, columns - 1)
+        let rows = model.rows.filter { !$0.isOnlyPlanned && (failure != nil || $0.state != .starting) }
+        // Failures come last, so that they do not scroll away.
+        let ordered = rows.filter { $0.condition != .failed } + rows.filter { $0.condition == .failed }
+        let blocks =
+            blocks(model.downloads.filter(\.isDone), columns: columns)
+            + blocks(ordered, columns: columns, at: elapsed, hasFailed: failure != nil)
+        guard !blocks.isEmpty else { return [] }
+        return blocks.flatMap(\.lines) + [(failure.map { "✘ \($0) after " } ?? "Finished in ") + time(elapsed)]
     }
 
-    private static func slotLine(_ slot: ProgressModel.Slot, model: ProgressModel) -> String {
-        let width = model.slots.reduce(0) { max($0, $1.name.count) }
-        let padding = String(repeating: " ", count: width - slot.name.count)
-        let mark =
-            switch ReplicaState(rawValue: slot.state) {
-            case .running?, .stopped?: "✔"
-            case .failed?: "✘"
-            default: "•"
-            }
-        let place = slot.node.isEmpty ? "" : "  on \(slot.node)"
-        let message = slot.message.isEmpty ? "" : "  \(slot.message)"
-        return "\(mark) \(slot.name)\(padding)  \(slot.displayState)\(place)\(message)"
+    private static func time(_ duration: Duration) -> String {
+        GoDuration.format(.seconds(duration.components.seconds))
+    }
+
+    private static func blocks(_ downloads: [ProgressModel.Download], columns: Int) -> [Block] {
+        downloads.map { ($0.isDone ? .removed : .busy, wrap(line($0, columns: columns), to: columns)) }
+    }
+
+    private static func blocks(
+        _ rows: [ProgressRow],
+        columns: Int,
+        at now: Duration,
+        hasFailed: Bool = false
+    ) -> [Block] {
+        let width = min(rows.map(\.title.count).max() ?? 0, columns / 2)
+        return rows.map { row in
+            let (mark, state) =
+                switch row.condition {
+                case .removed: ("-", row.displayState)
+                case .done: ("✔", row.displayState)
+                case .busy: ("•", hasFailed ? "unfinished" : row.displayState)
+                case .failed: ("✘", "failed")
+                }
+            let elapsed = row.elapsed(at: now)
+            let start =
+                "\(mark) \(row.title.padded(to: width))  \(state)" + (row.node.isEmpty ? "" : "  on \(row.node)")
+                + (elapsed < .seconds(1) ? "" : "  \(time(elapsed))")
+            let whole = row.reason.isEmpty ? start : "\(start)  \(row.reason)"
+            let parts = row.reason.isEmpty || whole.displayWidth <= columns ? [whole] : [start, indent + row.reason]
+            return (row.condition, parts.flatMap { wrap($0, to: columns) })
+        }
+    }
+
+    /// Breaks a line at spaces if possible, and indents the continuations.
+    private static func wrap(_ text: String, to columns: Int) -> [String] {
+        let indent = columns > 2 * Self.indent.count ? Self.indent : ""
+        var lines: [String] = []
+        var rest = text
+        while rest.displayWidth > columns, rest.count > 1 {
+            let fitting = max(1, rest.fitting(columns).count)
+            let space = rest.prefix(fitting + 1).dropFirst(indent.count + 1).lastIndex(of: " ")
+            let end = space ?? rest.index(rest.startIndex, offsetBy: fitting)
+            lines.append(String(rest[..<end]))
+            rest = indent + rest[end...].drop { $0 == " " }
+        }
+        return lines + [rest]
     }
 
     private static func line(_ download: ProgressModel.Download, columns: Int) -> String {

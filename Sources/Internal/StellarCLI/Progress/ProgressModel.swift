@@ -3,15 +3,6 @@ import StellarCore
 
 /// The state of a deploy or an image pull, built up from progress events. It does no I/O.
 struct ProgressModel {
-    struct Slot: Equatable {
-        let name: String
-        var node = ""
-        var state = ""
-        var message = ""
-
-        var displayState: String { ReplicaState(rawValue: state)?.displayName(reason: message) ?? state }
-    }
-
     /// In a deploy, one image on one node. In an image pull, one layer or other part of the image.
     struct Download: Equatable {
         let name: String
@@ -32,11 +23,14 @@ struct ProgressModel {
     /// apps have fewer replicas, and overlayfs limits an image to 127 layers.
     static let limit = 4096
 
-    /// The replicas, in the order in which they were first reported.
-    private(set) var slots: [Slot] = []
+    /// The most rows for one replica: each version, on the nodes before and after a move.
+    private static let rowsPerReplica = 4
+
+    /// The rows of each replica or service. The last one is the current one.
+    private var history: [String: [ProgressRow]] = [:]
+    var rows: [ProgressRow] { history.map { (ReplicaName($0.key), $0.value) }.sorted { $0.0 < $1.0 }.flatMap(\.1) }
     private(set) var downloads: [Download] = []
 
-    private var slotIndex: [String: Int] = [:]
     private var downloadIndex: [String: Int] = [:]
 
     /// Whether any replica has failed, even if a rollback has since removed it.
@@ -44,20 +38,18 @@ struct ProgressModel {
     /// The command that shows the log of the first failed replica, job or step that printed something.
     private(set) var logCommand: String?
     /// The replicas that are waiting for their node. Each one's `message` gives the reason.
-    var waiting: [Slot] {
-        slots.filter { slot in
-            let state = ReplicaState(rawValue: slot.state)
-            return (state == .waiting || state == .deleting) && !slot.message.isEmpty
-        }
+    var waiting: [ProgressRow] {
+        rows.filter { ($0.state == .waiting || $0.state == .deleting) && !$0.message.isEmpty }
     }
 
     /// Updates the model with an event.
     ///
+    /// - Parameter now: The time since the start of the command.
     /// - Returns: The lines to print in plain mode: one for each change of state, and none for byte counts.
-    mutating func apply(_ event: ProgressEvent) -> [String] {
+    mutating func apply(_ event: ProgressEvent, at now: Duration = .zero) -> [String] {
         var lines: [String] = []
         if !event.layerStatus.isEmpty, let line = applyDownload(event) { lines.append(line) }
-        if !event.slot.isEmpty, let line = applySlot(event) { lines.append(line) }
+        if !event.slot.isEmpty, let line = applyStatus(event, at: now) { lines.append(line) }
         if !event.log.isEmpty, ReplicaState(rawValue: event.state) == .failed {
             logCommand = logCommand ?? Self.logCommand(for: event)
         }
@@ -91,29 +83,31 @@ struct ProgressModel {
         return "\(download.name): \(download.status)\(size)"
     }
 
-    private mutating func applySlot(_ event: ProgressEvent) -> String? {
-        var slot = Slot(name: event.slot)
-        if let index = slotIndex[event.slot] { slot = slots[index] }
-        let before = slot
-        if !event.node.isEmpty { slot.node = event.node }
-        if ReplicaState(rawValue: event.state) == .failed { hasFailed = true }
-        if !event.state.isEmpty {
-            slot.state = event.state
-            slot.message = event.message
+    private mutating func applyStatus(_ event: ProgressEvent, at now: Duration) -> String? {
+        let state = ReplicaState(rawValue: event.state)
+        if state == .failed { hasFailed = true }
+        guard history[event.slot] != nil || history.count < Self.limit else { return nil }
+        // The service's wait is over, and its replicas have their own rows.
+        if state == .starting, ContainerID(event.slot) == nil {
+            history[event.slot] = nil
+            return nil
         }
-        if let index = slotIndex[event.slot] {
-            slots[index] = slot
-        } else {
-            guard slots.count < Self.limit else { return nil }
-            slotIndex[event.slot] = slots.count
-            slots.append(slot)
+        var rows = history[event.slot] ?? []
+        let isLeaving = state == .deleting || state == .removed
+        let index = rows.lastIndex { row in
+            (event.version == nil || row.version == nil || row.version == event.version)
+                && (row.node == event.node || event.node.isEmpty || !isLeaving && !row.isLeaving)
         }
-        guard before.state != slot.state || before.message != slot.message else { return nil }
-        let place = slot.node.isEmpty ? "" : " on \(slot.node)"
-        // Avoid "waiting: waiting for db".
-        if slot.node.isEmpty, slot.message.hasPrefix(slot.displayState + " ") { return "\(slot.name): \(slot.message)" }
-        let message = slot.message.isEmpty ? "" : ": \(slot.message)"
-        return "\(slot.name): \(slot.displayState)\(place)\(message)"
+        let before = index.map { rows.remove(at: $0) }
+        var row = before ?? ProgressRow(name: event.slot)
+        row.apply(event, at: now)
+        // A node reports no removal if it replaces a container under the same name.
+        for other in rows.indices where !isLeaving && rows[other].node == row.node {
+            rows[other].apply(ProgressEvent(state: ReplicaState.removed.rawValue), at: now)
+        }
+        rows.insert(row, at: isLeaving ? index ?? 0 : rows.count)
+        history[event.slot] = rows.suffix(Self.rowsPerReplica)
+        return before?.line == row.line ? nil : row.line
     }
 }
 

@@ -1,3 +1,4 @@
+import StellarClient
 import Synchronization
 
 /// Displays progress on stderr, leaving stdout for results. On a terminal it redraws in place; otherwise it prints
@@ -19,7 +20,7 @@ final class ProgressReporter: Sendable {
         /// Lines to print above the next frame.
         var pendingText: [String] = []
         var dirty = false
-        var started = false
+        var drawnSecond: Int64 = 0
     }
 
     private enum Form {
@@ -30,6 +31,7 @@ final class ProgressReporter: Sendable {
 
     private let console: Console
     private let form: Form
+    private let start = ContinuousClock.now
     private let state = Mutex(State())
 
     init(console: Console, mode: Mode) {
@@ -50,7 +52,7 @@ final class ProgressReporter: Sendable {
         let lines = state.withLock { state in
             state.dirty = true
             if form == .terminal { state.pendingText += event.logLines + event.notes }
-            return state.model.apply(event)
+            return state.model.apply(event, at: .now - start)
         }
         guard form != .terminal else { return }
         for line in form == .plain ? lines : event.logLines { console.note(line) }
@@ -67,11 +69,29 @@ final class ProgressReporter: Sendable {
         defer { Interruption.unwatch() }
         guard form == .terminal else { return try await work() }
         console.writeError(TerminalPainter.hideCursor)
-        defer {
-            draw()
-            console.writeError(TerminalPainter.showCursor)
+        defer { console.writeError(TerminalPainter.showCursor) }
+        do {
+            let result = try await redrawing(during: work)
+            drawFinal(failure: nil)
+            return result
+        } catch {
+            let failure =
+                switch (error as? DeployError)?.outcome {
+                case .rolledBack: "Rolled back"
+                case .paused: "Paused"
+                case .superseded: "Superseded"
+                case .failed: "Failed"
+                case .waitingForNode, nil: "Not finished"
+                }
+            drawFinal(failure: failure)
+            throw error
         }
-        return try await withThrowingTaskGroup(of: Result?.self) { group in
+    }
+
+    private func redrawing<Result: Sendable>(
+        during work: @escaping @Sendable () async throws -> Result
+    ) async throws -> Result {
+        try await withThrowingTaskGroup(of: Result?.self) { group in
             group.addTask { try await work() }
             group.addTask {
                 while !Task.isCancelled {
@@ -91,12 +111,26 @@ final class ProgressReporter: Sendable {
     private func draw() {
         guard let size = console.terminalSize() else { return }
         let text: String? = state.withLock { state in
-            guard state.dirty else { return nil }
+            let elapsed = ContinuousClock.now - start
+            guard state.dirty || state.drawnSecond != elapsed.components.seconds else { return nil }
+            state.drawnSecond = elapsed.components.seconds
             state.dirty = false
             defer { state.pendingText = [] }
-            return state.painter.paint(ProgressFrame.lines(state.model, size: size), below: state.pendingText)
+            return state.painter.paint(
+                ProgressFrame.lines(state.model, size: size, elapsed: elapsed),
+                below: state.pendingText
+            )
         }
         if let text { console.writeError(text) }
+    }
+
+    private func drawFinal(failure: String?) {
+        guard let columns = console.terminalSize()?.columns else { return }
+        let text = state.withLock { state in
+            let lines = ProgressFrame.finalLines(state.model, columns: columns, elapsed: .now - start, failure: failure)
+            return state.painter.paint([], below: state.pendingText + lines)
+        }
+        console.writeError(text)
     }
 
     /// With `--progress none`, lists the replicas that are still waiting. The other modes have already shown them.

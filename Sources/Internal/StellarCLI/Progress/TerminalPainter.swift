@@ -10,7 +10,8 @@ struct TerminalPainter {
     /// `text` is printed above the frame, and later frames do not overwrite it.
     mutating func paint(_ lines: [String], below text: [String] = []) -> String {
         var out = drawn > 0 ? "\u{1B}[\(drawn)A" : ""
-        if !text.isEmpty { out += "\r\u{1B}[J" + text.map { $0 + "\n" }.joined() }
+        // Erase from the second column. From the top left corner, tmux would save the old frame in its scrollback.
+        if !text.isEmpty { out += "\r \u{1B}[J\r" + text.map { $0 + "\n" }.joined() }
         for line in lines { out += "\r\(line)\u{1B}[K\n" }
         // Erase any remaining lines of a taller previous frame.
         out += "\r\u{1B}[J"

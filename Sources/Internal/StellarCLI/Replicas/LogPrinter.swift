@@ -68,12 +68,19 @@ struct LogPrinter {
         if showsTimes, record.hasTime { start += record.time.text + " " }
         if showsNames {
             if !order.contains(record.replica) { order.append(record.replica) }
-            width = max(width, record.replica.count)
-            let name = record.replica.singleLine + String(repeating: " ", count: width - record.replica.count) + " | "
+            let label = Self.label(of: record.replica)
+            width = max(width, label.count)
+            let name = label + String(repeating: " ", count: width - label.count) + " | "
             let colour = Self.colours[(order.firstIndex(of: record.replica) ?? 0) % Self.colours.count]
             start += isColoured ? "\u{1B}[\(colour)m\(name)\u{1B}[0m" : name
         }
         return Array(start.utf8) + (isRaw ? line : Array(visible(line).utf8)) + [UInt8(ascii: "\n")]
+    }
+
+    /// The replica's ID, or a name such as `shop.migrate #1` for the run of a job.
+    private static func label(of replica: String) -> String {
+        guard let id = ContainerID(replica), let run = id.runNumber else { return replica.singleLine }
+        return "\(id.app).\(id.service) #\(run)"
     }
 
     /// Sanitizes a line for the terminal. Colour codes are kept if colour is on; other control characters are replaced.

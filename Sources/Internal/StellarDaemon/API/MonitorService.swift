@@ -15,6 +15,7 @@ struct MonitorService: Sendable {
     var cache: LiveAppCache
     var health: HealthService
     var containers: ReplicaMeter
+    var domainRisks: DomainRisks
 
     var service: RPCService {
         RPCService(
@@ -28,7 +29,8 @@ struct MonitorService: Sendable {
                 },
                 .unary(StellarMethods.Monitor.risks) { (_: Google_Protobuf_Empty, _) in
                     let snapshot = await monitor.snapshot()
-                    return MonitorRisksResponse.with { $0.risks = snapshot.risks + [snapshot.totalLossRisk] }
+                    let domains = await domainRisks.current()
+                    return MonitorRisksResponse.with { $0.risks = snapshot.risks + domains + [snapshot.totalLossRisk] }
                 },
                 .unary(StellarMethods.Monitor.alerts) { (_: Google_Protobuf_Empty, _) in
                     let alerts = await monitor.snapshot().alerts

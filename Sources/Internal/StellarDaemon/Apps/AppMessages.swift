@@ -18,6 +18,7 @@ extension SlotProgress {
         message.state = state.rawValue
         message.message = self.message
         message.log = log
+        message.version = version?.rawValue ?? ""
         if let pull {
             message.layer = pull.layer
             message.layerStatus = pull.status.rawValue

@@ -100,12 +100,15 @@ struct AppsSnapshot: Sendable {
     /// The time of the snapshot, in seconds since 1970.
     var now: Int64
     var volumes: VolumesView
+    /// See ``Reconciler/uninspected``.
+    var uninspected: Set<ContainerID> = []
 
     func node(_ id: String) -> NodeView { nodes[id] ?? .unknown(id) }
 
     /// Returns a replica's status: from memory if it is on this node, otherwise as its node last reported it.
     func status(_ id: ContainerID, on node: String) -> ReplicaStatus? {
-        node == own ? statuses[id].map { ReplicaStatus($0, endpoints: []) } : store.status(of: id, on: node)
+        guard node == own, !uninspected.contains(id) else { return store.status(of: id, on: node) }
+        return statuses[id].map { ReplicaStatus($0, endpoints: []) }
     }
 
     /// See ``NodeView/whyStateIsUnknown``. This node's statuses come from memory, so its disk does not matter.
@@ -255,7 +258,8 @@ extension Reconciler {
             store: store,
             pending: store.pendingCommands(on: nodes.keys.sorted(), cache),
             now: volumes.now,
-            volumes: volumes
+            volumes: volumes,
+            uninspected: uninspected
         )
     }
 }

@@ -329,20 +329,22 @@ package struct CommandRunner: Sendable {
                 return (records.version.command, nil)
             }
             let plan = AppPlan(from: previous, to: desired)
-            let unreachable = try await dispatch(
-                records,
-                plan,
-                isNewApp: previous == nil,
-                record.command.occasion,
-                progress
-            )
-            try await restartFinished(of: record.command.extent.services ?? [], in: plan, of: desired, progress)
             // A deploy or restore answers for all of the app's replicas, and a scale or start only for the ones that it adds.
             let isWholeApp = hasSpec || record.command.endsRestore
             let ids = plan.steps.filter { isWholeApp ? $0.action != .remove : $0.action == .create }.map(\.slot.id)
                 .filter {
                     desired.rollout?.isChanging($0.service) != true && record.command.extent.includes($0.service)
                 }
+            let monitored = Set(ids.filter { desired.app.service(named: $0.service)?.job == nil })
+            let report = RolloutMonitor.deferringReadiness(of: monitored, progress)
+            let unreachable = try await dispatch(
+                records,
+                plan,
+                isNewApp: previous == nil,
+                record.command.occasion,
+                report
+            )
+            try await restartFinished(of: record.command.extent.services ?? [], in: plan, of: desired, report)
             // A replica whose node is away starts later. That matters only if its service has no other.
             let reached = Set(ids.filter { !unreachable.contains($0) }.map(\.service))
             let replicas = ids.filter { !unreachable.contains($0) || !reached.contains($0.service) }

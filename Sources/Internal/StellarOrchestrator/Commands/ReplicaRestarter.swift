@@ -47,7 +47,8 @@ package struct ReplicaRestarter: Sendable {
                     }
                     continue
                 }
-                let outcome = await context.dispatcher.restart(batch, on: desired.assignment, progress)
+                let report = RolloutMonitor.deferringReadiness(of: Set(batch), progress)
+                let outcome = await context.dispatcher.restart(batch, on: desired.assignment, report)
                 failures = outcome.failures
                 let restarted = batch.filter { !outcome.unreachable.contains($0) }
                 isAnyReached = isAnyReached || !restarted.isEmpty

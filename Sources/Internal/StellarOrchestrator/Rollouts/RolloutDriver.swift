@@ -21,6 +21,9 @@ struct RolloutDriver {
     private var dispatched: (desired: DesiredApp, version: AppVersion)?
     /// The replicas that have the new revision in the state last sent to the nodes (``dispatched``).
     private var updated: [RolloutGate.Replica] = []
+    /// The replicas that have been among ``updated`` at any time.
+    private var monitored: Set<ContainerID> = []
+    private var versions = ReplicaVersions()
     /// The replicas that the last dispatch could not start.
     private var failures: [SlotFailure] = []
     /// The node of each replica that failed because the node is broken. The rollout continues without these replicas, which
@@ -63,7 +66,8 @@ struct RolloutDriver {
             if retriesFailed {
                 retriesFailed = false
                 let failed = replicas.filter { [.known(.failed), .known(.restarting)].contains($0.status?.state) }
-                failures = await context.dispatcher.restart(failed.map(\.id), on: desired.assignment, progress).failures
+                let report = RolloutMonitor.deferringReadiness(of: monitored, progress)
+                failures = await context.dispatcher.restart(failed.map(\.id), on: desired.assignment, report).failures
             } else if let failure = startFailure(among: replicas),
                 desired.app.service(named: failure.id.service)?.update.onFailure != .proceed
             {
@@ -90,7 +94,7 @@ struct RolloutDriver {
     private var awaited: [RolloutGate.Replica] { updated.filter { deferred[$0.id] != $0.node } }
 
     private var progress: ProgressHandler {
-        { [watcher] event in watcher?.progress(event) }
+        { [watcher, versions] event in watcher?.progress(versions.label(event)) }
     }
 
     /// Sends the app's latest desired state to the nodes whose replicas it changes.
@@ -107,13 +111,16 @@ struct RolloutDriver {
                 throw AppError.superseded(name, by: version.command, in: cache)
             }
             if dispatched?.version != version {
+                updated = desired.updatedReplicas
+                monitored.formUnion(updated.map(\.id))
+                versions.update(to: desired)
+                monitor.progress = progress
                 failures = await dispatch(desired, version)
                 // When a rollback starts, reset the monitor, so that the rollback gets a full `progress_deadline`.
                 if dispatched?.desired.rollbackReason != desired.rollbackReason {
-                    monitor = RolloutMonitor(context: context, progress: progress)
+                    monitor = RolloutMonitor(context: context, shownAsReady: versions.keptOld, progress: progress)
                 }
                 dispatched = (desired, version)
-                updated = desired.updatedReplicas
                 continue
             }
             if desired.rollout?.state == .running { return (desired, version) }
@@ -192,14 +199,8 @@ struct RolloutDriver {
             plan.steps.filter { $0.action != .keep || before?.service(of: $0.slot.id) != $0.slot.service }.map(\.node)
         )
         let occasion = (dispatched == nil ? watcher?.command.occasion : nil) ?? .noticed
-        let new = Set(updated.map(\.id))
-        let outcome = await context.dispatcher.apply(records, plan, on: nodes, occasion) { [progress] event in
-            var event = event
-            if event.state == .deleting, event.message.isEmpty, !new.contains(event.id) {
-                event.message = "old version"
-            }
-            progress(event)
-        }
+        let report = RolloutMonitor.deferringReadiness(of: monitored, progress)
+        let outcome = await context.dispatcher.apply(records, plan, on: nodes, occasion, report)
         // A node has a newer command for the app. Fetch that command, so that `dispatchLatest` sees it and ends this
         // rollout.
         if outcome.superseded != nil { await context.witnesses.catchUp(name) }
@@ -214,6 +215,7 @@ struct RolloutDriver {
         _ alarm: Alarm
     ) async throws {
         let readiness = monitor.readiness(of: replicas)
+        monitor.reportEarly(replicas, given: readiness)
         if try await advanceStages(desired, version, given: readiness, alarm) { return }
         let isLast = desired.outdatedReplicas.isEmpty && desired.rollout?.stages.isEmpty == true
         let goal: RolloutMonitor.Goal = !isLast ? .nextBatch : desired.rollbackReason.isEmpty ? .serving : .routed

@@ -233,13 +233,19 @@ extension RolloutGate.Replica {
         }?.id.service
     }
 
-    /// Adds a remedy to the reason for an exit, if the service may be meant to exit: it is not a server, and has not crashed.
+    /// Adds a remedy to the reason for an exit, if the service may be meant to exit: it is not a server, and exited with 0.
     func explain(exit reason: String) -> String {
-        let hasCrashed = (status?.exitStatus ?? 0) != 0
-        guard service.readinessPort == nil, service.restart.condition == .always, !hasCrashed else { return reason }
+        guard service.readinessPort == nil, service.restart.condition == .always, status?.exitStatus == 0 else {
+            return reason
+        }
         let advice =
             "it must keep running; if it is meant to exit, repeat its work in a loop, or set restart to \"on-failure\""
         return "\(reason) (\(advice))"
+    }
+
+    /// Whether it is serving, or has completed.
+    var isWorking: Bool {
+        currentStatus.map { $0.hasCompleted || $0.state == .known(.running) && $0.isServing } ?? false
     }
 
     /// The status, once the node has reported one for the new spec. An earlier status describes the old container.

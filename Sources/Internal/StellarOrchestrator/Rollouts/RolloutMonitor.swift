@@ -40,7 +40,7 @@ struct RolloutMonitor {
     private(set) var problem: AppError?
 
     private let context: OrchestratorContext
-    private let progress: ProgressHandler
+    var progress: ProgressHandler
     private var gate: RolloutGate
     private var endpoints: EndpointCheck
     private var routeWait = NodeWait()
@@ -50,8 +50,10 @@ struct RolloutMonitor {
     private var firstURLRequest: ContinuousClock.Instant?
     /// The last progress message of each replica that is not ready.
     private var waiting: [ContainerID: String] = [:]
+    private var shownAsReady: Set<ContainerID>
 
-    init(context: OrchestratorContext, progress: @escaping ProgressHandler) {
+    init(context: OrchestratorContext, shownAsReady: Set<ContainerID> = [], progress: @escaping ProgressHandler) {
+        self.shownAsReady = shownAsReady
         self.context = context
         self.progress = progress
         gate = RolloutGate(now: context.clock.now)
@@ -90,6 +92,7 @@ struct RolloutMonitor {
         let watchEnd = gate.watchEnd(of: replicas, now: now)
         if case .failed(let id, let reason) = readiness { return .failed(id, reason) }
         if case .wait(let ids) = readiness {
+            reportEarly(replicas, given: readiness)
             for replica in replicas where ids.contains(replica.id) {
                 if await endpoints.contradictsNewCheck(of: replica) {
                     return .failed(
@@ -97,6 +100,7 @@ struct RolloutMonitor {
                         "it answers on its URL, but its new health check fails: \(replica.status?.healthReason ?? "")"
                     )
                 }
+                if !replica.isWorking { shownAsReady.remove(replica.id) }
                 report(waiting: replica.id, in: desired, gate.waitMessage(for: replica, now: now))
             }
             return await wait(for: alarm, until: gate.nextReady)
@@ -114,7 +118,8 @@ struct RolloutMonitor {
             }
             return try await retry()
         }
-        await reportReady(changed)
+        for replica in replicas { report(ready: replica) }
+        await reportUnreachable(changed)
 
         if goal == .ready { return .passed }
         if goal != .nextBatch, let watchEnd { return await wait(for: alarm, until: watchEnd) }
@@ -261,22 +266,36 @@ struct RolloutMonitor {
     }
 
     private mutating func report(waiting id: ContainerID, in desired: DesiredApp, _ message: String) {
-        guard waiting.updateValue(message, forKey: id) != message else { return }
+        guard !shownAsReady.contains(id), waiting.updateValue(message, forKey: id) != message else { return }
         progress(SlotProgress(id: id, node: desired.assignment[id] ?? "", state: .starting, message: message))
     }
 
-    private mutating func reportReady(_ replicas: [RolloutGate.Replica]) async {
-        let unavailable = await context.nodes().filter { !$0.isAvailable }
-        for replica in replicas where waiting.removeValue(forKey: replica.id) != nil {
-            let message = unavailable.first { $0.id == replica.node }?.waitingMessage
-            progress(
-                SlotProgress(
-                    id: replica.id,
-                    node: replica.node,
-                    state: message == nil ? .running : .waiting,
-                    message: message ?? ""
-                )
-            )
+    /// Drops the nodes' reports that these replicas are running. A monitor reports that once they are ready.
+    static func deferringReadiness(of ids: Set<ContainerID>, _ progress: @escaping ProgressHandler) -> ProgressHandler {
+        { event in if event.state != .running || !ids.contains(event.id) { progress(event) } }
+    }
+
+    /// Shows the replicas that are ready while others are not, unless their URLs and ports have yet to be tried.
+    mutating func reportEarly(_ replicas: [RolloutGate.Replica], given verdict: RolloutGate.Verdict) {
+        if case .failed = verdict { return }
+        for replica in replicas {
+            if case .wait(let pending) = verdict, pending.contains(replica.id) { continue }
+            if !replica.service.isExposed { report(ready: replica) }
+        }
+    }
+
+    private mutating func report(ready replica: RolloutGate.Replica) {
+        guard replica.isWorking, shownAsReady.insert(replica.id).inserted else { return }
+        waiting[replica.id] = nil
+        let state: SlotState = replica.status?.hasCompleted == true ? .stopped : .running
+        progress(SlotProgress(id: replica.id, node: replica.node, state: state))
+    }
+
+    private mutating func reportUnreachable(_ replicas: [RolloutGate.Replica]) async {
+        for node in await context.nodes() where !node.isAvailable {
+            for replica in replicas where replica.node == node.id && waiting.removeValue(forKey: replica.id) != nil {
+                progress(SlotProgress(id: replica.id, node: node.id, state: .waiting, message: node.waitingMessage))
+            }
         }
     }
 }
@@ -318,6 +337,7 @@ extension RolloutMonitor {
         let unproven = all.filter {
             !$0.isProven(by: context.store.status(of: $0.id, on: $0.node), now: context.clock.unixSeconds)
         }.map(\.id)
+        for replica in await reachable(all) where !unproven.contains(replica.id) { report(ready: replica) }
         guard !unproven.isEmpty || goal != .ready else { return nil }
         return try await context.observingReplicas { alarm in
             while true {

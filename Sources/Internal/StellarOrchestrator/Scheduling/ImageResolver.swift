@@ -71,7 +71,7 @@ struct ImageResolver {
                     if pulls.keepsDigest(of: services), let digest = known[image] { return (image, digest) }
                     do {
                         let digest = try await digest(of: services[0], policy) { message, isWarning in
-                            let waiting = SlotProgress(id: id, node: context.node.id, state: .waiting, message: message)
+                            let waiting = SlotProgress(id: id, node: context.node.id, state: .pulling, message: message)
                             progress(isWarning ? SlotProgress(.warning(message), app: app) : waiting)
                         }
                         return (image, digest)

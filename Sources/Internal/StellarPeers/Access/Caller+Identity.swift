@@ -34,10 +34,6 @@ extension Caller {
         guard let identity, !identity.apps.isEmpty else { return }
         let targets = names.map { Selection($0) ?? VolumeID($0).map { Selection(app: $0.app) } }
         guard targets.isEmpty || !targets.allSatisfy(covers) else { return }
-        throw StellarError(
-            .permissionDenied,
-            "the login \(identity.name) is limited to the apps \(identity.apps.joined(separator: ", ")); this command must name one of these apps"
-                + (names.isEmpty ? ", as in: sctl events --app APP" : "")
-        )
+        throw identity.refusal(of: zip(names, targets).first { !covers($0.1) }?.0)
     }
 }

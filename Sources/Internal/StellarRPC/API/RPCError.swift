@@ -21,3 +21,10 @@ public struct RPCError: Error, Sendable, Hashable {
 extension RPCError: CustomStringConvertible {
     public var description: String { message.isEmpty ? "\(code)" : "\(code): \(message)" }
 }
+
+extension RPCError {
+    /// Ends the calls that outlast a server's shutdown. Clients recognize it by its text.
+    static var shutdown: RPCError { RPCError(.unavailable, "the server is shutting down") }
+
+    package var isShutdown: Bool { code == .unavailable && message == Self.shutdown.message }
+}

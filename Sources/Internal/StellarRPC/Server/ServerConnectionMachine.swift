@@ -292,7 +292,7 @@ package struct ServerConnectionMachine {
     /// Fails all calls and closes the connection.
     package mutating func abort() {
         guard !isClosing else { return }
-        let error = RPCError(.unavailable, "the server is shutting down")
+        let error = RPCError.shutdown
         for id in calls.keys.sorted() { change(id) { $0.fail(error) } }
         closeInOrder()
     }

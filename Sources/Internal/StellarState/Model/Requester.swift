@@ -61,10 +61,7 @@ package struct Requester: Sendable {
     package func checkAccess(to app: App) throws(StellarError) {
         guard !isAdmin else { return }
         guard covers(app: app.name) else {
-            throw StellarError(
-                .permissionDenied,
-                "the login \(identity.name) is limited to the apps \(apps.joined(separator: ", "))"
-            )
+            throw identity.refusal(of: app.name)
         }
         let privileges = app.services.flatMap { service in
             policy.privileges(of: service).map { "\(app.name).\(service.name): \($0)" }
@@ -92,5 +89,19 @@ extension Requester {
     package init?(relayed uri: String, policy: PrivilegePolicy) {
         guard uri.utf8.count <= Self.maximumHeaderBytes, let identity = AccessIdentity(uri: uri) else { return nil }
         self.init(name: identity.name, role: identity.role, apps: identity.apps, policy: policy)
+    }
+}
+
+extension AccessIdentity {
+    /// The error for a command about `target`, which this login does not cover; nil stands for all apps.
+    package func refusal(of target: String?) -> StellarError {
+        let advice =
+            target.map {
+                ", and cannot use \(quoted($0)). A compose project is named after its directory, unless you add -p APP or set \"name:\" in its file"
+            } ?? "; this command must name one of these apps, as in: sctl events --app APP"
+        return StellarError(
+            .permissionDenied,
+            "the login \(name) is limited to the apps \(apps.joined(separator: ", "))\(advice)"
+        )
     }
 }

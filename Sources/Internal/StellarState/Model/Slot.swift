@@ -95,6 +95,7 @@ package struct SlotProgress: Sendable, Hashable {
     /// The replica's node; empty means this node.
     package var node = ""
     package var state: SlotState
+    package var version: ReplicaVersion?
     package var pull: PullStep?
     package var message = ""
     /// The last lines of the container's output, when the state is failed.

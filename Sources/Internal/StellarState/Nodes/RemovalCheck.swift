@@ -22,7 +22,7 @@ package struct RemovalCheck: Sendable {
         var hasPolicy = true
     }
 
-    var node: String
+    package var node: String
     var members: [Member]
     var volumes: [CopiedVolume] = []
 
@@ -30,11 +30,15 @@ package struct RemovalCheck: Sendable {
     ///
     /// - Parameter domains: The addresses of each host name that the proxy serves.
     package func obstacles(domains: [String: Set<String>]) -> [String] {
-        let stranded = domains.filter { leadOnlyToNode($0.value) }.keys.sorted()
-        let offline = stranded.map {
+        let offline = stranded(among: domains).map {
             "\($0) points only to \(node); \(remedy(for: domains[$0] ?? [])), and wait for the old one to expire"
         }
         return offline + volumes.compactMap { obstacle(for: $0) }
+    }
+
+    /// The host names that lead to no other node.
+    package func stranded(among domains: [String: Set<String>]) -> [String] {
+        domains.filter { leadOnlyToNode($0.value) }.keys.sorted()
     }
 
     /// The volumes for which draining the node may start a new standby copy.
