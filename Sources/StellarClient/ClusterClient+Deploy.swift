@@ -39,6 +39,8 @@ extension ClusterClient {
         options: DeployOptions = DeployOptions(),
         progress: @escaping ProgressHandler = { _ in }
     ) async throws -> Deployment {
+        var project = project
+        try await project.applyFallbacks(in: self, options: options, progress: progress)
         var deployment = try Deployment(
             of: project.spec,
             in: project,

@@ -17,6 +17,10 @@ package struct AppDocument: Sendable {
     /// The project's name as Docker Compose spells it; nil for an app file.
     package var composeName: String?
     package var contentMounts: [ContentMount] = []
+    /// What the project needs of a cluster. A deploy has the cluster check these instead.
+    package var requirements: [Diagnostic] = []
+    package var fallbacks = DeployFallbacks()
+    var overrideFile: String?
 
     /// Reads a compose project, or each of several app files.
     package static func load(
@@ -88,15 +92,26 @@ package struct AppDocument: Sendable {
             environment: model.environment,
             diagnostics: translation.diagnostics.map(model.sources.locate),
             composeName: model.name,
-            contentMounts: translation.contentMounts
+            contentMounts: translation.contentMounts,
+            requirements: translation.requirements.map(model.sources.locate),
+            fallbacks: translation.fallbacks,
+            overrideFile: model.overrideFile
         )
     }
 
-    /// Throws the diagnostics that are errors, if there are any.
-    package func checkDiagnostics() throws(ComposeError) {
-        if let errors = diagnostics.filter({ $0.severity == .error }).nonEmpty {
-            throw ComposeError(diagnostics: errors)
-        }
+    /// The lines that tell the user how to fix problems with the ``OverrideFile``; empty if it can fix none of them.
+    package func overrideAdvice(for problems: [Diagnostic]) -> [String] {
+        let fixable = problems.filter { !$0.fix.isEmpty }
+        // A link in an untrusted project could make the command write to any file.
+        guard let overrideFile, !fixable.isEmpty,
+            (try? FileManager.default.destinationOfSymbolicLink(atPath: overrideFile)) == nil
+        else { return [] }
+        let keys = Merge.unique(fixable.map(\.path)) { $0 }.joined(separator: ", ")
+        return [
+            "", "An override file can fix \(keys).",
+            "Review it, and run this command. sctl then merges the file automatically, and Docker ignores it.", "",
+            "cat >> \(overrideFile.shellQuoted) <<'END'", "",
+        ] + OverrideFile.lines(for: fixable.flatMap(\.fix)) + ["END"]
     }
 
     package func validated() throws(ComposeError) -> AppSpec {

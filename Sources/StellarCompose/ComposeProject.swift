@@ -80,7 +80,6 @@ public struct ComposeProject: Sendable {
     /// Validates a document, and reads its files and secrets.
     package init(_ document: AppDocument) throws(ComposeError) {
         var resolved = document
-        try document.checkDiagnostics()
         let files = FileUploads(resolving: &resolved.root, in: document.directory, reader: document.reader)
         let secrets = SecretUploads(
             resolving: &resolved.root,
@@ -88,10 +87,11 @@ public struct ComposeProject: Sendable {
             reader: document.reader,
             variables: document.environment
         )
+        let errors = document.diagnostics.filter { $0.severity == .error }
+        let unreadable = (files.errors + secrets.errors).map(document.sources.locate)
+        guard errors.isEmpty else { throw ComposeError(diagnostics: errors + unreadable) }
         loaded = try resolved.validated()
-        guard files.errors.isEmpty else {
-            throw ComposeError(diagnostics: (files.errors + secrets.errors).map(document.sources.locate))
-        }
+        guard files.errors.isEmpty else { throw ComposeError(diagnostics: unreadable) }
         app = loaded.app
         self.document = document
         self.files = files.uploads

@@ -8,7 +8,7 @@ public struct Diagnostic: Error, Sendable, Hashable, CustomStringConvertible {
         case warning
         /// Says how something was translated.
         case note
-        /// A key has no effect in a cluster, and needs no action. The message is just the key's name.
+        /// A key is left out, which changes nothing for the app. The message is just the key's name.
         case ignored
     }
 
@@ -26,6 +26,7 @@ public struct Diagnostic: Error, Sendable, Hashable, CustomStringConvertible {
     public var message: String
     /// An offset in a ``SourceMap``.
     package var offset: Int?
+    var fix: [OverrideEdit] = []
 
     package init(_ severity: Severity, _ path: String, at offset: Int?, _ message: String) {
         self.severity = severity
@@ -38,6 +39,24 @@ public struct Diagnostic: Error, Sendable, Hashable, CustomStringConvertible {
     public var description: String {
         let place = [file, line?.description, column?.description].compactMap(\.self).joined(separator: ":")
         return [place, path, message].filter { !$0.isEmpty }.joined(separator: ": ")
+    }
+}
+
+extension [Diagnostic] {
+    /// The diagnostics in the order of the files. An anchor that several services use gets one message, with all their fixes.
+    var merged: [Diagnostic] {
+        var indices: [String: Int] = [:]
+        var result: [Diagnostic] = []
+        for diagnostic in self {
+            let identity = "\(diagnostic.offset ?? -1) \(diagnostic.message)"
+            if let index = indices[identity] {
+                result[index].fix += diagnostic.fix
+            } else {
+                indices[identity] = result.count
+                result.append(diagnostic)
+            }
+        }
+        return result.sorted { $0.offset ?? -1 < $1.offset ?? -1 }
     }
 }
 

@@ -26,7 +26,7 @@ struct FakePeers: OrchestratorEnvironment, ClusterBackend, LeaseBackend {
     func awaitsOthers() async -> Bool { await isWaiting() }
     func isCutOff() -> Bool { false }
     func checkProxySettings(of app: App) {}
-    func firstConflict(with ports: [PublishedPort], on nodes: Set<String>) -> PortConflict? { nil }
+    func conflicts(with ports: [PublishedPort], on nodes: Set<String>) -> [PortConflict] { [] }
     func findHostPaths(_ paths: [String]) -> [String: HostPathContents] { [:] }
     func httpStatus(of endpoint: Endpoint, at address: IPv4Address, within timeout: Duration) -> Int? { 200 }
     func confirmRoutes(of desired: DesiredApp, on nodes: [NodeView]) -> [String: StellarError] {

@@ -122,7 +122,7 @@ struct TranslationTests {
         ),
         (
             "volumes: ['/srv/a:/a', '/srv/b:/b:ro']",
-            #""mounts": [{"source": "/srv/a", "destination": "/a", "create": true}, {"source": "/srv/b", "destination": "/b", "options": ["ro"]}]"#
+            #""mounts": [{"source": "/srv/a", "destination": "/a", "create": true}, {"source": "/srv/b", "destination": "/b", "options": ["ro"], "create": true}]"#
         ),
         (
             "tmpfs: '/t:size=1m'",
@@ -301,10 +301,25 @@ struct TranslationTests {
     @Test(arguments: [
         ("services: {a: {image: x, volumes: ['v:/v']}}\nvolumes: {v: {name: shared}}", "cannot share it"),
         ("services: {a: {image: x, volumes: ['dta:/v']}}\nvolumes: {data: }", "check its spelling"),
+        ("services: {a: {image: x, volumes: ['./Caddyfile:/Caddyfile:ro']}}", "./Caddyfile does not exist"),
+        ("services: {a: {image: x, volumes: ['./app.db:/app.db']}}", "the cluster must already have it"),
     ])
     func warnsAboutMountThatBehavesDifferently(text: String, message: String) {
         let warnings = translate(text, files: ["a.json": "{}"]).messages(.warning)
         #expect(warnings.count == 1 && warnings[0].contains(message), "\(warnings)")
+    }
+
+    @Test(arguments: [
+        "cpu_shares: 2", "memswap_limit: 1g", "oom_kill_disable: true", "platform: linux/amd64", "annotations: [a=b]",
+        "logging: {options: {mode: non-blocking}}", "build: {labels: [a=b]}",
+        "networks: {default: {interface_name: a}}",
+        "deploy: {endpoint_mode: dnsrr}", "deploy: {restart_policy: {delay: 1h}}",
+        "deploy: {update_config: {delay: 1m}}",
+        "deploy: {placement: {constraints: [node.role == manager]}}",
+    ])
+    func settingWithAnEffectOnDockerGetsAWarning(keys: String) {
+        let result = translate("services: {a: {image: x, \(keys)}}")
+        #expect(result.translation.diagnostics.map(\.severity) == [.warning])
     }
 
     @Test func allProblemsAreReportedAtOnceWithTheirPositions() {
@@ -318,7 +333,7 @@ struct TranslationTests {
                 expose: [80]
                 volumes:
                   - /var/run/docker.sock:/var/run/docker.sock
-                  - ./missing.conf:/etc/a.conf:ro
+                  - {type: bind, source: ./missing.conf, target: /etc/a.conf, read_only: true}
                 stop_grace_period: soon
               db:
                 image: db
@@ -365,7 +380,7 @@ struct TranslationTests {
         ("services: {a: {image: x, uts: host}}", "own namespaces"),
         ("services: {a: {image: x, pid: 'container:b'}}", "use host"),
         ("services: {a: {image: x, network_mode: 'container:b'}}", "service:NAME"),
-        ("services: {a: {image: x, volumes: ['./Caddyfile:/Caddyfile:ro']}}", "./Caddyfile does not exist"),
+        ("services: {a: {image: x, volumes: [{type: bind, source: ./a, target: /a}]}}", "./a does not exist"),
     ])
     func rejectsFileThatWouldChangeMeaning(text: String, message: String) {
         #expect(

@@ -102,10 +102,10 @@ extension SimulatedEnvironment: OrchestratorEnvironment {
 
     func findHostPaths(_ paths: [String]) -> [String: HostPathContents] { [:] }
 
-    func firstConflict(with ports: [PublishedPort], on names: Set<String>) async -> PortConflict? {
+    func conflicts(with ports: [PublishedPort], on names: Set<String>) async -> [PortConflict] {
         let nodes = nodes().filter { $0.isAvailable && names.contains($0.id) }
         let conflicts = await call(nodes, limit: PeerTimeout.quick) { peer, _ in peer.conflicts(with: ports) }
-        return nodes.flatMap { conflicts[$0.id] ?? [] }.first
+        return nodes.flatMap { conflicts[$0.id] ?? [] }
     }
 
     private func conflicts(with ports: [PublishedPort]) -> [PortConflict] {

@@ -63,8 +63,8 @@ package protocol OrchestratorEnvironment: NodeDirectory {
     var proxyPorts: [UInt16] { get }
     /// Throws if the proxy would reject the app's settings.
     func checkProxySettings(of app: App) async throws
-    /// Finds a process that already listens on one of these ports, on one of these nodes.
-    func firstConflict(with ports: [PublishedPort], on nodes: Set<String>) async -> PortConflict?
+    /// Finds the processes that already listen on these ports, on any of these nodes.
+    func conflicts(with ports: [PublishedPort], on nodes: Set<String>) async -> [PortConflict]
     /// Looks up host paths on all nodes. The result has an entry for each node that responded.
     func findHostPaths(_ paths: [String]) async -> [String: HostPathContents]
     /// Sends a replica the GET request that the proxy would, and returns the status code; nil if there is no response.

@@ -19,6 +19,8 @@ public struct DeployOptions: Sendable {
     public var expectedVersion: Int?
     /// With nil, a project that needs a build is refused.
     public var builds: Builds?
+    /// Builds a compose service that has both `image` and `build` even if its registry has the image.
+    public var alwaysBuilds = false
     /// The services whose tags are looked up again, or `all`. The others keep their digests, except in an app file.
     public var pull: Set<String> = []
     /// The services to build and deploy, or none for the whole app.

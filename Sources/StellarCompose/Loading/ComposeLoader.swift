@@ -76,7 +76,9 @@ package struct ComposeLoader {
             files.enterProject(at: chosen)
         }
         var variables = addingEnvFiles(to: environment, in: firstDirectory, context: context)
-        let paths = composeFiles(variables: variables, context: context)
+        var paths = composeFiles(variables: variables, context: context)
+        let override = paths.first.flatMap(OverrideFile.path)
+        if let override, !paths.contains(override), files.kind(of: override) != nil { paths.append(override) }
         if directory(of: paths) != firstDirectory, envFiles.isEmpty {
             variables = addingEnvFiles(to: variables, in: directory(of: paths), context: context)
         }
@@ -106,7 +108,13 @@ package struct ComposeLoader {
             profiles: Set(profiles.isEmpty ? listed : profiles)
         )
         project.options = options(files: paths, profiles: resolver.profiles, in: project.directory)
-        let merged = reader.model(of: parsed)
+        let override = OverrideFile.path(for: paths[0])
+        project.overrideFile = override.map(context.displayName)
+        let merged = OverrideFile.finish(
+            reader.model(of: parsed),
+            mergedWith: parsed.first { $0.path == override },
+            context: context
+        )
         resolver.enableProfiles(of: services, in: merged)
         project.declaredServices = merged["services"] ?? project.declaredServices
         project.inactiveServices = resolver.inactiveServices(of: merged)

@@ -21,6 +21,8 @@ package struct ComposeModel: Sendable {
     package var options: [String] = []
     /// The services that are left out of ``root``, because none of their profiles is enabled.
     package var inactiveServices: [String] = []
+    /// The path of the ``OverrideFile`` as the user would type it, whether or not the file exists.
+    var overrideFile: String?
     package var sources = SourceMap()
     /// Errors and warnings from loading. A value that has an error is left out of ``root``.
     package var diagnostics: [Diagnostic] = []

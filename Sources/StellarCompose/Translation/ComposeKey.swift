@@ -6,12 +6,13 @@ import StellarCore
 package struct ComposeKey: Sendable {
     enum Support: Sendable {
         case translated(@Sendable (inout ServiceTranslator, ComposeValue) -> Void)
-        /// The key needs no action from the user.
+        /// Leaving the key out changes nothing for the app.
         case ignored
         /// The key has no effect, and the user gets the remark as a warning.
         case warned
         /// The key is an error, unless it has one of these values, which change nothing. The remark is the remedy.
-        case refused(unless: [String] = [])
+        /// The suggested override file drops a removable key.
+        case refused(unless: [String] = [], isRemovable: Bool = false)
     }
 
     let names: [String]
@@ -141,23 +142,14 @@ package struct ComposeKey: Sendable {
 
         ComposeKey("cpu_count", "cpu_percent", as: .ignored, "Docker applies them only on Windows"),
         ComposeKey("expose", as: .ignored, "services on the same network can already reach all ports"),
-        ComposeKey(
-            "annotations",
-            "attach",
-            "develop",
-            "exclude_from_hc",
-            "isolation",
-            "pull_refresh_after",
-            as: .ignored
-        ),
-        ComposeKey(
-            "cpu_shares",
-            "mem_swappiness",
-            "memswap_limit",
-            "oom_kill_disable",
-            as: .ignored,
-            "only limits apply"
-        ),
+        ComposeKey("attach", "develop", "exclude_from_hc", "isolation", as: .ignored),
+        ComposeKey("annotations", as: .warned, "the runtime gets no annotations; use `labels` for metadata"),
+        ComposeKey("pull_refresh_after", as: .warned, "use `pull_policy: always` or `sctl deploy --pull`"),
+        ComposeKey("cpu_shares", as: .warned, "limit the CPU with `cpus`"),
+        ComposeKey("mem_swappiness", "memswap_limit", as: .warned, "`mem_limit` limits memory and swap together"),
+        ComposeKey("oom_kill_disable", as: .warned, "the kernel can still kill the process; see `oom_score_adj`"),
+        ComposeKey("x-caddy", as: .warned, "put the routes in `x-ports`"),
+        ComposeKey("x-pre_deploy", as: .warned, "use `pre_start`"),
         ComposeKey("domainname", as: .warned, "put the full name in `hostname`"),
         ComposeKey("dns_opt", as: .warned, "containers use the default resolver options"),
         ComposeKey("label_file", as: .warned, "move the labels to `labels`"),
@@ -169,27 +161,26 @@ package struct ComposeKey: Sendable {
             "cpu_rt_period",
             "cpu_rt_runtime",
             "cpuset",
-            as: .refused(),
+            as: .refused(isRemovable: true),
             "limit the CPU with `cpus`"
         ),
         ComposeKey("device_cgroup_rules", as: .refused(), "list the device files in `devices`"),
         ComposeKey(
             "cgroup",
             "uts",
-            as: .refused(unless: ["private"]),
+            as: .refused(unless: ["private"], isRemovable: true),
             "each container has its own namespaces, so remove the key if the service can work without it"
         ),
+        ComposeKey("models", "provider", as: .refused(), "run the server as a service with an `image`"),
         ComposeKey("userns_mode", as: .refused(unless: ["host"]), "use `userns` in `x-stellar`"),
         ComposeKey(
             "blkio_config",
             "cgroup_parent",
             "credential_spec",
             "mac_address",
-            "models",
-            "provider",
             "storage_opt",
             "use_api_socket",
-            as: .refused(unless: ["false"]),
+            as: .refused(unless: ["false"], isRemovable: true),
             "remove the key if the service can work without it"
         ),
     ]

@@ -7,6 +7,14 @@ package struct ContentMount: Sendable {
     package var volume: Volume
 }
 
+/// Docker's behavior in the cases where only the cluster can tell whether it is safe.
+package struct DeployFallbacks: Sendable {
+    /// The services with `build` whose `image` is used instead if a registry has it.
+    package var pullableServices: Set<String> = []
+    /// The directory that a missing file becomes if the cluster lacks it too, by the name of the file's volume.
+    package var directories: [String: (volume: String, isShared: Bool)] = [:]
+}
+
 /// A compose project as a Stellar app file. `Docs/Guides/Compose.md` describes the rules.
 package struct ComposeTranslation: Sendable {
     /// The app's name, which is the project's name as a DNS label.
@@ -16,6 +24,8 @@ package struct ComposeTranslation: Sendable {
     /// The messages from loading, translating and validating. The app is usable only if none is an error.
     package let diagnostics: [Diagnostic]
     private(set) var contentMounts: [ContentMount] = []
+    private(set) var requirements: [Diagnostic] = []
+    private(set) var fallbacks = DeployFallbacks()
 
     /// Translates a project.
     package init(_ project: ComposeModel, files: any ProjectFiles) {
@@ -34,10 +44,9 @@ package struct ComposeTranslation: Sendable {
         } catch {
             found += translator.locate(error, unlessAmong: found, in: project.sources)
         }
-        // An anchor that several services use would repeat its messages.
-        var seen: Set<String> = []
-        diagnostics = found.filter { seen.insert("\($0.offset ?? -1) \($0.message)").inserted }
-            .sorted { $0.offset ?? -1 < $1.offset ?? -1 }
+        diagnostics = found.merged
+        requirements = translator.diagnostics.requirements.merged
+        fallbacks = translator.fallbacks
     }
 }
 
@@ -60,6 +69,7 @@ struct ProjectTranslator {
     /// The services of all profiles.
     let declaredServices: [ComposeValue]
     var diagnostics = Diagnostics()
+    var fallbacks = DeployFallbacks()
     var contentMounts: [ContentMount] = []
     /// The compose name or path behind each volume name that has been given out.
     var volumeSources: [String: String] = [:]
@@ -69,7 +79,7 @@ struct ProjectTranslator {
     var names: ComposeNames { ComposeNames(project: name) }
 
     init(_ project: ComposeModel, files: any ProjectFiles) {
-        let root = ComposeValue(node: project.root, offset: project.root.offset)
+        let root = ComposeValue(node: project.root, offset: project.root.offset, keys: [])
         self.root = root
         inactiveServices = project.inactiveServices
         name = project.name
@@ -103,8 +113,8 @@ struct ProjectTranslator {
         let endpoints = traefik.endpoints(diagnostics: &diagnostics)
         let unusable = traefik.unusableServers
         for var service in services {
-            if unusable.contains(service.key) {
-                diagnostics.refuse(service, TraefikTranslator.adviceToLeaveOut)
+            if let tool = unusable.contains(service.key) ? .traefik : DockerTool(service) {
+                diagnostics.refuse(service, tool.advice, fix: tool.canBeLeftOut ? editsToLeaveOut(service) : [])
                 // Advice about its other keys, such as the Docker socket, would mislead.
                 service.node = service.with(["image": service["image"]?.node])
             }
@@ -115,6 +125,7 @@ struct ProjectTranslator {
         }
         for name in inactiveServices { app.append(root.with(names.service(name)), to: "inactive_services") }
         checkNetworks()
+        requireVolumesAndImages()
         for secret in root["secrets"]?.entries ?? [] {
             guard let source = source(ofSecret: secret) else { continue }
             app.merge(secret.with(["secrets": secret.with([secret.key: source])]))
@@ -151,15 +162,25 @@ struct ProjectTranslator {
         for network in root["networks"]?.entries ?? [] {
             diagnostics.check(
                 network,
-                reads: ["name", "external", "internal", "driver", "driver_opts"],
-                ignores: ["attachable", "enable_ipv4", "enable_ipv6", "ipam", "labels"]
+                reads: ["name", "external", "internal", "driver", "driver_opts", "enable_ipv4", "enable_ipv6", "ipam"],
+                ignores: ["attachable", "labels"]
             )
+            for family in network.entries
+            where ["enable_ipv4": false, "enable_ipv6": true][family.key] == (family.flag == true) {
+                diagnostics.warn(family, "has no effect; services reach each other over IPv4")
+            }
+            if let subnets = network["ipam"]?["config"], !subnets.items.isEmpty {
+                diagnostics.warn(
+                    subnets,
+                    "has no effect; addresses come from the cluster's range, so change any setting that names this subnet"
+                )
+            }
             if let driver = network["driver"], !["bridge", "overlay"].contains(driver.text) {
                 diagnostics.refuse(driver, "is not supported; remove it and publish ports, or use network_mode: host")
             }
             for option in network["driver_opts"]?.entries ?? [] {
                 guard let remedy = Self.replacement(forRestriction: option) else {
-                    diagnostics.ignore(option, as: "driver_opts")
+                    diagnostics.warn(option, "has no effect; all networks share the node's bridge and its settings")
                     continue
                 }
                 diagnostics.refuse(option, "is not supported; remove it, and \(remedy)")
@@ -167,7 +188,7 @@ struct ProjectTranslator {
         }
     }
 
-    /// How to get the effect of a bridge option that restricts traffic; nil for an option that is safe to ignore.
+    /// How to get the effect of a bridge option that restricts traffic; nil for any other option.
     private static func replacement(forRestriction option: ComposeValue) -> String? {
         switch option.key.trimmingPrefix("com.docker.network.bridge.") {
         case "enable_icc" where option.flag != true: "give each service its own network"

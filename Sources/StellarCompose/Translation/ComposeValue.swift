@@ -9,6 +9,9 @@ struct ComposeValue {
     var path = ""
     /// The offset of the key, or of the value itself if it is an item of a list.
     var offset: Int
+    /// The parts of ``path``; nil for a value inside an item of a list.
+    var keys: [String]?
+    var isItem = false
 
     /// The members of a mapping, including those without a value.
     var entries: [ComposeValue] {
@@ -18,7 +21,8 @@ struct ComposeValue {
                 node: $0.node,
                 key: $0.name,
                 path: path.isEmpty ? $0.name : "\(path).\($0.name)",
-                offset: $0.offset
+                offset: $0.offset,
+                keys: isItem ? nil : keys.map { [name = $0.name] parents in parents + [name] }
             )
         }
     }
@@ -26,7 +30,9 @@ struct ComposeValue {
     /// The items of a list. Any other value counts as a list of one item.
     var items: [ComposeValue] {
         guard case .array(let elements) = node.value else { return isNull ? [] : [self] }
-        return elements.map { ComposeValue(node: $0, key: key, path: path, offset: $0.offset) }
+        return elements.map {
+            ComposeValue(node: $0, key: key, path: path, offset: $0.offset, keys: keys, isItem: true)
+        }
     }
 
     /// The member of a mapping; nil if it is missing or has no value.
@@ -126,8 +132,18 @@ extension JSONNode {
 struct Diagnostics {
     private(set) var all: [Diagnostic] = []
 
-    mutating func refuse(_ value: ComposeValue, _ message: String) {
+    /// The things that the project needs of a cluster, which only the cluster can check.
+    private(set) var requirements: [Diagnostic] = []
+
+    /// - Parameter fix: edits that resolve the error without putting data or security at risk.
+    mutating func refuse(_ value: ComposeValue, _ message: String, fix: [OverrideEdit] = []) {
         all.append(Diagnostic(.error, value.path, at: value.offset, message))
+        all[all.count - 1].fix = fix
+    }
+
+    mutating func require(_ value: ComposeValue, _ message: String, fix: [OverrideEdit] = []) {
+        requirements.append(Diagnostic(.warning, value.path, at: value.offset, message))
+        requirements[requirements.count - 1].fix = fix
     }
 
     mutating func warn(_ value: ComposeValue, _ message: String) {
@@ -136,20 +152,30 @@ struct Diagnostics {
 
     mutating func note(_ message: String) { all.append(Diagnostic(.note, "", at: nil, message)) }
 
-    /// Records that a key has no effect. `name` is what the summary calls it, if not its key.
+    /// Records a key whose absence changes nothing for the app. `name` is what the summary calls it, if not its key.
     mutating func ignore(_ value: ComposeValue, as name: String? = nil) {
         all.append(Diagnostic(.ignored, value.path, at: value.offset, name ?? value.key))
     }
 
     /// Reports every key of a mapping that the caller does not read, so that none is dropped silently.
-    mutating func check(_ mapping: ComposeValue, reads known: [String], ignores ignored: [String] = []) {
+    ///
+    /// - Parameter ignored: the keys whose absence changes nothing for the app.
+    /// - Parameter lacking: the keys that have an effect only on Docker, each with what happens instead.
+    mutating func check(
+        _ mapping: ComposeValue,
+        reads known: [String],
+        ignores ignored: [String] = [],
+        lacks lacking: [String: String] = [:]
+    ) {
         guard mapping.isMapping || mapping.isNull else {
             return refuse(mapping, "must be a mapping, not \(mapping.node.typeDescription)")
         }
         for entry in mapping.entries where !known.contains(entry.key) {
-            let nearest = Suggestion.nearest(to: entry.key, in: known + ignored)
+            let nearest = Suggestion.nearest(to: entry.key, in: known + ignored + lacking.keys.sorted())
             if ignored.contains(entry.key) {
                 ignore(entry)
+            } else if let remark = lacking[entry.key] {
+                warn(entry, "has no effect; \(remark)")
             } else if !entry.key.hasPrefix("x-") {
                 refuse(
                     entry,

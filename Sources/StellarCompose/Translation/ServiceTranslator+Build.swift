@@ -7,8 +7,18 @@ extension ServiceTranslator {
         diagnostics.check(
             value,
             reads: unchanged + flags + ["args", "secrets", "additional_contexts"],
-            ignores: ["cache_from", "cache_to", "labels", "platforms", "tags", "isolation", "provenance", "sbom"]
+            ignores: ["isolation"],
+            lacks: [
+                "cache_from": "the builder uses its local cache", "cache_to": "the builder uses its local cache",
+                "labels": "use LABEL in the Dockerfile", "platforms": "the image is built for the nodes' CPU",
+                "tags": "name the image with \"image\"", "provenance": "the image gets no attestations",
+                "sbom": "the image gets no attestations",
+            ]
         )
+        // A name without an owner, such as web, would be one of Docker Hub's official images, and so not the project's.
+        if service["image"]?.text.contains("/") == true, !["build", "never"].contains(service["pull_policy"]?.text) {
+            project.fallbacks.pullableServices.insert(project.names.service(service.key))
+        }
         output.set("build", to: value.with([:]))
         for entry in (unchanged + flags).compactMap({ value[$0] }) where entry.node.value != .string("") {
             output.set("build.\(entry.key)", to: flags.contains(entry.key) ? entry.asBool : entry.asString)
@@ -23,7 +33,12 @@ extension ServiceTranslator {
             output.set("build.additional_contexts", to: context.with([context.key: source]))
         }
         for grant in value["secrets"]?.items ?? [] {
-            diagnostics.check(grant, reads: ["source", "target"], ignores: ["uid", "gid", "mode"])
+            let remedy = "set it in the Dockerfile's RUN --mount"
+            diagnostics.check(
+                grant,
+                reads: ["source", "target"],
+                lacks: ["uid": remedy, "gid": remedy, "mode": remedy]
+            )
             let name = grant["source"]?.text ?? ""
             let secret = project.root["secrets"]?[name]
             guard let source = secret?["file"] ?? secret?["environment"] else {

@@ -10,7 +10,12 @@ extension ServiceTranslator {
                 ignores: ["consistency", "is_directory", "isDirectory"]
             )
             if let bind = mount["bind"] {
-                diagnostics.check(bind, reads: ["create_host_path", "propagation"], ignores: ["selinux", "recursive"])
+                diagnostics.check(
+                    bind,
+                    reads: ["create_host_path", "propagation"],
+                    ignores: ["selinux"],
+                    lacks: ["recursive": "the mounts below the source are always included"]
+                )
             }
             if let native = mount["x-stellar"] { diagnostics.check(native, reads: ["scope"]) }
             if let scope = mount["x-stellar"]?["scope"], scope.text != "app" || mount["type"]?.text != "bind" {
@@ -177,17 +182,20 @@ extension ServiceTranslator {
         guard !source.hasSuffix("/docker.sock") else {
             return diagnostics.refuse(
                 mount,
-                "nodes have no Docker socket; remove this mount if the service works without Docker's API"
+                "nodes have no Docker socket; remove this mount if the service works without Docker's API",
+                fix: mount.removal
             )
         }
         let options = (mount.isReadOnly ? ["ro"] : []) + [mount["bind"]?["propagation"]?.text].compactMap(\.self)
-        let isSystemPath = ["/dev", "/etc", "/lib", "/proc", "/run", "/sys", "/var/run"].contains {
-            (source + "/").hasPrefix($0 + "/")
-        }
+        // The kernel and the node's own services fill these paths, and a new directory could get in their way.
+        let isSystemPath = (["/dev", "/lib", "/proc", "/sys"] + (mount.isReadOnly ? ["/run", "/var/run"] : []))
+            .contains(where: source.isPath(atOrBelow:))
+        let isOptional = Mount(source: source, destination: mount["target"]?.text ?? "").isOptional
+        let creates = mount.createsSource && !source.looksLikeFile && !isSystemPath && !isOptional
         let bind = mount.with([
             "source": mount.with(source), "destination": mount["target"]?.node,
             "options": options.isEmpty ? nil : mount.with(.array(options.map(mount.with))),
-            "create": mount.createsDirectory(source) && !isSystemPath ? mount.with(.bool(true)) : nil,
+            "create": creates ? mount.with(.bool(true)) : nil,
         ])
         output.append(bind, to: "mounts")
     }
@@ -201,7 +209,7 @@ extension ServiceTranslator {
         let overlapping = project.mountedPaths.filter { $0.path.isPath(atOrBelow: path) || path.isPath(below: $0.path) }
         if kind == .other { return diagnostics.refuse(mount, "\(source) is not a regular file or a directory") }
         if kind == nil, mount["type"]?.text == "bind",
-            !overlapping.contains(where: { $0.mount.isMissingDirectory(source) })
+            !overlapping.contains(where: \.mount.createsSource)
         {
             return diagnostics.refuse(mount, "\(source) does not exist; create it, or remove the mount")
         }
@@ -277,10 +285,9 @@ extension ServiceTranslator {
         let name = Self.volumeName(for: source, isFile: kind == .file)
         let users = project.mountedPaths.filter { path.isPath(atOrBelow: $0.path) }
         let services = Set(users.map(\.service)).sorted()
+        let isShared = services.count > 1 || replicaCount > 1 || isDeclaredShareable(mount)
         if project.volumeSources[name] == nil {
-            if kind != project.files.kind(of: path) {
-                diagnostics.warn(mount, "\(source) does not exist here, so the cluster must already have it")
-            }
+            if kind != project.files.kind(of: path) { missingFile(source, as: mount, isShared: isShared) }
             diagnostics.note(
                 "\(source) is stored in the volume \(name), which ties \(services.joined(separator: " and ")) to one node"
             )
@@ -289,8 +296,27 @@ extension ServiceTranslator {
             "source": mount.with(source), "destination": mount.with(target),
             "subpath": kind == .file ? path.pathParts.last.map(mount.with) : nil,
         ])
-        let isShared = kind == .file || services.count > 1 || replicaCount > 1 || isDeclaredShareable(mount)
-        addVolume(name, for: source, as: mount, scope: isShared ? mount.with("app") : nil, extra: extra)
+        addVolume(
+            name,
+            for: source,
+            as: mount,
+            scope: isShared || kind == .file ? mount.with("app") : nil,
+            extra: extra
+        )
+    }
+
+    /// A directory in place of a database would hide that the data is missing.
+    private mutating func missingFile(_ source: String, as mount: ComposeValue, isShared: Bool) {
+        guard mount.createsSource, !source.contains(/(db|\.sqlite3?)$/) else {
+            return diagnostics.warn(mount, "\(source) does not exist here, so the cluster must already have it")
+        }
+        project.fallbacks.directories[Self.volumeName(for: source, isFile: true)] = (
+            Self.volumeName(for: source, isFile: false), isShared
+        )
+        diagnostics.warn(
+            mount,
+            "\(source) does not exist here. Unless the cluster has the file, it becomes a directory, as on Docker"
+        )
     }
 
     private static func volumeName(for source: String, isFile: Bool) -> String {
@@ -394,7 +420,9 @@ extension ProjectTranslator {
 }
 
 extension String {
-    fileprivate var looksLikeFile: Bool { firstMatch(of: /([^.\/]\.[A-Za-z][A-Za-z0-9]{1,9}|[A-Z][a-z]+file)$/) != nil }
+    fileprivate var looksLikeFile: Bool {
+        !contains(/\.(com|org|net|io)$/) && firstMatch(of: /([^.\/]\.[A-Za-z][A-Za-z0-9]{1,9}|[A-Z][a-z]+file)$/) != nil
+    }
 }
 
 extension ComposeValue {
@@ -420,14 +448,8 @@ extension ComposeValue {
         self["volumes"]?.items.contains { $0["source"]?.text == source } == true
     }
 
-    /// Whether a missing `source` of this bind mount stands for a directory. Docker creates one for every mount in the short
-    /// syntax, but that hides a mistake if the name is that of a file.
-    fileprivate func isMissingDirectory(_ source: String) -> Bool {
-        self["bind"]?["create_host_path"]?.flag == true && !source.looksLikeFile
-    }
-
-    /// Whether a missing `source` of this bind mount is a place for the service's data.
-    fileprivate func createsDirectory(_ source: String) -> Bool { isMissingDirectory(source) && !isReadOnly }
+    /// Whether Docker creates a directory if the source of this bind mount is missing, as it does for the short syntax.
+    fileprivate var createsSource: Bool { self["bind"]?["create_host_path"]?.flag == true }
 
     /// File permissions in octal. YAML reads `0440` and `0o440` as octal, and `288` as decimal.
     fileprivate var fileMode: String {

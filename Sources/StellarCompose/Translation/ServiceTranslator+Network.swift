@@ -75,13 +75,27 @@ extension ServiceTranslator {
             diagnostics.check(
                 network,
                 reads: ["aliases"] + addresses,
-                ignores: ["priority", "gw_priority", "interface_name", "driver_opts"]
+                lacks: ["priority", "gw_priority", "interface_name", "driver_opts"].reduce(into: [:]) {
+                    $0[$1] = "a container has one interface, eth0, for all its networks"
+                }
             )
-            for address in addresses.compactMap({ network[$0] }) {
-                diagnostics.refuse(address, "is not supported; remove it, and reach the service by its name")
-            }
+            for address in addresses.compactMap({ network[$0] }) { refuse(fixed: address) }
             join(network)
         }
+    }
+
+    /// Removing an address is a fix only if no other setting relies on it.
+    private mutating func refuse(fixed address: ComposeValue) {
+        let text = address.text
+        let user = project.services.lazy.flatMap(\.entries).first {
+            $0.key != "networks" && !text.isEmpty && $0.node.text(indented: false).contains(text)
+        }
+        diagnostics.refuse(
+            address,
+            "is not supported; remove it, and reach the service by its name"
+                + (user.map { ". \($0.path) uses this address" } ?? ""),
+            fix: user == nil ? address.removal : []
+        )
     }
 
     private mutating func join(_ network: ComposeValue) {
@@ -124,7 +138,8 @@ extension ServiceTranslator {
     }
 
     mutating func ports(_ value: ComposeValue) {
-        guard !isJob, !["host", "none"].contains(networkMode) else { return diagnostics.ignore(value) }
+        guard !["host", "none"].contains(networkMode), !value.items.isEmpty else { return diagnostics.ignore(value) }
+        guard !isJob else { return diagnostics.warn(value, "are not published, because the service runs as a job") }
         if networkMode.isEmpty, memberships.allSatisfy({ project.root["networks"]?[$0.key]?["internal"]?.flag == true })
         {
             let advice = "To publish them, also join a network that is not internal"
@@ -161,6 +176,7 @@ extension ServiceTranslator {
             let chosen = target.contains("-") ? published[...] : published.prefix { $0 != "-" }
             let text = "\(address)\(chosen):\(target)"
             guard seen.insert(text).inserted else { continue }
+            requireFreePort(port, address: address, target: target)
             let mode = port["mode"]?.text ?? ""
             publish(text, mode: mode == "ingress" ? .mesh : PublishedPort.Mode(rawValue: mode), at: port)
         }

@@ -45,10 +45,12 @@ struct ServiceTranslator {
             switch key.support {
             case .translated(let translate): translate(&self, entry)
             case .ignored: diagnostics.ignore(entry)
+            case .warned where entry.flag == false: diagnostics.ignore(entry)
             case .warned: diagnostics.warn(entry, "has no effect; \(remark)")
-            case .refused(let harmless) where harmless.contains(entry.text) || entry.items.isEmpty:
+            case .refused(let harmless, _) where harmless.contains(entry.text) || entry.items.isEmpty:
                 diagnostics.ignore(entry)
-            case .refused: diagnostics.refuse(entry, "is not supported; \(remark)")
+            case .refused(_, let isRemovable):
+                diagnostics.refuse(entry, "is not supported; \(remark)", fix: isRemovable ? entry.removal : [])
             }
         }
         process()
@@ -91,7 +93,9 @@ struct ServiceTranslator {
 
     mutating func platform(_ value: ComposeValue) {
         let prefixes = ["linux", "amd64", "x86_64", "arm", "aarch64"]
-        guard !prefixes.contains(where: value.text.lowercased().hasPrefix) else { return diagnostics.ignore(value) }
+        guard !prefixes.contains(where: value.text.lowercased().hasPrefix) else {
+            return diagnostics.warn(value, "has no effect; each node runs the image for its own CPU, without emulation")
+        }
         diagnostics.refuse(value, "is not supported; Stellar runs only Linux images")
     }
 
@@ -118,6 +122,7 @@ struct ServiceTranslator {
             switch words.first {
             case "no-new-privileges": output.set("no_new_privileges", to: option.with(.bool(words.last != "false")))
             case "label" where words.last == "disable": diagnostics.ignore(value)
+            case _ where words.last == "unconfined" && service["privileged"]?.flag == true: diagnostics.ignore(value)
             case "apparmor" where words.last == "unconfined":
                 diagnostics.warn(
                     option,
@@ -126,7 +131,8 @@ struct ServiceTranslator {
             default:
                 diagnostics.refuse(
                     option,
-                    "\(quoted(option.text)) is not supported; remove it, or set privileged: true"
+                    "\(quoted(option.text)) is not supported; remove it, or set privileged: true",
+                    fix: words.last == "unconfined" ? option.removal : []
                 )
             }
         }
@@ -141,7 +147,7 @@ struct ServiceTranslator {
             switch option.key {
             case "max-size": size("logging.max_size", option)
             case "max-file": output.set("logging.max_files", to: option.asNumber)
-            default: diagnostics.ignore(option, as: "logging options")
+            default: diagnostics.warn(option, "has no effect; only max-size and max-file apply")
             }
         }
     }
@@ -291,9 +297,15 @@ struct ServiceTranslator {
     mutating func deploy(_ value: ComposeValue) {
         diagnostics.check(
             value,
-            reads: ["mode", "replicas", "resources", "restart_policy", "update_config", "placement", "labels"],
-            ignores: ["rollback_config", "endpoint_mode"]
+            reads: [
+                "mode", "replicas", "resources", "restart_policy", "update_config", "placement", "labels",
+                "endpoint_mode",
+            ],
+            lacks: ["rollback_config": "a rollback has no settings of its own"]
         )
+        if let mode = value["endpoint_mode"], mode.text != "vip" {
+            diagnostics.warn(mode, "has no effect; the name tasks.\(service.key) lists the replicas")
+        }
         if let mode = value["mode"], !mode.text.hasPrefix("replicated") { output.set("mode", to: mode.node) }
         if let replicas = value["replicas"] { output.set("replicas", to: replicas.asNumber) }
         if let resources = value["resources"] { self.resources(resources) }
@@ -302,7 +314,12 @@ struct ServiceTranslator {
             diagnostics.ignore(label, as: "deploy.labels")
         }
         if let policy = value["restart_policy"] {
-            diagnostics.check(policy, reads: ["condition", "max_attempts"], ignores: ["delay", "window"])
+            let backoff = "the delay between restarts grows while a replica keeps failing"
+            diagnostics.check(
+                policy,
+                reads: ["condition", "max_attempts"],
+                lacks: ["delay": backoff, "window": backoff]
+            )
             restart(
                 policy["condition"] ?? ComposeValue(node: policy.with("any"), offset: policy.offset),
                 attempts: policy["max_attempts"]
@@ -312,7 +329,10 @@ struct ServiceTranslator {
         diagnostics.check(
             update,
             reads: ["parallelism", "order", "failure_action", "monitor"],
-            ignores: ["delay", "max_failure_ratio"]
+            lacks: [
+                "delay": "use \"monitor\" to slow down an update",
+                "max_failure_ratio": "one failed replica fails the update",
+            ]
         )
         if let count = update["parallelism"] {
             // Zero means all replicas at once.
@@ -348,8 +368,13 @@ struct ServiceTranslator {
         let label = "node.labels."
         for constraint in value["constraints"]?.items ?? [] {
             let sides = constraint.text.replacing(" ", with: "").split(separator: "==").map(String.init)
-            if constraint.text.hasPrefix("node.role") || sides == ["node.platform.os", "linux"] {
-                diagnostics.ignore(constraint, as: "node.role and node.platform.os constraints")
+            if constraint.text.hasPrefix("node.role") {
+                diagnostics.warn(
+                    constraint,
+                    "node.role has no effect, because all nodes are equal; use node.labels.KEY == VALUE"
+                )
+            } else if sides == ["node.platform.os", "linux"] {
+                diagnostics.ignore(constraint, as: "node.platform.os constraints")
             } else if sides.count == 2, ["node.hostname", "node.id"].contains(sides[0]) {
                 output.set("node", to: constraint.with(sides[1]))
             } else if sides.count == 2, sides[0].hasPrefix(label) {

@@ -1,11 +1,19 @@
 /// A part of the daemon whose port an app cannot publish. Nodes report the raw value in place of a process name.
-package enum ClusterListener: String, Sendable {
+package enum ClusterListener: String, Sendable, CaseIterable {
     case api = "Stellar's API"
     case gossip = "Stellar's gossip"
     case wireguard = "Stellar's WireGuard tunnel"
 
     /// A setting that moves the API away from port 9000.
     package static let movedAPISetting = #""GRPCAddress": "0.0.0.0:7950""#
+
+    /// The tunnel's port in a cluster that was created by hand or with version 0.4.0.
+    package static let olderWireGuardPort = 51820
+
+    /// The ports of a cluster that `sctl cluster init` has created.
+    package static func defaultPorts(isUDP: Bool) -> [(number: Int, listener: Self)] {
+        isUDP ? [(7946, .gossip), (7947, .wireguard)] : [(9000, .api), (7946, .gossip)]
+    }
 
     /// Says how to resolve a conflict between a published port and the process or listener that has the port.
     package static func advice(forPortHeldBy holder: String) -> String {

@@ -58,6 +58,19 @@ extension Mount {
         "/etc/machine-id", "/etc/os-release",
     ].map(\.pathParts)
 
+    /// Paths that describe the host, and that some distributions or minimal installations lack.
+    private static let optionalPaths =
+        timeZoneFiles
+        + ["/etc/machine-id", "/lib/modules", "/usr/lib/modules", "/run/dbus", "/var/run/dbus", "/run/udev"].map(
+            \.pathParts
+        )
+
+    /// Whether a container starts without this mount if the node lacks its source. Docker would mount an empty directory.
+    package var isOptional: Bool {
+        type == "bind"
+            && (Self.optionalPaths.contains(source.pathParts) || Self.timeZoneFiles.contains(destination.pathParts))
+    }
+
     fileprivate var pinsReplica: Bool {
         guard type == "bind" else { return false }
         let parts = source.pathParts

@@ -47,7 +47,7 @@ package struct HostPaths: Sendable, Hashable {
             nodes(of: related.filter(\.isWritten), found: filled),
             nodes(of: related, found: filled),
             filled,
-            mount.createsSource ? [] : existing,
+            mount.createsSource && !mount.isReadOnly ? [] : existing,
         ]
         let known = sources.first { !$0.isEmpty } ?? []
         guard !mount.isReadOnly else {

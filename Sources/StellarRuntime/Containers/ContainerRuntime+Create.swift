@@ -280,7 +280,7 @@ extension ContainerRuntime {
         _ mounts: [ContainerdMount]
     ) async throws -> ContainerInfo.Document {
         let volumes = try await volumes(specification, user: user, root: mounts)
-        let service = specification.service
+        let service = try await BindSources.removingAbsentMounts(from: specification.service)
         let mapping = service.userNamespace == .auto ? UserMapping(container: specification.id) : nil
         let owner = user.onNode(mapping)
         let touchesHost =

@@ -32,6 +32,15 @@ package enum BindSources {
         }
     }
 
+    /// Returns the service without the optional mounts whose source this node lacks.
+    static func removingAbsentMounts(from service: Service) async throws -> Service {
+        guard let paths = service.mounts.filter(\.isOptional).map(\.source).nonEmpty else { return service }
+        let found = try await find(paths)
+        var service = service
+        service.mounts.removeAll { $0.isOptional && found[$0.source] == nil }
+        return service
+    }
+
     /// Looks up paths and CDI names on the host, so that the scheduler can choose the node that has a service's data.
     package static func find(_ paths: [String]) async throws -> HostPathContents {
         try await blocking {

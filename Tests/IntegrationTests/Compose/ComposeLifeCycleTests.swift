@@ -66,6 +66,38 @@ struct ComposeLifeCycleTests {
             try await node.sctl("compose", "-f", file(4), "up", "--wait", "clock")
             let later = try await node.exec("shop.clock.0", "sh", "-c", "tail -n 3 /notes/log; sort /notes/once").output
             #expect(later.split(separator: "\n") == ["clock 2", "schema", "clock 4", "fill", "shell", "shell"])
+            try await checkPublishedProject(with: "\(image)", on: node)
         }
+    }
+
+    /// Deploys a file as projects publish it: without its sources, and with paths and volumes that do not exist yet.
+    private func checkPublishedProject(with image: String, on node: StellarCluster.Node) async throws {
+        try await node.inProject("")
+        _ = try node.file(
+            "site/compose.yaml",
+            """
+            services:
+              web:
+                image: \(image)
+                build: ./absent
+                command: sh -c 'cd /redis.conf && cd /a.conf && cd /host && echo hi >/www/a && exec httpd -f -h /www'
+                stop_grace_period: 1ms
+                ports: ["9000:80"]
+                volumes: [one:/1, two:/2, ./redis.conf:/redis.conf, ./a.conf:/a.conf:ro, ./sites/example.de:/www,
+                  \(node.directory)/absent:/host:ro, /etc/absent:/etc/timezone:ro]
+              local: {image: only-local, pull_policy: never, profiles: [local]}
+            volumes: {one: {external: true}, two: {external: true}}
+            """
+        )
+        for flag in ["--dry-run", ""] {
+            let report = try await node.inProject("sctl deploy --profile local \(flag) 2>&1 | tee report")
+            for text in ["Error: 2 external volumes", "Error: pull_policy is never", "Error: port 9000"] {
+                #expect(report.contains(text), "\(report)")
+            }
+        }
+        try await node.inProject("sed -n 's/.*To start empty://p; /^cat >>/,/^END/p' report | sh -e")
+        try await expectValue(node.inProject("! sctl deploy --build 2>&1")) { $0.contains("absent") }
+        try await expectValue(node.inProject("sctl deploy 2>&1")) { $0.contains("from its registry") }
+        try await expectEqual(node.request("http://localhost:19000/a"), "hi")
     }
 }

@@ -1,3 +1,4 @@
+import StellarCompose
 import StellarCore
 import Testing
 

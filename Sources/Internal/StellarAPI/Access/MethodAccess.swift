@@ -65,6 +65,7 @@ public enum MethodAccess: Sendable, Hashable {
             Methods.Application.startStream, Methods.Application.rollbackStream, Methods.Application.plan,
             Methods.Replicas.exec, Methods.Replicas.forward, Methods.Jobs.start,
             Methods.Secrets.set, Methods.Secrets.delete, Methods.Images.push, Methods.Images.versions,
+            Methods.Images.lookUp,
             Methods.Volumes.create, Methods.Volumes.seed, Methods.Volumes.delete, Methods.Volumes.copy,
             Methods.Volumes.move,
             Methods.Volumes.backup, Methods.Volumes.undelete, Methods.Volumes.rename, Methods.Volumes.promote,

@@ -457,6 +457,11 @@ extension APIClient {
             try await client.call(StellarMethods.Images.versions, request)
         }
 
+        /// Says where a deploy could get an image, without pulling it. Uses only the name and the app.
+        public func lookUp(_ request: ImagesPushStart) async throws -> ImagesLookUpResponse {
+            try await client.call(StellarMethods.Images.lookUp, request)
+        }
+
         /// Returns the platforms of the nodes.
         public func platforms(_ request: Google_Protobuf_Empty = .init()) async throws -> ImagesPlatformsResponse {
             try await client.call(StellarMethods.Images.platforms, request)

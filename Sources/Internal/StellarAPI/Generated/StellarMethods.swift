@@ -128,6 +128,7 @@ public enum StellarMethods {
         public static let serviceName = "stellar.services.image.v1.Images"
         public static let push = RPCMethod(serviceName, "Push")
         public static let versions = RPCMethod(serviceName, "Versions")
+        public static let lookUp = RPCMethod(serviceName, "LookUp")
         public static let platforms = RPCMethod(serviceName, "Platforms")
         public static let list = RPCMethod(serviceName, "List")
         public static let delete = RPCMethod(serviceName, "Delete")

@@ -59,6 +59,23 @@ public nonisolated struct ImagesPushRequest: Sendable {
   fileprivate var _start: ImagesPushStart? = nil
 }
 
+/// The places that have an image.
+public nonisolated struct ImagesLookUpResponse: Sendable {
+  // SwiftProtobuf.Message conformance is added in an extension below. See the
+  // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
+  // methods supported on all messages.
+
+  /// Whether an image with this name has been pushed for the app, or for all apps. If so, the registry is not asked.
+  public var pushed: Bool = false
+
+  /// Whether the image's registry responded to the called node, and has the image.
+  public var inRegistry: Bool = false
+
+  public var unknownFields = SwiftProtobuf.UnknownStorage()
+
+  public init() {}
+}
+
 /// Describes the image to push.
 public nonisolated struct ImagesPushStart: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
@@ -451,6 +468,41 @@ nonisolated extension ImagesPushRequest: SwiftProtobuf.Message, SwiftProtobuf._M
     if lhs.id != rhs.id {return false}
     if lhs.data != rhs.data {return false}
     if lhs.compressed != rhs.compressed {return false}
+    if lhs.unknownFields != rhs.unknownFields {return false}
+    return true
+  }
+}
+
+nonisolated extension ImagesLookUpResponse: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
+  public static let protoMessageName: String = _protobuf_package + ".LookUpResponse"
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}pushed\0\u{3}in_registry\0")
+
+  public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
+    while let fieldNumber = try decoder.nextFieldNumber() {
+      // The use of inline closures is to circumvent an issue where the compiler
+      // allocates stack space for every case branch when no optimizations are
+      // enabled. https://github.com/apple/swift-protobuf/issues/1034
+      switch fieldNumber {
+      case 1: try { try decoder.decodeSingularBoolField(value: &self.pushed) }()
+      case 2: try { try decoder.decodeSingularBoolField(value: &self.inRegistry) }()
+      default: break
+      }
+    }
+  }
+
+  public func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
+    if self.pushed != false {
+      try visitor.visitSingularBoolField(value: self.pushed, fieldNumber: 1)
+    }
+    if self.inRegistry != false {
+      try visitor.visitSingularBoolField(value: self.inRegistry, fieldNumber: 2)
+    }
+    try unknownFields.traverse(visitor: &visitor)
+  }
+
+  public static func ==(lhs: ImagesLookUpResponse, rhs: ImagesLookUpResponse) -> Bool {
+    if lhs.pushed != rhs.pushed {return false}
+    if lhs.inRegistry != rhs.inRegistry {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }

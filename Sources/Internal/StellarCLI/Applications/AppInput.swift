@@ -75,9 +75,13 @@ struct AppInput: ParsableArguments {
         }
         var projects: [ComposeProject] = []
         for document in try AppDocument.load(in: ".", options: options) {
-            try document.checkDiagnostics()
             let messages = Dictionary(grouping: document.diagnostics, by: \.severity)
             for warning in messages[.warning] ?? [] { console.note("warning: \(warning)".singleLine) }
+            do { projects.append(try ComposeProject(document)) } catch {
+                for warning in document.requirements { console.note("warning: \(warning)".singleLine) }
+                let advice = document.overrideAdvice(for: error.diagnostics + document.requirements)
+                throw Failure(error.diagnostics.map(\.description), status: .badAppFile, notes: advice)
+            }
             for note in messages[.note] ?? [] { console.note(note.message.singleLine) }
             if let ignored = messages[.ignored] {
                 console.note(
@@ -85,8 +89,20 @@ struct AppInput: ParsableArguments {
                         .singleLine
                 )
             }
-            projects.append(try ComposeProject(document))
         }
         return projects
+    }
+}
+
+extension Failure {
+    /// Adds the override file to a refusal that names one of Stellar's own ports; nil for any other error.
+    init?(_ error: any Error, offeringFixesOf projects: [ComposeProject]) {
+        self.init(error, endpoint: nil)
+        let holders = ClusterListener.allCases.map(\.rawValue).filter(messages.joined().contains)
+        let advice = projects.map(\.document).flatMap { document in
+            document.overrideAdvice(for: document.requirements.filter { holders.contains(where: $0.message.hasPrefix) })
+        }
+        guard !advice.isEmpty else { return nil }
+        notes += advice
     }
 }

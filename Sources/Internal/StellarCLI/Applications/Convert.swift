@@ -48,7 +48,10 @@ struct Convert: Verb {
     func run() async throws {
         for project in try input.projects(enabling: names, console: console) {
             let spec = try project.document.validated().selecting(names, composeName: project.document.composeName)
-            for warning in project.unreadableSecrets { console.note("warning: \(warning)".singleLine) }
+            let warnings = project.unreadableSecrets + project.document.requirements
+            for line in warnings.map({ "warning: \($0)" }) + project.document.overrideAdvice(for: warnings) {
+                console.note(line.singleLine)
+            }
             if let summary {
                 for name in summary.names(in: spec.app) { console.print(name.singleLine) }
                 continue

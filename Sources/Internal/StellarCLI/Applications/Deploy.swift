@@ -48,6 +48,9 @@ struct Deploy: Verb {
     @Flag(help: "Do not build images. Use the last pushed image, or pull it from the registry.")
     var noBuild = false
 
+    @Flag(help: "Build a service that has both 'image' and 'build', even if its registry has the image.")
+    var build = false
+
     @Flag(help: "Do not ask before a build that an old Buildah or Podman may let reach all of your files.")
     var trustBuilds = false
 
@@ -149,7 +152,13 @@ struct Deploy: Verb {
         let projects = try input.projects(enabling: up.services, console: console)
         var command = self
         command.globals.domains = projects.flatMap(\.app.domains)
-        try await command.withOneConnection { try await command.deploy(projects, with: $0, likeOriginal: likeOriginal) }
+        do {
+            try await command.withOneConnection {
+                try await command.deploy(projects, with: $0, likeOriginal: likeOriginal)
+            }
+        } catch {
+            throw Failure(error, offeringFixesOf: projects) ?? error
+        }
     }
 
     private func deploy(_ projects: [ComposeProject], with client: ClusterClient, likeOriginal: Bool) async throws {
@@ -216,6 +225,7 @@ struct Deploy: Verb {
         up.apply(to: &options)
         options.expectedVersion = ifVersion
         options.backsUp = backup
+        options.alwaysBuilds = build
         let pusher = ImagePusher(
             client: client,
             app: app,

@@ -27,8 +27,8 @@ struct Failure: Error, Equatable, JSONMessage {
 
     /// Wraps a daemon's error.
     init(_ error: RPCError, status: SctlExit? = nil) {
-        let message = error.message.isEmpty ? "the request failed (\(error.code))" : error.message.singleLine
-        self.init(message, status: status ?? SctlExit(error.code))
+        let message = error.message.isEmpty ? "the request failed (\(error.code))" : error.message
+        self.init(Self.problems(in: message), status: status ?? SctlExit(error.code))
         code = error.code
     }
 
@@ -95,7 +95,11 @@ struct Failure: Error, Equatable, JSONMessage {
             case .aborted: .conflict
             default: .failure
             }
-        return Failure(error.description.singleLine, status: status)
+        return Failure(problems(in: error.description), status: status)
+    }
+
+    private static func problems(in message: String) -> [String] {
+        message.split(separator: DeployProblems.separator).map { String($0).singleLine }
     }
 
     /// Returns the failure for a connection error, with advice added. `reason` already includes the address.

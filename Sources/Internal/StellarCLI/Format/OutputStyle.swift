@@ -1,4 +1,5 @@
 import ArgumentParser
+import StellarCompose
 import StellarCore
 
 /// How results are printed (`--output`).

@@ -38,6 +38,8 @@ struct ImageService: Sendable {
                 .unary(Methods.versions, checkedBy: permissions) { (start: ImagesPushStart, _) in
                     try await exchange.versions(for: start)
                 },
+                .unary(Methods.lookUp, checkedBy: permissions) { (start: ImagesPushStart, _) in try await lookUp(start)
+                },
                 .unary(Methods.platforms) { (_: Google_Protobuf_Empty, _) in
                     ImagesPlatformsResponse.with { $0.platforms = exchange.platforms.map(\.description) }
                 },
@@ -61,6 +63,21 @@ struct ImageService: Sendable {
     }
 
     // MARK: Images
+
+    private func lookUp(_ request: ImagesPushStart) async throws -> ImagesLookUpResponse {
+        guard let name = ImageReference(request.name), !name.isPushed else {
+            throw StellarError(.invalidArgument, "\(quoted(request.name)) is not the name of an image in a registry")
+        }
+        var response = ImagesLookUpResponse()
+        response.pushed = store.pushedImage(named: name, for: request.owner) != nil
+        guard !response.pushed else { return response }
+        response.inRegistry =
+            (try? await exchange.runtime.registryDigest(
+                request.name,
+                options: keeper.options(for: request.name).registry
+            )) != nil
+        return response
+    }
 
     private func list() async throws -> ImagesListResponse {
         let results = await cluster.everywhere {

@@ -73,7 +73,7 @@ struct ClusterEnvironment: OrchestratorEnvironment {
         return results.reduce(into: [:]) { $0[$1.node.id] = $1.value }
     }
 
-    func firstConflict(with ports: [PublishedPort], on names: Set<String>) async -> PortConflict? {
+    func conflicts(with ports: [PublishedPort], on names: Set<String>) async -> [PortConflict] {
         var cluster = cluster
         cluster.limit = Self.portCheckTimeout
         let nodes = await cluster.nodes().filter { names.contains($0.id) }
@@ -83,9 +83,9 @@ struct ClusterEnvironment: OrchestratorEnvironment {
         } there: {
             try await $0.takenPorts(request).taken
         }
-        return results.lazy.compactMap { result in
-            result.value?.first.map { PortConflict(node: result.node.id, port: $0.port, process: $0.program) }
-        }.first
+        return results.flatMap { result in
+            (result.value ?? []).map { PortConflict(node: result.node.id, port: $0.port, process: $0.program) }
+        }
     }
 }
 

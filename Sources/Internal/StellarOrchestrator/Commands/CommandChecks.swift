@@ -16,7 +16,14 @@ struct CommandChecks {
     }
 
     /// The checks that come before placement, in a dry run and in a real one.
-    func check(_ command: AppCommand, expecting version: Int?, at stage: Stage) async throws {
+    ///
+    /// - Parameter secrets: the names of the secrets that the command uploads.
+    func check(
+        _ command: AppCommand,
+        expecting version: Int?,
+        uploading secrets: [String],
+        at stage: Stage
+    ) async throws {
         let current = context.cache.current.apps[command.app]
         try checkAccess(for: command)
         try checkVersion(of: command.app, in: current, is: version)
@@ -29,9 +36,39 @@ struct CommandChecks {
         }
         guard let spec = command.spec(given: current) else { return }
         try command.extent.check(spec, over: current)
-        try await checkCanRun(spec)
-        if stage != .beforeImport { try checkVolumesExist(of: spec, isDryRun: stage == .dryRun) }
+        var problems = Problems()
+        await problems.collect { try await checkCanRun(spec) }
+        if stage != .beforeImport {
+            await problems.collect { try checkVolumesExist(of: spec, isDryRun: stage == .dryRun) }
+            await problems.collect {
+                try await ImageResolver(context: context).checkLocalImages(for: command, given: current)
+            }
+        }
+        if command.isDeployOrUpdate {
+            await problems.collect { _ = try SecretCommands(context: context).preview(command, uploading: secrets) }
+            if !problems.isEmpty {
+                await problems.collect { try await checkPlacement(of: command, given: current, at: stage) }
+            }
+        }
+        try problems.check()
         try await VolumeCommands(context: context).inspectSeededVolumes(of: spec)
+    }
+
+    /// Makes the scheduler's checks for a command that will not reach the scheduler.
+    private func checkPlacement(of command: AppCommand, given current: DesiredApp?, at stage: Stage) async throws {
+        let inputs = AppCommand.Inputs(
+            digests: current?.images ?? [:],
+            placement: await context.scheduler.input(for: command.app, spec: command.spec(given: current)),
+            now: context.clock.unixSeconds,
+            isRestricted: false
+        )
+        guard let next = try command.apply(to: current, with: inputs) else { return }
+        try await context.scheduler.checkPorts(
+            of: next,
+            since: current,
+            ignoresProcesses: stage == .beforeImport,
+            ignoresProxy: true
+        )
     }
 
     /// - Parameter expected: a number from the app's history, 0 if the app must not exist, or nil for any state.
@@ -113,19 +150,21 @@ struct CommandChecks {
     /// - Parameter isDryRun: leaves out the seeded volumes, which the client creates after its dry run.
     private func checkVolumesExist(of app: App, isDryRun: Bool) throws {
         let catalog = context.cache.volumeCatalog(of: app.name)
-        for volume in app.services.flatMap(\.volumes) where volume.isExternal || !volume.source.isEmpty && !isDryRun {
-            let id = VolumeID(app: app.name, name: volume.name)
-            guard volume.scope != .replica, !catalog.exists(id) else { continue }
-            var problem =
-                "volume \(id) does not exist, and needs the files of \(volume.source). If you renamed it, rename it back. "
-                + "Otherwise run sctl deploy in the project (in an exported app file, remove \"seed\" first)"
-            if volume.isExternal {
-                problem =
-                    "external volume \(id) does not exist. To copy it from Docker: sctl deploy --from-docker. "
-                    + "To start empty: sctl volumes create \(id). Apps cannot share a volume; for that, mount a host directory"
-            }
-            throw AppError(.failedPrecondition, problem)
+        let missing = app.services.flatMap(\.volumes).filter {
+            $0.scope != .replica && !catalog.exists(VolumeID(app: app.name, name: $0.name))
         }
+        if let names = Set(missing.filter(\.isExternal).map { "\(app.name).\($0.name)" }).sorted().nonEmpty {
+            let problem =
+                names.count == 1
+                ? "external volume \(names[0]) does not exist" : "\(names.count) external volumes do not exist"
+            throw AppError(.failedPrecondition, "\(problem). \(DeployProblems.advice(forVolumes: names))")
+        }
+        guard !isDryRun, let volume = missing.first(where: { !$0.source.isEmpty }) else { return }
+        throw AppError(
+            .failedPrecondition,
+            "volume \(app.name).\(volume.name) does not exist, and needs the files of \(volume.source). If you renamed it, rename it back. "
+                + "Otherwise run sctl deploy in the project (in an exported app file, remove \"seed\" first)"
+        )
     }
 
     /// Throws if the cluster cannot run the app, whoever asks for it.
@@ -164,28 +203,30 @@ struct CommandChecks {
 
     /// Throws if another app already uses one of the app's host names, or if a node or the proxy would reject its settings.
     func checkConflicts(of app: App) async throws {
+        var problems = Problems()
         let members = await context.members()
         if let objection = FeatureLevel.objection(to: app, among: members) {
-            throw AppError(.failedPrecondition, objection)
+            problems.add(.failedPrecondition, objection)
         }
         if let (host, holder) = ProxyRoutes.holder(of: app, among: context.cache.current.apps.values) {
-            throw AppError(
+            problems.add(
                 .alreadyExists,
                 "host name \(host) is already used by app \(holder); choose another name, or change that app"
             )
         }
         if let place = ProxyRoutes.placeWithTwoSettings(of: app) {
-            throw AppError(
+            problems.add(
                 .invalidArgument,
                 "the endpoints of \(place) have conflicting configs; use the same config, or different paths"
             )
         }
-        try await context.environment.checkProxySettings(of: app)
+        if problems.isEmpty { await problems.collect { try await context.environment.checkProxySettings(of: app) } }
         let others = context.cache.current.apps.values
-        if let objection = NetworkOwners(others).objection(to: app) { throw AppError(.alreadyExists, objection) }
+        if let objection = NetworkOwners(others).objection(to: app) { problems.add(.alreadyExists, objection) }
         if let objection = PortTable.objection(to: app, among: others, front: context.environment.proxyPorts) {
-            throw AppError(.alreadyExists, objection)
+            problems.add(.alreadyExists, objection)
         }
+        try problems.check()
     }
 }
 

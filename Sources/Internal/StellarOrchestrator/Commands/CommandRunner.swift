@@ -85,7 +85,12 @@ package struct CommandRunner: Sendable {
                     let result: (write: AppVersion.Write?, started: Started?) = try await context.withApp(command.app) {
                         defer { pending.queue.remove(ticket) }
                         try pending.queue.checkNotCancelled(ticket)
-                        try await checks.check(command, expecting: expectedVersion, at: .run)
+                        try await checks.check(
+                            command,
+                            expecting: expectedVersion,
+                            uploading: Array(secrets.values.keys),
+                            at: .run
+                        )
                         if let spec = command.newSpec { try await save(files, of: spec) }
                         var record = record
                         record.command = try await SecretCommands(context: context).prepare(command, input: secrets)
@@ -133,7 +138,12 @@ package struct CommandRunner: Sendable {
         isBeforeImport: Bool = false
     ) async throws -> CommandPreview {
         let current = await latest(command.app)
-        try await checks.check(command, expecting: expectedVersion, at: isBeforeImport ? .beforeImport : .dryRun)
+        try await checks.check(
+            command,
+            expecting: expectedVersion,
+            uploading: secrets,
+            at: isBeforeImport ? .beforeImport : .dryRun
+        )
         let command = try SecretCommands(context: context).preview(command, uploading: secrets)
         if let spec = command.newSpec {
             try AppFiles(app: spec.name, store: context.store).contents(of: spec, uploads: files)

@@ -91,6 +91,27 @@ struct ImageResolver {
         }
     }
 
+    /// Throws if no node has an image that a deploy may not pull.
+    func checkLocalImages(for command: AppCommand, given current: DesiredApp?) async throws {
+        guard command.isDeployOrUpdate else { return }
+        let services = command.imagesToResolve(in: current).filter { $0.replicas > 0 }
+        var missing: [String] = []
+        for (image, users) in Dictionary(grouping: services, by: \.image).sorted(by: { $0.key < $1.key }) {
+            guard ImagePulls().policy(of: users) == .never, let name = ImageReference(image), name.digest == nil,
+                !name.isPushed,
+                !services.contains(where: { $0.image == name.pushed(for: command.app)?.description }),
+                await firstDigest(of: image, .never, on: context.nodes().filter(\.isReachable)) == nil
+            else { continue }
+            missing.append(image)
+        }
+        guard !missing.isEmpty else { return }
+        let advice = DeployProblems.advice(forImages: missing, of: command.app)
+        throw AppError(
+            .notFound,
+            "pull_policy is never, but no reachable node has \(missing.joined(separator: ", ")). \(advice)"
+        )
+    }
+
     /// The digests that a deploy can keep, by image name. A removed app has them for as long as it has volumes.
     func knownDigests(of app: String, given current: DesiredApp?) -> [String: String] {
         guard let current else {

@@ -233,17 +233,31 @@ struct Scheduler {
     /// Checks the newly published ports for conflicts with other apps and processes, on the nodes that would open them.
     ///
     /// - Parameter ignoresProcesses: true while Docker still runs the app, and so has its ports.
-    func checkPorts(of desired: DesiredApp, since previous: DesiredApp?, ignoresProcesses: Bool = false) async throws {
+    /// - Parameter ignoresProxy: true if a conflict with the proxy may have been reported already.
+    func checkPorts(
+        of desired: DesiredApp,
+        since previous: DesiredApp?,
+        ignoresProcesses: Bool = false,
+        ignoresProxy: Bool = false
+    ) async throws {
         guard desired.publishesPorts else { return }
         let all = context.store.portNodes(await context.nodes())
         let added = PortTable([desired], nodes: all).added(since: PortTable(previous.map { [$0] } ?? [], nodes: all))
-        if let conflict = PortTable(context.cache.current.apps.values, nodes: all).conflict(with: added) {
-            throw AppError(.alreadyExists, conflict)
+        var problems = Problems()
+        let others = PortTable(context.cache.current.apps.values, nodes: all)
+        var unclaimed = added
+        unclaimed.removeAll { entry in
+            guard let conflict = others.conflict(with: [entry]) else { return false }
+            problems.add(.alreadyExists, conflict)
+            return true
         }
-        guard !ignoresProcesses else { return }
-        for (nodes, entries) in Dictionary(grouping: added, by: \.nodes) {
-            let ports = entries.map(\.port)
-            guard let conflict = await context.environment.firstConflict(with: ports, on: nodes) else { continue }
+        var conflicts: [PortConflict] = []
+        for (nodes, entries) in Dictionary(grouping: unclaimed, by: \.nodes) where !ignoresProcesses {
+            conflicts += await context.environment.conflicts(with: entries.map(\.port), on: nodes)
+        }
+        if ignoresProxy { conflicts.removeAll { $0.process.contains("caddy") } }
+        var seen: Set<String> = []
+        for conflict in conflicts.sorted(by: { $0.port < $1.port }) where seen.insert(conflict.port).inserted {
             // The conflict checks have ruled out other apps' endpoints, so a running proxy serves this app.
             let isOwnProxy =
                 conflict.process.contains("caddy") && previous?.app.services.contains { !$0.endpoints.isEmpty } == true
@@ -251,11 +265,12 @@ struct Scheduler {
                 isOwnProxy
                 ? "if that is Stellar's proxy, first deploy without the app's endpoints (x-ports), and then publish the port"
                 : ClusterListener.advice(forPortHeldBy: conflict.process)
-            throw AppError(
+            problems.add(
                 .failedPrecondition,
                 "port \(conflict.port) on node \(conflict.node) is in use by \(conflict.process); \(advice)"
             )
         }
+        try problems.check()
     }
 }
 

@@ -1,8 +1,8 @@
-import StellarCore
+package import StellarCore
 
 /// Converts JSON to block-style YAML 1.2.
-enum YAML {
-    static func text(_ node: JSONNode) -> String { lines(node).map { $0 + "\n" }.joined() }
+package enum YAML {
+    package static func text(_ node: JSONNode) -> String { lines(node).map { $0 + "\n" }.joined() }
 
     private static func lines(_ node: JSONNode) -> [String] {
         switch node.value {

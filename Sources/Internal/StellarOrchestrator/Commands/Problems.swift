@@ -1,0 +1,27 @@
+import StellarCore
+import StellarState
+
+/// Collects the failures of independent checks, so that the user learns of all of them at once.
+struct Problems {
+    private var errors: [any Error] = []
+
+    var isEmpty: Bool { errors.isEmpty }
+
+    mutating func add(_ code: StellarError.Code, _ message: String) { errors.append(AppError(code, message)) }
+
+    mutating func collect(_ check: () async throws -> Void) async {
+        do { try await check() } catch { errors.append(error) }
+    }
+
+    /// Throws one error for all problems, with the code of the first.
+    func check() throws {
+        guard let first = errors.first else { return }
+        guard errors.count > 1 else { throw first }
+        var seen: Set<Substring> = []
+        let messages = errors.flatMap { AppError(of: $0).message.split(separator: DeployProblems.separator) }
+        throw AppError(
+            AppError(of: first).code,
+            messages.filter { seen.insert($0).inserted }.joined(separator: DeployProblems.separator)
+        )
+    }
+}

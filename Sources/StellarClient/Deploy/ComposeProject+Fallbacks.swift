@@ -1,0 +1,68 @@
+import StellarAPI
+import StellarCompose
+import StellarCore
+import SwiftProtobuf
+
+extension ComposeProject {
+    /// Does what Docker does with a missing file, and with `image` beside `build`, unless that would replace a file or a
+    /// built image that the cluster has.
+    mutating func applyFallbacks(
+        in client: ClusterClient,
+        options: DeployOptions,
+        progress: ClusterClient.ProgressHandler
+    ) async throws {
+        let skipsBuilds = if case .skip = options.builds { true } else { false }
+        let images = options.alwaysBuilds || skipsBuilds ? [] : pullableImages
+        guard !images.isEmpty || !document.fallbacks.directories.isEmpty else { return }
+        let deployed = try await client.existingApp(app.name)?.definition.decodedSpec
+        for image in images where try await shouldPull(image, over: deployed, in: client) {
+            for index in app.services.indices where app.services[index].image == image {
+                app.services[index].build = nil
+            }
+            await progress(
+                .warning(
+                    "using \(image) from its registry, as Docker does. To deploy your own code, add --build, or set pull_policy: build"
+                )
+            )
+        }
+        guard !document.fallbacks.directories.isEmpty else { return }
+        let stored = try await client.volumes(of: app.name).map(\.id.name)
+        useDirectories(except: stored + (deployed?.services.flatMap(\.volumes).map(\.name) ?? []))
+    }
+
+    /// The images that no service insists on building, and that no other build uses as a context.
+    private var pullableImages: [String] {
+        let built = app.services.filter { $0.build != nil }
+        let contexts = built.compactMap(\.build).flatMap(\.additionalContexts.values)
+        return Dictionary(grouping: built, by: \.image).filter { _, users in
+            users.allSatisfy {
+                document.fallbacks.pullableServices.contains($0.name) && !contexts.contains("service:\($0.name)")
+            }
+        }.keys.sorted()
+    }
+
+    private func shouldPull(_ image: String, over deployed: App?, in client: ClusterClient) async throws -> Bool {
+        let users = app.services.filter { $0.image == image }
+        let running = users.compactMap { deployed?.service(named: $0.name) }.compactMap { ImageReference($0.image) }
+        // The registry's image may be older than the code that was built here.
+        guard !running.contains(where: \.isPushed) else { return false }
+        var request = ImagesPushStart()
+        request.name = image
+        request.app = app.name
+        // Version 0.4.0 lacks this method.
+        let found = (try? await client.query { try await $0.images.lookUp(request) }) ?? .init()
+        return !found.pushed && (found.inRegistry || running.contains { $0.unpinned == ImageReference(image) })
+    }
+
+    private mutating func useDirectories(except existing: [String]) {
+        for (number, service) in app.services.enumerated() {
+            for (index, var volume) in service.volumes.enumerated() where !existing.contains(volume.name) {
+                guard let directory = document.fallbacks.directories[volume.name] else { continue }
+                volume.name = directory.volume
+                volume.subpath = ""
+                if !directory.isShared { volume.scope = nil }
+                app.services[number].volumes[index] = volume
+            }
+        }
+    }
+}
