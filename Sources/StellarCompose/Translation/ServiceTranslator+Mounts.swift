@@ -266,7 +266,10 @@ extension ServiceTranslator {
         if kind == .file { volume.subpath = source.pathParts.last ?? "" }
         project.contentMounts.append(ContentMount(service: project.names.service(service.key), volume: volume))
         if kind == nil {
-            diagnostics.warn(mount, "\(source) does not exist, so the container sees an empty directory")
+            diagnostics.warn(
+                mount,
+                "\(source) does not exist, so the container sees an empty directory, unless --from-docker copies it"
+            )
             tmpfs(at: target, options: ["ro"], from: mount)
         } else if project.files.exceedsUploadLimit(LexicalPath.absolute(source, in: project.directory)) {
             let image = mount.with([

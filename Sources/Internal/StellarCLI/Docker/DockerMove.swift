@@ -90,7 +90,10 @@ final class DockerMove {
             others: all.filter { other in other.isRunning && !own.contains { $0.name == other.name } },
             images: try host.images(of: own)
         )
-        images = try DockerImages(of: comparison, except: deployment.pulls)
+        let rebuilt = app.services.filter {
+            verb.build && deployment.builds.map(\.image).contains(where: $0.pushedNames(in: app.name).contains)
+        }
+        images = try DockerImages(of: comparison, except: deployment.pulls + rebuilt.map(\.name))
         deployment.adopt(images: images.names, node: hostNode)
         nodes = try await deployment.plannedNodes()
         try findData(of: compose, among: volumes, containers: all)

@@ -66,7 +66,7 @@ struct CommandChecks {
         try await context.scheduler.checkPorts(
             of: next,
             since: current,
-            ignoresProcesses: stage == .beforeImport,
+            isBeforeImport: stage == .beforeImport,
             ignoresProxy: true
         )
     }

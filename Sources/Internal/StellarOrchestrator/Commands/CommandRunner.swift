@@ -158,7 +158,7 @@ package struct CommandRunner: Sendable {
         let next = try command.apply(to: current, with: inputs)
         if let next { try checks.checkVolumes(of: next, replacing: current, allowsEmpty: allowsEmptyVolumes) }
         if let next {
-            try await context.scheduler.checkPorts(of: next, since: current, ignoresProcesses: isBeforeImport)
+            try await context.scheduler.checkPorts(of: next, since: current, isBeforeImport: isBeforeImport)
         }
         var preview = try CommandPreview(
             from: current,

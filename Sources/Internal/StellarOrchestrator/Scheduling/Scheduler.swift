@@ -232,12 +232,12 @@ struct Scheduler {
 
     /// Checks the newly published ports for conflicts with other apps and processes, on the nodes that would open them.
     ///
-    /// - Parameter ignoresProcesses: true while Docker still runs the app, and so has its ports.
+    /// - Parameter isBeforeImport: true while Docker still runs the app, and so has its ports on that node.
     /// - Parameter ignoresProxy: true if a conflict with the proxy may have been reported already.
     func checkPorts(
         of desired: DesiredApp,
         since previous: DesiredApp?,
-        ignoresProcesses: Bool = false,
+        isBeforeImport: Bool = false,
         ignoresProxy: Bool = false
     ) async throws {
         guard desired.publishesPorts else { return }
@@ -251,9 +251,13 @@ struct Scheduler {
             problems.add(.alreadyExists, conflict)
             return true
         }
+        let dockerNode = isBeforeImport ? desired.app.labels[Placement.dockerNodeLabel] : nil
         var conflicts: [PortConflict] = []
-        for (nodes, entries) in Dictionary(grouping: unclaimed, by: \.nodes) where !ignoresProcesses {
-            conflicts += await context.environment.conflicts(with: entries.map(\.port), on: nodes)
+        for (nodes, entries) in Dictionary(grouping: unclaimed, by: \.nodes) {
+            conflicts += await context.environment.conflicts(
+                with: entries.map(\.port),
+                on: nodes.filter { $0 != dockerNode }
+            )
         }
         if ignoresProxy { conflicts.removeAll { $0.process.contains("caddy") } }
         var seen: Set<String> = []
