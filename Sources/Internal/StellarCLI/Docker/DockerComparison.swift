@@ -104,7 +104,8 @@ struct DockerComparison {
         actual += host.isPrivileged == true ? ["privileged mode"] : (host.capabilities ?? []).map(capability)
         planned += service.privileged ? ["privileged mode"] : service.capabilities.add.map { capability("\($0)") }
         actual += (host.devices ?? []).map { "device \($0["PathOnHost"] ?? "")" }
-        planned += service.devices.map(\.source).filter { $0.hasPrefix("/") }.map { "device \($0)" }
+        if host.gpus?.isEmpty == false { actual.append("a GPU") }
+        planned += service.devices.map { $0.source.hasPrefix("/") ? "device \($0.source)" : "a GPU" }
         actual += (host.extraHosts ?? []).map { "extra host \($0.prefix { $0 != ":" && $0 != "=" })" }
         planned += service.extraHosts.map { "extra host \($0.name)" }
         return [

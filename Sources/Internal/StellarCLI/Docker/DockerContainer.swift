@@ -38,14 +38,16 @@ struct DockerContainer: Decodable {
         var capabilities: [String]?
         var devices: [[String: String]]?
         var extraHosts: [String]?
+        var gpus: [Object]?
 
         private enum CodingKeys: String, CodingKey {
             case ports = "PortBindings", networkMode = "NetworkMode", isPrivileged = "Privileged"
-            case capabilities = "CapAdd", devices = "Devices", extraHosts = "ExtraHosts"
+            case capabilities = "CapAdd", devices = "Devices", extraHosts = "ExtraHosts", gpus = "DeviceRequests"
         }
     }
 
-    struct Network: Decodable {}
+    /// An object of which only the presence matters.
+    struct Object: Decodable {}
 
     /// The `--format` of `docker inspect` whose output this type decodes.
     static let format = """
@@ -61,7 +63,7 @@ struct DockerContainer: Decodable {
     var configuration: Configuration
     var host: HostConfiguration
     var mounts: [Mount]?
-    var networks: [String: Network]?
+    var networks: [String: Object]?
 
     /// A label that Docker Compose sets, such as `project` or `service`.
     subscript(compose key: String) -> String { configuration.labels?["com.docker.compose.\(key)"] ?? "" }
