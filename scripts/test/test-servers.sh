@@ -270,7 +270,8 @@ repairs_a_node() {
     on 1 'dpkg --purge --force-remove-protected stellar-needs-containerd containerd.io tini
         rm /usr/local/bin/stellar /etc/systemd/system/stellar.service'
     "$machines" boot 1
-    has 'Repaired server1' sctl cluster init root@server1
+    refused 'its version is unknown' sctl cluster init root@server1
+    has 'Repaired server1' sctl cluster init root@server1 --binary "$work/other"
     serves
     on 2 'rm -rf /var/lib/containerd'
     has 'Repaired server2' sctl node add root@server2

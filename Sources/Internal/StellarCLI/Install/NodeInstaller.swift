@@ -71,6 +71,17 @@ struct NodeInstaller {
         guard facts.obstacles.isEmpty else { throw Failure(facts.obstacles, status: .conflict) }
         let isNew = facts.cluster == nil
         var binaries = try NodeBinaries(options.binary)
+        // This sctl's own version may be older than the node's data.
+        guard isNew || facts.checksum != nil || binaries.chosen != nil else {
+            throw Failure(
+                "\(host.name) has a node's data but no stellar binary, so its version is unknown",
+                status: .conflict,
+                notes: [
+                    "Run this command again with --binary FILE. Use another node's /usr/local/bin/stellar, or the "
+                        + "binary from the release that the node last ran."
+                ]
+            )
+        }
         binary = (isNew || facts.checksum == nil) && !facts.isPackaged ? try binaries.binary(for: facts) : nil
         if binary == nil, let chosen = binaries.chosen, chosen.checksum != facts.checksum {
             let advice = facts.isPackaged ? "upgrade its package with apt" : "use: sctl cluster upgrade --binary FILE"
