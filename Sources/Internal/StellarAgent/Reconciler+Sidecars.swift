@@ -30,7 +30,7 @@ extension Reconciler {
 
     /// Whether a sidecar must wait for its owner's first health check, because its traffic could still bypass the VPN.
     private func awaitsTunnel(_ sidecar: Slot, of owner: Slot) -> Bool {
-        guard owner.service.needsFreshNetwork, let machine = machines[owner.id] else { return false }
+        guard !isShuttingDown, owner.service.needsFreshNetwork, let machine = machines[owner.id] else { return false }
         return machine.hasProcess && machine.status.health == .starting
             && sidecar.service.dependsOn[owner.id.service] == .healthy
     }
