@@ -66,3 +66,19 @@ extension ComposeProject {
         }
     }
 }
+
+extension App {
+    /// Keeps the deployed mounts of host paths that differ only in not creating their source, as after a deploy with version
+    /// 0.4.0 or a move from Docker. Their paths exist, so the change would replace the replicas for nothing.
+    mutating func keepHostMounts(of deployed: App) {
+        for (number, service) in services.enumerated() {
+            let old = deployed.service(named: service.name)?.mounts ?? []
+            // For other writable mounts, the setting also affects placement.
+            for (index, var mount) in service.mounts.enumerated()
+            where mount.isReadOnly || ["/etc", "/run", "/var/run"].contains(where: mount.source.isPath(atOrBelow:)) {
+                mount.createsSource = false
+                if old.contains(mount) { services[number].mounts[index] = mount }
+            }
+        }
+    }
+}

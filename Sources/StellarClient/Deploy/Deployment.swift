@@ -98,6 +98,7 @@ public struct Deployment: Sendable {
             let advice = "deploy all of them, try again later, or run: sctl cluster upgrade"
             throw StellarError(.failedPrecondition, "this node cannot deploy single services of \(name) yet; \(advice)")
         }
+        if let deployed, project?.document.composeName != nil { spec.app.keepHostMounts(of: deployed) }
         selection.apply(to: &spec, over: deployed)
         if let deployed, !options.isOriginalCreate { try await confirmChanges(since: deployed) }
         if let deployed { try await keepCopiedImages(of: deployed) }

@@ -66,8 +66,7 @@ struct CommandChecks {
         try await context.scheduler.checkPorts(
             of: next,
             since: current,
-            isBeforeImport: stage == .beforeImport,
-            ignoresProxy: true
+            isBeforeImport: stage == .beforeImport
         )
     }
 

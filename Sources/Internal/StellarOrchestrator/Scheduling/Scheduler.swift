@@ -233,21 +233,22 @@ struct Scheduler {
     /// Checks the newly published ports for conflicts with other apps and processes, on the nodes that would open them.
     ///
     /// - Parameter isBeforeImport: true while Docker still runs the app, and so has its ports on that node.
-    /// - Parameter ignoresProxy: true if a conflict with the proxy may have been reported already.
     func checkPorts(
         of desired: DesiredApp,
         since previous: DesiredApp?,
-        isBeforeImport: Bool = false,
-        ignoresProxy: Bool = false
+        isBeforeImport: Bool = false
     ) async throws {
         guard desired.publishesPorts else { return }
         let all = context.store.portNodes(await context.nodes())
         let added = PortTable([desired], nodes: all).added(since: PortTable(previous.map { [$0] } ?? [], nodes: all))
         var problems = Problems()
         let others = PortTable(context.cache.current.apps.values, nodes: all)
+        let front = context.environment.proxyPorts
+        let objection = PortTable.objection(to: desired.app, among: context.cache.current.apps.values, front: front)
         var unclaimed = added
         unclaimed.removeAll { entry in
-            guard let conflict = others.conflict(with: [entry]) else { return false }
+            let isProxyPort = front.contains(where: entry.port.ports.contains)
+            guard let conflict = others.conflict(with: [entry]) ?? (isProxyPort ? objection : nil) else { return false }
             problems.add(.alreadyExists, conflict)
             return true
         }
@@ -259,7 +260,6 @@ struct Scheduler {
                 on: nodes.filter { $0 != dockerNode }
             )
         }
-        if ignoresProxy { conflicts.removeAll { $0.process.contains("caddy") } }
         var seen: Set<String> = []
         for conflict in conflicts.sorted(by: { $0.port < $1.port }) where seen.insert(conflict.port).inserted {
             // The conflict checks have ruled out other apps' endpoints, so a running proxy serves this app.
