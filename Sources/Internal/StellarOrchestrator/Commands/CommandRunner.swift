@@ -461,6 +461,8 @@ package struct CommandRunner: Sendable {
         let command = record.command
         let name = command.app
         let spec = command.spec(given: previous)
+        // A partial deploy keeps the services of `previous`, which another user may have changed since the first check.
+        if let spec { try command.extent.check(spec, over: previous) }
         var downtime: [String: String]?
         var finalState: DesiredApp?
         let scheduled = try await context.scheduler.schedule(name, from: previous, to: spec, progress) {
