@@ -106,12 +106,21 @@ package struct AppDocument: Sendable {
         guard let overrideFile, !fixable.isEmpty,
             (try? FileManager.default.destinationOfSymbolicLink(atPath: overrideFile)) == nil
         else { return [] }
+        // A name with a control character would be printed as that of another file. A shell without here documents, such
+        // as fish, would run the lines.
+        let lines = OverrideFile.lines(for: fixable.flatMap(\.fix))
+        guard
+            overrideFile.unicodeScalars.allSatisfy({
+                $0.properties.isAlphabetic || "0123456789 ./_-+@".unicodeScalars.contains($0)
+            }),
+            !lines.contains(where: { $0.utf8.contains(where: "`(".utf8.contains) })
+        else { return [] }
         let keys = Merge.unique(fixable.map(\.path)) { $0 }.joined(separator: ", ")
         return [
             "", "An override file can fix \(keys).",
             "Review it, and run this command. sctl then merges the file automatically, and Docker ignores it.", "",
             "cat >> \(overrideFile.shellQuoted) <<'END'", "",
-        ] + OverrideFile.lines(for: fixable.flatMap(\.fix)) + ["END"]
+        ] + lines + ["END"]
     }
 
     package func validated() throws(ComposeError) -> AppSpec {

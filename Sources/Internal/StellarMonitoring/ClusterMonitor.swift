@@ -1,4 +1,5 @@
 package import Logging
+package import StellarAPI
 import StellarCore
 package import StellarHost
 package import StellarPeers
@@ -21,6 +22,7 @@ package actor ClusterMonitor {
     private let cache: LiveAppCache
     private let proxy: NodeProxy
     private let events: EventLog
+    private let domainRisks: DomainRisks
     private var nodeEvents = NodeEvents()
     private var certificates: (periods: [String: ClosedRange<Int64>], validUntil: ContinuousClock.Instant)?
     /// Set only while this node is running out of disk space.
@@ -39,6 +41,7 @@ package actor ClusterMonitor {
         self.proxy = proxy
         self.meter = meter
         self.events = events
+        domainRisks = DomainRisks(cache: cache, urls: URLCheck(proxy: proxy, cluster: cluster))
         receivers = AlertReceivers(store: cluster.store, transport: transport)
     }
 
@@ -54,6 +57,12 @@ package actor ClusterMonitor {
             snapshot.nodes[own].freeDiskPercent = free
         }
         return snapshot
+    }
+
+    /// What the failure of each node, or of all nodes, would cost.
+    package nonisolated func risks() async -> [MonitorRisk] {
+        let snapshot = await snapshot()
+        return await snapshot.risks + domainRisks.current() + [snapshot.totalLossRisk]
     }
 
     private nonisolated func watchNodes(logger: Logger) async {
@@ -141,6 +150,7 @@ package actor ClusterMonitor {
             group.addTask { await self.watchProxy(logger: logger) }
             group.addTask { await self.watchCertificates(logger: logger) }
             group.addTask { try? await self.meter.run() }
+            group.addTask { await self.domainRisks.run() }
             group.addTask {
                 await disk.run(waitsFirst: true) {
                     try await self.reportDiskSpace(of: directories, short: images.shortDisk)

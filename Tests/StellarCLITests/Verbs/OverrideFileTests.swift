@@ -21,6 +21,15 @@ struct OverrideFileTests {
         }
     }
 
+    @Test func aFileNameThatWouldBePrintedDifferentlyGetsNoCommand() async throws {
+        let (first, second) = try await convert(
+            "services: {web: {image: x, cpuset: '0'}}",
+            then: "mv compose.yaml 'a\tb.yaml'; exec \"$0\" convert -f 'a\tb.yaml'"
+        )
+        #expect(first.contains("cat >>"), "\(first)")
+        #expect(second.errors.contains("cpuset") && !second.errors.contains("cat >>"), "\(second)")
+    }
+
     @Test func suggestedFileFixesTheProjectAndHidesNoLaterEdit() async throws {
         let (first, second) = try await convert(
             """

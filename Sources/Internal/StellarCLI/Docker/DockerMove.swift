@@ -114,6 +114,7 @@ final class DockerMove {
         for proxy in comparison.replacedProxies {
             console.note(
                 "Stellar's proxy replaces \(proxy.serviceName), whose configuration and certificates are not copied"
+                    .singleLine
             )
         }
         try confirm(comparison.differences(reading: host.checksums) + pathsLeftBehind)

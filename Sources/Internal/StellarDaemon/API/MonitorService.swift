@@ -15,7 +15,6 @@ struct MonitorService: Sendable {
     var cache: LiveAppCache
     var health: HealthService
     var containers: ReplicaMeter
-    var domainRisks: DomainRisks
 
     var service: RPCService {
         RPCService(
@@ -28,9 +27,8 @@ struct MonitorService: Sendable {
                     try await history(request)
                 },
                 .unary(StellarMethods.Monitor.risks) { (_: Google_Protobuf_Empty, _) in
-                    let snapshot = await monitor.snapshot()
-                    let domains = await domainRisks.current()
-                    return MonitorRisksResponse.with { $0.risks = snapshot.risks + domains + [snapshot.totalLossRisk] }
+                    let risks = await monitor.risks()
+                    return MonitorRisksResponse.with { $0.risks = risks }
                 },
                 .unary(StellarMethods.Monitor.alerts) { (_: Google_Protobuf_Empty, _) in
                     let alerts = await monitor.snapshot().alerts

@@ -31,18 +31,8 @@ extension DaemonParts {
     private func monitoringServices(_ health: HealthService) -> [RPCService] {
         let cache = traffic.cache
         return [
-            MonitorService(
-                monitor: monitor,
-                cluster: operations,
-                cache: cache,
-                health: health,
-                containers: meter,
-                domainRisks: DomainRisks(
-                    context: apps.context,
-                    urls: URLCheck(proxy: traffic.proxy, cluster: operations)
-                )
-            )
-            .service,
+            MonitorService(monitor: monitor, cluster: operations, cache: cache, health: health, containers: meter)
+                .service,
             DashboardService(
                 tokens: bearerTokens,
                 proxy: traffic.proxy,
