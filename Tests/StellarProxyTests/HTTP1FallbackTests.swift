@@ -21,6 +21,20 @@ struct HTTP1FallbackTests {
         #expect(!fallback.applies(to: apps))
     }
 
+    @Test(arguments: [(7, 1, false), (8, 1, true), (8, 60, false)])
+    func followsAKillBetweenMeasurements(kills: Int, secondsToCrash: Int, isExpected: Bool) {
+        var fallback = HTTP1Fallback()
+        let now = ContinuousClock.now
+        for count in [7, kills, kills] { fallback.record(outOfMemoryKills: count, now: now) }
+        fallback.crashed(now: now + .seconds(secondsToCrash))
+        #expect(fallback.applies(to: .init()) == isExpected)
+    }
+
+    @Test(arguments: [("0::/a\n", "a/memory.events"), ("4:memory:/b\n0::/a\n", "memory/b/memory.oom_control")])
+    func findsTheKillCount(cgroups: String, file: String) {
+        #expect(ProxyLoadMonitor.memoryEventsFile(cgroups: cgroups) == "/sys/fs/cgroup/\(file)")
+    }
+
     @Test func followsOnlyACrashForLackOfMemory() {
         var fallback = HTTP1Fallback()
         let now = ContinuousClock.now

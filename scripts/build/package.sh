@@ -98,7 +98,12 @@ add_program stellar
 if [ -n "${STELLAR_CADDY_PINS:-}" ]; then
     scripts/build/fetch-caddy.sh "$STELLAR_CADDY_PINS" $architecture "$work/caddy"
     install "$work/caddy/caddy" "$root/usr/bin/stellar-caddy"
-    put "$share/doc/stellar/LICENSE-Caddy" < "$work/caddy/LICENSE"
+    {
+        cat "$work/caddy/LICENSE"
+        printf '\nCaddy includes the Go runtime and other Go modules. Their licences are at:\n\nhttps://go.dev/LICENSE\n'
+        # Go lists the modules in the binary, which may be for another CPU.
+        LC_ALL=C sed -nE 's,^dep\t([^\t]+)\t(v[^\t]+)\th1:.*,https://pkg.go.dev/\1@\2?tab=licenses,p' "$work/caddy/caddy" | sort -u
+    } | put "$share/doc/stellar/LICENSE-Caddy"
 fi
 install -D -t "$share/stellar" Packaging/node.sh
 archive stellar Packaging/stellar.service Packaging/stellar.json

@@ -166,7 +166,7 @@ hold_requests() {
     "$machines" router scripts/test/hold-requests.py "203.0.113.$1" 203.0.113.7 "${url#https://}" "$2" "$3"
 }
 
-# Without a limit, either flood would need more memory than the server has.
+# Without a limit, the larger floods would need more memory than the server has.
 keeps_serving_during_connection_floods() {
     local office
     system_processes > "$SERVERS_DIR/processes"
@@ -175,6 +175,8 @@ keeps_serving_during_connection_floods() {
     # shellcheck disable=SC2094 # The floods wait for the office's output.
     {
         eventually grep -q connected "$work/office" >&2
+        # This one stays near the limit, and then drops all its connections at once.
+        hold_requests 203 h2 100 > /dev/null
         echo "      kept $(hold_requests 201 h2 800) of 800 HTTP/2 connections" >&3
         echo "      kept $(hold_requests 202 http/1.1 8000) of 8000 others" >&3
     } | hold_requests 200 office 300 > "$work/office"

@@ -62,10 +62,8 @@ package actor NodeProxy {
     private let supervisor: Controller
     /// Separate from ``supervisor``, so that a slow resolver cannot delay a restart of Caddy.
     private let lookups: Controller
-    /// Separate too, because ``supervisor`` waits for an overloaded Caddy.
-    private let loadChecks: Controller
-    private let limiter: ClientLimiter
 
+    private let loadMonitor: ProxyLoadMonitor
     private let runner: CaddyRunner
     private let inFlight: ProxyRequests
 
@@ -78,7 +76,6 @@ package actor NodeProxy {
     private let routeLock = AsyncLock()
     /// Held while Caddy loads a configuration.
     private let loadLock = AsyncLock()
-    private var fallback = HTTP1Fallback()
     private var isStarting = false
     private var isStopped = false
     /// The Caddy that was told to exit when the last route was removed.
@@ -115,13 +112,7 @@ package actor NodeProxy {
             logger: logger
         )
         lookups = Controller(failure: "cannot resolve the proxy's host names", clock: clock, logger: logger)
-        loadChecks = Controller(failure: "cannot limit the proxy's clients", clock: clock, logger: logger)
-        limiter = ClientLimiter(
-            httpPort: settings.httpPort,
-            httpsPort: settings.httpsPort,
-            trusted: settings.trustedProxies,
-            logger: logger
-        )
+        loadMonitor = ProxyLoadMonitor(settings: settings, process: process, clock: clock, logger: logger)
         table = RouteTable(process: process, logger: logger)
         log = CaddyLog(directory: process.logDirectory)
     }
@@ -219,7 +210,7 @@ package actor NodeProxy {
             let hostChanges = cache.store.changes(in: Tables.dashboardHost)
             group.addTask { await dashboard.run(on: [hostChanges], waitsFirst: true) { await self.updateDashboard() } }
             group.addTask { await self.supervise() }
-            group.addTask { await self.loadChecks.run(waitsFirst: true) { try await self.checkLoad() } }
+            group.addTask { await self.loadMonitor.run { await self.table.checked.apps } }
             group.addTask { await self.lookups.run(waitsFirst: true) { await self.resolveNames() } }
             group.addTask {
                 await self.certificates.follow(clock: self.clock, logger: self.logger) {
@@ -236,30 +227,12 @@ package actor NodeProxy {
             await endSilent()
             await keepRunning()
             await discardInternalCertificates()
-            await endFallback()
+            if loadMonitor.endFallbackIfDue() { await loadIfNew(always: true) }
             await publishHosts()
             await certificates.order(for: routes, status: status)
             await passOnErrors()
             await scheduleCheck()
         }
-    }
-
-    private func endFallback() async {
-        if fallback.endIfDue(now: clock.now) { await loadIfNew(always: true) }
-    }
-
-    private func checkLoad() async throws {
-        let pid: Int32? = if case .running(let pid) = status { pid } else { nil }
-        if var load = ProxyLoad(pid: pid) {
-            if process.running != nil { fallback.isShortOfMemory = load.isShortOfMemory }
-            load.isHTTP1Only = fallback.applies(to: table.checked.apps)
-            if await limiter.needsRestart(at: load, now: clock.now) {
-                logger.error("caddy keeps half of this node's memory; killing it")
-                process.running?.signal(SIGKILL)
-            }
-            try await limiter.check(load, now: clock.now)
-        }
-        if let delay = await limiter.delay(isProxyRunning: pid != nil) { loadChecks.wake(after: delay) }
     }
 
     /// Tells the nameserver which public host names containers should reach at this node.
@@ -493,10 +466,7 @@ package actor NodeProxy {
         } else if state.isRunning {
             let reason = runner.exitReason
             fail(reason)
-            fallback.crashed(now: clock.now)
-            if fallback.applies(to: table.checked.apps) {
-                logger.warning("the proxy ran out of memory; serving only HTTP/1.1 for ten minutes")
-            }
+            loadMonitor.proxyCrashed(serving: table.checked.apps)
             lastCrash = clock.unixSeconds
             crashHandler?(reason)
         }
@@ -557,7 +527,7 @@ package actor NodeProxy {
         let isCurrent = (try? hasConfiguration()) ?? false
         // If its routes are unknown, their files stay until it has loaded ours.
         state.started(pid: caddy.pid, with: isCurrent ? table.checked.apps : .init(), now: clock.now)
-        loadChecks.wake()
+        loadMonitor.proxyStarted()
         logger.info("proxy started", metadata: ["pid": "\(caddy.pid)"])
         if !isCurrent { await loadIfNew(always: true) }
         // Other nodes may be waiting for its CA.
@@ -597,7 +567,7 @@ package actor NodeProxy {
             trustedProxies: settings.trustedProxies,
             authority: settings.authority,
             apps: table.checked.apps,
-            isHTTP1Only: fallback.applies(to: table.checked.apps)
+            isHTTP1Only: loadMonitor.requiresHTTP1(for: table.checked.apps)
         )
     }
 

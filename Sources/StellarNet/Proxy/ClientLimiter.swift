@@ -46,8 +46,10 @@ package actor ClientLimiter {
         let connections = try await BlockingThreads.run {
             try HostConnections.list(families: [AF_INET, AF_INET6]).filter { ports.contains($0.localPort) }
         }
+        let wasQUICOpen = planner.limit.quicClosedUntil ?? now <= now
         guard let excess = planner.shed(connections, at: load, now: now) else { return }
         lastLimit = now
+        if excess.isEmpty, wasQUICOpen { logger.warning("the proxy is short of memory; closing HTTP/3 for a minute") }
         warn(closing: excess, now: now)
         let commands = planner.limit.commands(httpPort: httpPort, httpsPort: httpsPort, exempt: exempt, now: now)
         // Each step helps on a kernel that lacks support for the other.
@@ -58,9 +60,7 @@ package actor ClientLimiter {
     }
 
     private func warn(closing excess: [HostConnections.Connection], now: ContinuousClock.Instant) {
-        guard let largest = excess.first?.peer.group else {
-            return logger.warning("the proxy is short of memory; closing HTTP/3 for a minute")
-        }
+        guard let largest = excess.first?.peer.group else { return }
         if let lastWarning, now - lastWarning < ClientLimit.duration { return }
         lastWarning = now
         logger.warning(

@@ -22,11 +22,8 @@ package struct SharedLimits: Sendable {
     ///
     /// In a system container, /proc describes the whole machine, and the root cgroup has the container's own limits.
     package init(root: String = "/sys/fs/cgroup", proc: String = "/proc") {
-        // The first line is "MemTotal: NUMBER kB".
-        let words = (ProcFile.read("\(proc)/meminfo") ?? "").split(separator: " ")
-        let kibibytes = words.dropFirst().first.flatMap { UInt64($0) }
         let sizes: [UInt64?] = [
-            kibibytes.map { $0 << 10 },
+            ProcFile.number(after: "MemTotal:", in: "\(proc)/meminfo").map { UInt64(clamping: $0) << 10 },
             ContainerCgroup.number(in: "\(root)/memory.max"),
             ContainerCgroup.number(in: "\(root)/memory/memory.limit_in_bytes"),
         ]

@@ -45,11 +45,14 @@ struct ProxyRequestTests {
         }
 
         /// Sends raw bytes to port 80, and returns all that arrives until the proxy closes the connection.
-        func send(_ request: String) async throws -> String {
+        ///
+        /// - Parameter hangingUp: Closes the sending side after the request, which cancels it.
+        func send(_ request: String, hangingUp: Bool = false) async throws -> String {
             let script = """
                 import socket, sys
                 connection = socket.create_connection(('127.0.0.1', 80), timeout=120)
                 connection.sendall(sys.argv[1].encode())
+                \(hangingUp ? "connection.shutdown(socket.SHUT_WR)" : "")
                 print(connection.makefile().read(), 'closed')
                 """
             return try await node.inside("/usr/bin/python3", "-c", script, request).output
@@ -111,7 +114,7 @@ struct ProxyRequestTests {
             try await lab.deploy("web", ["web.test": "", "slow.test": #""timeouts": "200ms""#])
             try await lab.deploy(
                 "deaf",
-                ["deaf.test": #""proxy_try_duration": "200ms""#],
+                ["deaf.test": #""proxy_try_duration": "200ms""#, "patient.test": #""proxy_try_duration": "5m""#],
                 startingWith: "sleep 600",
                 fields: #", "health_check": {"type": "none"}"#
             )
@@ -129,7 +132,12 @@ struct ProxyRequestTests {
                 #expect(refused.hasSuffix(" 502") && refused.contains("could not connect"), "\(refused)")
             }
 
+            let truncated = "POST /truncated HTTP/1.1\r\nHost: web.test\r\nContent-Length: 9\r\n\r\nx"
+            try await expectValue(lab.send(truncated, hangingUp: true)) { $0.hasPrefix("HTTP/1.1 400") }
+            try await expectEqual(lab.curl("http://web.test/closed", "-d", "é{x}"), "1 200")
+
             let log = try await lab.node.sctl("proxy", "logs", "web")
+            #expect(!log.contains("truncated"), "\(log)")
             #expect(log.contains(/127.0.0.1 +502 GET web.test.close .* connection_terminated/), "\(log)")
             #expect(
                 log.contains("504 GET slow.test/silent") && !log.contains("deaf") && !log.contains("hidden"),
@@ -141,6 +149,8 @@ struct ProxyRequestTests {
                 )
             }
             try await expectValue(lab.node.run("proxy", "logs", "nothing").errors) { $0.contains("no app named") }
+            let cancelled = try await lab.send("GET / HTTP/1.1\r\nHost: patient.test\r\n\r\n", hangingUp: true)
+            #expect(cancelled.hasSuffix("closed\n"), "a cancelled request is not retried")
 
             var names: [String] = []
             try await eventually("all three replicas listen") {

@@ -6,19 +6,31 @@ import StellarCore
 struct HTTP1Fallback {
     /// An attacker can force one or two restarts in this time.
     private static let duration = Duration.seconds(600)
+    /// How long a node that is short of memory may take to notice that Caddy has exited.
+    private static let detectionTime = Duration.seconds(30)
 
     /// The last measurement of the running Caddy.
     var isShortOfMemory = false
     private var end: ContinuousClock.Instant?
     private var hasCrashedAgain = false
+    private var outOfMemoryKills: Int?
+    private var lastKill: ContinuousClock.Instant?
 
     /// An `h2c` upstream usually serves gRPC, which needs HTTP/2. It loses that only at the second crash.
     func applies(to apps: CaddyConfiguration.Apps) -> Bool {
         hasCrashedAgain || end != nil && !apps.hosts.flatMap(\.routes).contains { $0.options?.upstream == .h2c }
     }
 
+    /// Records the kernel's count for Caddy's cgroup. A fast flood can get Caddy killed between two measurements.
+    mutating func record(outOfMemoryKills count: Int, now: ContinuousClock.Instant) {
+        if count > outOfMemoryKills ?? count { lastKill = now }
+        outOfMemoryKills = count
+    }
+
     mutating func crashed(now: ContinuousClock.Instant) {
-        guard isShortOfMemory else { return }
+        let wasKilled = lastKill.map { now - $0 < Self.detectionTime } ?? false
+        lastKill = nil
+        guard isShortOfMemory || wasKilled else { return }
         hasCrashedAgain = end != nil
         end = now + Self.duration
     }

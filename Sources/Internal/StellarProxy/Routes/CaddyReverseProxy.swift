@@ -36,7 +36,7 @@ struct CaddyReverseProxy {
 
     /// The handler for a server at a fixed address.
     func handler(dialing address: String) -> JSONNode {
-        reverseProxy(source: ("upstreams", .list([.dictionary([("dial", .text(address))])])), retryingFor: tryDuration)
+        reverseProxy(source: [upstream(at: address)], retryingFor: tryDuration)
     }
 
     var handlers: [JSONNode] {
@@ -123,8 +123,18 @@ struct CaddyReverseProxy {
     /// Newer versions need this too. Go's HTTP/1 server closes a request's body when the response starts. If the proxy has yet to
     /// read the end of that body, it drops the connection to the replica, and the response is truncated.
     static let bufferSmallBody = JSONNode.route(
-        [.bodyLimit(bufferedBytes), .handler("vars", [("body", .text("{http.request.body}"))])],
+        [
+            .bodyLimit(bufferedBytes), .handler("vars", [("body", .text("{http.request.body}"))]),
+            .subroute([rejectTruncatedBody]),
+        ],
         match: hasSmallBody
+    )
+
+    /// The placeholder ignores read errors. When a flood's connections close, proxying and logging its thousands of unfinished
+    /// requests would stall all sites for seconds. Caddy 2.8 renamed `skip_log`.
+    private static let rejectTruncatedBody = JSONNode.route(
+        [.handler("vars", [("log_skip", .flag(true)), ("skip_log", .flag(true))]), CaddyPages.response(400)],
+        match: .expression("size(bytes({http.vars.body})) < int({http.request.header.Content-Length})")
     )
 
     /// Connects to a replica without sending anything: the write deadline has passed before the first byte. The resulting error
@@ -132,8 +142,8 @@ struct CaddyReverseProxy {
     private func connectFirst(retryingFor duration: Duration) -> JSONNode {
         let probe = JSONNode.handler(
             "reverse_proxy",
-            [
-                ("dynamic_upstreams", upstreams(name)), ("load_balancing", loadBalancing(retryingFor: duration)),
+            upstreams(name) + [
+                ("load_balancing", loadBalancing(retryingFor: duration)),
                 ("transport", .dictionary(baseTransport + [("write_timeout", .text("1ns"))])),
                 // This method makes Caddy leave the body alone.
                 ("rewrite", .dictionary([("method", .text("HEAD")), ("uri", .text("/"))])),
@@ -152,14 +162,15 @@ struct CaddyReverseProxy {
     // MARK: The handler
 
     private func reverseProxy(to name: String, retryingFor duration: Duration) -> JSONNode {
-        reverseProxy(source: ("dynamic_upstreams", upstreams(name)), retryingFor: duration)
+        reverseProxy(source: upstreams(name), retryingFor: duration)
     }
 
-    private func reverseProxy(source: (String, JSONNode), retryingFor duration: Duration) -> JSONNode {
-        var members: [(String, JSONNode)] = [
-            source, ("load_balancing", loadBalancing(retryingFor: duration)),
-            ("transport", transport),
-        ]
+    private func reverseProxy(source: [(String, JSONNode)], retryingFor duration: Duration) -> JSONNode {
+        var members: [(String, JSONNode)] =
+            source + [
+                ("load_balancing", loadBalancing(retryingFor: duration)),
+                ("transport", transport),
+            ]
         if let limit = options.proxyFailTimeout {
             let passive: JSONNode = .dictionary([("fail_duration", .text(GoDuration.format(limit)))])
             members.append(("health_checks", .dictionary([("passive", passive)])))
@@ -190,11 +201,22 @@ struct CaddyReverseProxy {
         .dictionary([("addresses", .texts([CaddyUser.namesAddress]))])
     }
 
-    private func upstreams(_ name: String) -> JSONNode {
-        .dictionary([
+    private func upstream(at address: String) -> (String, JSONNode) {
+        ("upstreams", .list([.dictionary([("dial", .text(address))])]))
+    }
+
+    /// The lookup fails if the client has left. With `srv` alone, Caddy would keep retrying that request, and each retry would
+    /// clear the cache under a lock that all sites share. `multi` never clears the cache, and fails only for such a request.
+    /// Caddy then picks the static upstream, notices that the request is cancelled, and ends it.
+    private func upstreams(_ name: String) -> [(String, JSONNode)] {
+        let lookup: JSONNode = .dictionary([
             ("source", .text("srv")), ("name", .text(name)), ("refresh", .text(Self.refresh)),
             ("dial_timeout", .text("1s")), ("resolver", resolver),
         ])
+        return [
+            ("dynamic_upstreams", .dictionary([("source", .text("multi")), ("sources", .list([lookup]))])),
+            upstream(at: ProxyLoopback.retry.target(port: configuration.ports.pages).description),
+        ]
     }
 
     private func loadBalancing(retryingFor duration: Duration) -> JSONNode {
