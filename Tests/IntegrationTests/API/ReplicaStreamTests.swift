@@ -133,6 +133,8 @@ struct ReplicaStreamTests {
             KEY=1 $1 deploy >&2
             $1 ps -q
             echo dump | $1 exec -T --index 1 my_db tee /data/file
+            mkfifo idle && $1 exec web true <> idle
+            $1 exec web cat <&-
             $1 cp my_db:/data/file . && cat file
             $1 volumes list -o name data
             $1 run --rm --no-deps web sh -c 'echo $VIA'
@@ -143,6 +145,7 @@ struct ReplicaStreamTests {
             $1 stop my_db web && $1 ps -q --status running
             $1 start web my_db && (cd / && $1 -p habits ps --services --status running)
             echo y | TERM=xterm script -qec "$1 rm" /dev/null | grep -o 'Remove habits on\|habits deleted'
+            $1 volumes prune 2>&1 | grep -o 'only habits'
             """#
         let output = try await ChildProcess.check(
             "bash",
@@ -150,7 +153,7 @@ struct ReplicaStreamTests {
         )
         let expected = [
             "habits.my-db.0", "habits.web.0", "dump", "dump", "habits.data", "image", "file", "none",
-            "would stop habits on", "my-db", "web", "Remove habits on", "habits deleted",
+            "would stop habits on", "my-db", "web", "Remove habits on", "habits deleted", "only habits",
         ]
         #expect(output.split(separator: "\n").map(String.init) == expected)
     }

@@ -55,12 +55,7 @@ extension Verb {
             guard let service = Selection(name)?.service else { continue }
             guard app.service(named: service) != nil else { throw Failure("\(name) not found", status: .notFound) }
             // Counting indirect dependencies too, a service has more than any service that it depends on.
-            var needed: Set<String> = []
-            var pending = [service]
-            while let next = pending.popLast() {
-                if needed.insert(next).inserted { pending += app.service(named: next)?.dependsOn.map(\.key) ?? [] }
-            }
-            dependencyCounts[name] = needed.count
+            dependencyCounts[name] = app.dependencies(of: service).count
         }
         return names.sorted { dependencyCounts[$0, default: 0] < dependencyCounts[$1, default: 0] }
     }

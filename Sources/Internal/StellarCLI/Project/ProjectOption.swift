@@ -31,11 +31,11 @@ struct ProjectOption: ParsableArguments {
     }
 }
 
-/// The options of the listings that show the project in its directory, and the whole cluster elsewhere.
-struct ListingScope: ParsableArguments {
+/// The options of the commands that cover the project in its directory, and the whole cluster elsewhere.
+struct ProjectScope: ParsableArguments {
     @OptionGroup var project: ProjectOption
 
-    @Flag(name: [.long, .customShort("A")], help: "Show the whole cluster, even in a project's directory.")
+    @Flag(name: [.long, .customShort("A")], help: "Cover the whole cluster, even in a project's directory.")
     var allApps = false
 }
 
@@ -56,7 +56,7 @@ struct ReplicaIndexOption: ParsableArguments {
 
 extension Verb {
     /// Resolves the names of a listing. An empty result stands for the whole cluster.
-    func listed(_ names: [String], in scope: ListingScope) async throws -> [String] {
+    func listed(_ names: [String], in scope: ProjectScope) async throws -> [String] {
         guard !scope.allApps else { return names }
         let resolver = try resolver(scope.project)
         guard names.isEmpty, resolver.project.app == nil else { return try await resolver.targets(names, for: .read) }

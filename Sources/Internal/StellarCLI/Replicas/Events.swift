@@ -22,7 +22,7 @@ struct Events: AppVerb {
     )
 
     @OptionGroup(title: "Global options") var globals: GlobalOptions
-    @OptionGroup var scope: ListingScope
+    @OptionGroup var scope: ProjectScope
 
     @OptionGroup var wanted: LogOptions
 

@@ -22,7 +22,7 @@ struct Ps: AppVerb {
     )
 
     @OptionGroup(title: "Global options") var globals: GlobalOptions
-    @OptionGroup var scope: ListingScope
+    @OptionGroup var scope: ProjectScope
 
     @Argument(
         help: ArgumentHelp(

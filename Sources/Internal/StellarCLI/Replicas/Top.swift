@@ -25,7 +25,7 @@ struct Top: AppVerb {
     @Flag(help: "Print the table once, even on a terminal.") var noStream = false
 
     @OptionGroup(title: "Global options") var globals: GlobalOptions
-    @OptionGroup var scope: ListingScope
+    @OptionGroup var scope: ProjectScope
 
     @Argument(
         help: ArgumentHelp(

@@ -1,5 +1,6 @@
 import ArgumentParser
 import StellarAPI
+import StellarCompose
 import StellarRPC
 import SwiftProtobuf
 
@@ -171,10 +172,18 @@ struct VolumesPrune: Verb {
     )
     var names: [String] = []
 
-    @OptionGroup var project: ProjectOption
+    @OptionGroup var scope: ProjectScope
 
     func run() async throws {
-        let names = try await resolver(project).volumes(names, for: .change)
+        var names = self.names
+        if !scope.allApps {
+            let resolver = try resolver(scope.project)
+            names = try await resolver.volumes(names, for: .change)
+            if names.isEmpty, resolver.project.app != nil || resolver.project.problem != nil {
+                names = [try resolver.app()]
+                console.note("Pruning only \(names[0]). For the whole cluster, add --all-apps.")
+            }
+        }
         let unused = try await withClient { try await $0.volumes.list(.with { $0.names = names }) }
             .volumes.filter { $0.use == .unused }
         let isTable = globals.output == .table
