@@ -63,6 +63,8 @@ struct ComposeLifeCycleTests {
             // Neither the migration nor the unnamed services run again.
             try await node.sctl("up", "-d", "-f", file(3), "--no-deps", "--force-recreate", "shell")
             for _ in 1...2 { try await node.sctl("-f", file(3), "down", "--yes") }
+            let other = try await node.run("up", "-d", "-f", file(3), "-f", node.file("dev.yaml", "services: {}"))
+            #expect(other.status == 7 && other.errors.contains("was deployed with"), "\(other)")
             try await node.sctl("compose", "-f", file(4), "up", "--wait", "clock")
             let later = try await node.exec("shop.clock.0", "sh", "-c", "tail -n 3 /notes/log; sort /notes/once").output
             #expect(later.split(separator: "\n") == ["clock 2", "schema", "clock 4", "fill", "shell", "shell"])

@@ -5,13 +5,13 @@ import Testing
 @testable import StellarCLI
 
 private func translate(_ line: String) throws(Failure) -> [String] {
-    try ComposeCommandLine.translate(line.split(separator: " ").map(String.init)) { $0 == "web" }
+    try ComposeCommandLine.translate(line.split(separator: " ").map(String.init)) { _ in ["web"] }
 }
 
 struct ComposeCommandLineTests {
     @Test(arguments: [
         ("compose -p up up --wait web", "-p up deploy --start --follow --detach web"),
-        ("--dry-run --progress quiet down --remove-orphans", "rm --if-exists --dry-run --progress none"),
+        ("--progress quiet down --remove-orphans", "stop --down --progress none"), ("--dry-run rm", "rm --dry-run"),
         ("deploy --pull=missing web", "deploy web"), ("ps -aq", "ps -q"), ("ps -a web", "ps web"),
         ("stats --format json", "stats --output json"), ("volumes web", "volumes list web"),
         ("images", "images list"), ("images web", "ps --output wide web"),

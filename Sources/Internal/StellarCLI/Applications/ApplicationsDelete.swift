@@ -1,7 +1,6 @@
 import ArgumentParser
 import StellarAPI
 import StellarClient
-import StellarCore
 import StellarRPC
 import SwiftProtobuf
 
@@ -35,19 +34,9 @@ struct ApplicationsDelete: AppVerb {
     @Flag(name: .shortAndLong, help: "Do not ask. sctl asks unless you give full names.")
     var yes = false
 
-    /// `sctl down` sets this, so that it can be repeated. A full name must exist, because it may be a mistyped service.
-    @Flag(help: .hidden) var ifExists = false
-
     func run(with client: ClusterClient) async throws {
         let resolver = try resolver(project)
-        var targets: [String] = []
-        for name in try await resolver.targets(names, for: .destroy) {
-            if ifExists, !names.contains(name), try await !isDeployed(name, client: client) {
-                console.note("\(name) is not deployed on \(resolver.cluster)".singleLine)
-            } else {
-                targets.append(name)
-            }
-        }
+        let targets = try await resolver.targets(names, for: .destroy)
         if dry.dryRun {
             for name in targets { show(try await client.plan(deleting: name)) }
             return
@@ -59,13 +48,5 @@ struct ApplicationsDelete: AppVerb {
             report(name, "deleted")
         }
         try await wait(waiting)
-    }
-
-    private func isDeployed(_ name: String, client: ClusterClient) async throws -> Bool {
-        guard let selection = Selection(name), let app = try await client.existingApp(selection.app) else {
-            return false
-        }
-        guard let service = selection.service, let spec = app.definition.decodedSpec else { return true }
-        return spec.service(named: service) != nil
     }
 }

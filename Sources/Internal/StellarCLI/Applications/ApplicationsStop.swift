@@ -1,6 +1,7 @@
 import ArgumentParser
 import StellarAPI
 import StellarClient
+import StellarCore
 
 struct ApplicationsStop: AppVerb {
     static let configuration = CommandConfiguration.verb(
@@ -9,7 +10,7 @@ struct ApplicationsStop: AppVerb {
         usage: "sctl [global options] applications stop [<name> ...]",
         discussion: """
             The app stays in 'sctl ls'. Use 'sctl start' to start it again with the same number of replicas. \
-            Global services keep running.
+            Global services keep running, but 'sctl down' removes them until the next deploy.
 
             EXAMPLES:
               sctl stop shop     # Stop all services of an app
@@ -30,14 +31,48 @@ struct ApplicationsStop: AppVerb {
     @Flag(name: .shortAndLong, help: "Do not ask before stopping this directory's whole project.")
     var yes = false
 
+    /// Set by `sctl down`, which keeps the app so that the next deploy has the same checks as any other.
+    @Flag(help: .hidden) var down = false
+
     func run(with client: ClusterClient) async throws {
         let resolver = try resolver(project)
         let targets = try await resolver.targets(names, for: .destroy)
         if names.isEmpty, !resolver.isNamed { try resolver.confirm("Stop", targets, yes: yes) }
         for name in try await inStartOrder(targets).reversed() {
+            if down {
+                try await takeDown(name, mustExist: names.contains(name), with: client)
+            } else {
+                try await follow(progress.progress) { try await client.stop(name, progress: $0) }
+            }
+        }
+        if !down { try await reportApps(targets) }
+    }
+
+    /// Removes all containers of an app or a service. Unlike a stop, this can be repeated.
+    private func takeDown(_ name: String, mustExist: Bool, with client: ClusterClient) async throws {
+        guard let selection = Selection(name), selection.replica == nil else {
+            throw ValidationError("\(quoted(name)) is not the name of an app or a service")
+        }
+        let app = try await client.existingApp(selection.app)
+        let spec = app?.definition.decodedSpec
+        guard app == nil || spec != nil else {
+            throw Failure("cannot read the settings of \(name); use: sctl stop \(name)")
+        }
+        let services = (spec?.services ?? []).filter { selection.service ?? $0.name == $0.name }
+        guard !services.isEmpty else {
+            if mustExist { throw Failure("\(name) not found (see: sctl ps)", status: .notFound) }
+            return console.note("\(name) is not deployed")
+        }
+        if services.contains(where: { !$0.isGlobal && $0.replicas > 0 }) {
             try await follow(progress.progress) { try await client.stop(name, progress: $0) }
         }
-        try await reportApps(targets)
+        for service in services where service.isGlobal {
+            try await follow(progress.progress) {
+                try await client.delete("\(selection.app).\(service.name)", progress: $0)
+            }
+        }
+        report(name, "stopped")
+        console.note("\(name) is down, and its data is kept. To start it: sctl up -d")
     }
 }
 

@@ -12,7 +12,7 @@ struct TopLevelVerb<Command: Verb>: Verb {
             abstract: original.abstract,
             usage: original.usage?.replacing("applications \(longName)", with: name),
             discussion: original.discussion,
-            aliases: ([longName] + original.aliases).filter { $0 != name } + (name == "rm" ? ["down"] : [])
+            aliases: ([longName] + original.aliases).filter { $0 != name } + (name == "stop" ? ["down"] : [])
         )
     }
 

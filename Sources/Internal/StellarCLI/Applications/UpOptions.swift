@@ -1,6 +1,5 @@
 import ArgumentParser
 import StellarClient
-import StellarPlatform
 
 /// The arguments that `sctl deploy` shares with `docker compose up`.
 struct UpOptions: ParsableArguments {
@@ -66,17 +65,10 @@ struct UpOptions: ParsableArguments {
     func followLogs(of names: [String], with client: ClusterClient, console: Console) async throws {
         guard follow, !detach else { return }
         console.note("Following the logs. Press Ctrl-C to leave; the app keeps running.")
-        let isTerminal = isatty(STDOUT_FILENO) == 1
-        var printer = LogPrinter(
-            isJSON: false,
-            showsNames: !noLogPrefix,
-            showsTimes: timestamps,
-            isColoured: isTerminal && !noColor && environmentVariable("NO_COLOR") == nil,
-            isRaw: !isTerminal
-        )
-        try await client.readLogs(LogQuery(names: names, last: Self.recentLines, follow: true)) {
-            console.write(printer.lines(of: $0, console: console))
-        }
-        console.write(printer.flush())
+        var logs = try Logs.parse(["--follow", "--tail", "\(Self.recentLines)"])
+        logs.timestamps = timestamps
+        logs.noColor = noColor
+        logs.noLogPrefix = noLogPrefix
+        try await logs.show(names, with: client)
     }
 }

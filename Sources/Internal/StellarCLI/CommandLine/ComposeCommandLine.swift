@@ -14,19 +14,27 @@ struct ComposeCommandLine {
     /// The command as the user typed it, and its main name. Both are empty before the command.
     private var typed = ""
     private var command = ""
-    private let isService: (String) -> Bool
+    private let loadServices: (LeadingOptions) -> Set<String>
+    /// The services of the project that the options before the command select. Few command lines need them.
+    private lazy var services: Set<String> = {
+        var words = result
+        return loadServices(LeadingOptions.extract(from: &words))
+    }()
 
-    /// - Parameter isService: Whether the project in the current directory has a service of this name.
+    /// - Parameter loadServices: Returns the services of a project.
     /// - Throws: The advice for a command or an option that has no direct equivalent.
-    static func translate(_ arguments: [String], isService: @escaping (String) -> Bool) throws(Failure) -> [String] {
-        var line = Self(rest: arguments[...], isService: isService)
+    static func translate(
+        _ arguments: [String],
+        loadServices: @escaping (LeadingOptions) -> Set<String>
+    ) throws(Failure) -> [String] {
+        var line = Self(rest: arguments[...], loadServices: loadServices)
         try line.readCommand()
         return line.result + line.rest
     }
 
-    private init(rest: ArraySlice<String>, isService: @escaping (String) -> Bool) {
+    private init(rest: ArraySlice<String>, loadServices: @escaping (LeadingOptions) -> Set<String>) {
         self.rest = rest
-        self.isService = isService
+        self.loadServices = loadServices
     }
 
     private var runsCommand: Bool { command == "exec" || command == "run" }
@@ -46,8 +54,11 @@ struct ComposeCommandLine {
         typed = name
         var words = [name]
         // After an option, a word may be its value.
-        let services = rest.contains { $0.hasPrefix("-") } ? rest.filter(isService) : Array(rest)
-        switch ComposeEquivalents.command(name, services: services) {
+        var operands = Array(rest)
+        if case .advice? = ComposeEquivalents.command(name, services: []), rest.contains(where: { $0.hasPrefix("-") }) {
+            operands = operands.filter(services.contains)
+        }
+        switch ComposeEquivalents.command(name, services: operands) {
         case .use(let replacement)?: words = replacement
         case .advice(let text)?: throw refusal("sctl has no command \(quoted(name))", text, status: .unknownCommand)
         default: break
@@ -73,10 +84,10 @@ struct ComposeCommandLine {
         guard command == "images" || command == "volumes" else { return false }
         switch CommandTopics.find([command] + rest) {
         case .parse([command], _): break
-        case .unknown(let word, _) where isService(word) || rest.contains("--format"): break
+        case .unknown(let word, _) where services.contains(word) || rest.contains("--format"): break
         default: return false
         }
-        if command == "images", rest.contains(where: isService) {
+        if command == "images", !services.isDisjoint(with: rest) {
             result.replaceSubrange((result.count - 1)..., with: ["ps", "--output", "wide"])
         } else {
             result.append("list")
@@ -123,13 +134,13 @@ struct ComposeCommandLine {
     }
 
     /// Whether an option that both programs have is used as the global option of `sctl`.
-    private func isGlobal(_ name: String, value: String?) -> Bool {
+    private mutating func isGlobal(_ name: String, value: String?) -> Bool {
         switch name {
         case "-q", "--quiet":
             command != "convert" && (result + rest).contains { $0.hasPrefix("-o") || $0.hasPrefix("--output") }
         case "-o", "--output": value.flatMap(OutputStyle.init(rawValue:)) != nil
         case "-a" where command == "cp": rest.count != 2 || result.last != "cp"
-        case "-a": value.map { !$0.hasPrefix("-") && !isService($0) } ?? false
+        case "-a": value.map { !$0.hasPrefix("-") && !services.contains($0) } ?? false
         default: false
         }
     }

@@ -19,7 +19,7 @@ enum ComposeEquivalents {
         let one = services.first ?? "SERVICE"
         return switch name {
         case "up": .use(["deploy", "--start", "--follow"])
-        case "down": .use(["rm", "--if-exists"])
+        case "down": .use(["stop", "--down"])
         case "status": .use(["ps"])
         case "build", "push":
             .advice(
@@ -149,23 +149,23 @@ enum ComposeEquivalents {
 
     private static let removals = [
         Row(["deploy"], "-V", "--renew-anon-volumes", is: deletingVolumes),
-        Row(["rm"], "-v", "--volumes", is: deletingVolumes),
-        Row(["rm", "run"], "--remove-orphans", is: .ignore),
-        Row(["rm"], "--rmi", is: .advice("To remove the cluster's unused images: sctl images prune")),
+        Row(["rm", "stop"], "-v", "--volumes", is: deletingVolumes),
+        Row(["stop", "run"], "--remove-orphans", is: .ignore),
+        Row(["stop"], "--rmi", is: .advice("To remove the cluster's unused images: sctl images prune")),
         Row(["rm"], "-s", "--stop", is: .ignore),
         Row(
             ["rm"],
             "-f",
             "--force",
             is: .advice(
-                "Stopped services have no containers to remove. To remove running ones without a question: sctl down --yes SERVICE"
+                "Stopped services have no containers to remove. To remove running ones without a question: sctl rm --yes SERVICE"
             )
         ),
-        Row(["deploy", "rm", "stop", "restart"], "-t", "--timeout", is: setting("stop_grace_period")),
+        Row(["deploy", "stop", "restart"], "-t", "--timeout", is: setting("stop_grace_period")),
     ]
 
     private static let deletingVolumes = Equivalent.advice(
-        "It would delete the cluster's data. To do that, run sctl down, find the volume with sctl volumes list, and run: sctl volumes delete APP.VOLUME"
+        "It would delete the cluster's data. To do that, run sctl rm, find the volume with sctl volumes list, and run: sctl volumes delete APP.VOLUME"
     )
 
     private static let containers = [

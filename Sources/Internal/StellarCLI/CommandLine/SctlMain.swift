@@ -25,7 +25,12 @@ package enum SctlMain {
         var arguments = arguments
         do {
             arguments = try ComposeCommandLine.translate(arguments) {
-                ProjectOutline.load(in: ".", options: ComposeProject.Options()).services.contains($0)
+                Set(
+                    ProjectOutline.load(
+                        in: ".",
+                        options: ComposeProject.Options(files: $0.files, envFiles: $0.envFiles)
+                    ).services
+                )
             }
         } catch {
             return report(error, asJSON: asksForJSON(arguments), to: console)

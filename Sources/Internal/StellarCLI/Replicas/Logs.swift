@@ -59,6 +59,10 @@ struct Logs: AppVerb {
 
     func run(with client: ClusterClient) async throws {
         let names = try await resolver(project).targets(names, for: .read).map(replica.applied)
+        try await show(names, with: client)
+    }
+
+    func show(_ names: [String], with client: ClusterClient) async throws {
         let isTerminal = isatty(STDOUT_FILENO) == 1
         var printer = LogPrinter(
             isJSON: globals.output == .json,

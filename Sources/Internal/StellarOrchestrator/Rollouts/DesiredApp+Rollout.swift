@@ -302,6 +302,13 @@ extension DesiredApp {
         target.images = good.images
         target.scaled.formUnion(good.scaled ?? [])
         target.declaredReplicas = good.declaredReplicas
+        // A scaled service that the deploy has started is stopped again, and must not count as scaled to zero.
+        for service in app.services
+        where service.replicas > 0 && scaled.contains(service.name)
+            && good.app.service(named: service.name)?.replicas == 0
+        {
+            target.stopped[service.name] = service.replicas
+        }
         target.rollout = nil
         target.rollbackReason = reason
         target.assignment = try target.place(good.app, input, keeping: assignment)
