@@ -87,7 +87,9 @@ extension OCISpecification {
         }
         mounts = SpecMounts.withKernelPathsLast(mounts)
         for hook in edits.hooks ?? [] {
-            let added = Hook(path: hook.path, args: hook.args, env: hook.env, timeout: hook.timeout)
+            // Without variables of its own, a hook would inherit the image's, such as LD_PRELOAD (CVE-2025-23266).
+            let env = hook.env?.nonEmpty ?? [SpecDefaults.path]
+            let added = Hook(path: hook.path, args: hook.args, env: env, timeout: hook.timeout)
             hooks = (hooks ?? [:]).merging([hook.hookName: [added]]) { $0 + $1 }
         }
     }

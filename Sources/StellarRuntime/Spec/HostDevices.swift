@@ -37,7 +37,7 @@ extension OCISpecification.Device {
     /// - Throws: `StellarError` if the node has no device there.
     static func find(_ device: StellarCore.Device, of service: String) throws(StellarError) -> [Self] {
         if let found = Self(path: device.destination, source: device.source) { return [found] }
-        var devices = all(in: device.source)
+        var devices = all(in: device.source).filter(\.isAtKernelPath)
         guard !devices.isEmpty else {
             let place = access(device.source, F_OK) == 0 ? "files in \(device.source)" : device.source
             throw StellarError(
@@ -50,6 +50,18 @@ extension OCISpecification.Device {
             devices[index].path = "/" + (device.destination.pathParts + names).joined(separator: "/")
         }
         return devices
+    }
+
+    /// Whether the kernel gave the device this path. A container that also mounts the directory could otherwise create a
+    /// file for the node's disk there, and get access to it at its next start.
+    var isAtKernelPath: Bool {
+        // Proprietary drivers do not register their character devices.
+        guard let facts = ProcFile.read("/sys/dev/\(type == "b" ? "block" : "char")/\(major):\(minor)/uevent") else {
+            return type == "c"
+        }
+        return facts.split(separator: "\n").contains(
+            "DEVNAME=\(path.pathParts.dropFirst().joined(separator: "/"))"[...]
+        )
     }
 
     /// Completes an entry of a CDI file from the node's device, whose numbers can change at each boot.

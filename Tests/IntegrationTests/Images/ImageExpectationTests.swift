@@ -104,20 +104,22 @@ struct ImageExpectationTests {
             let vendor = "test\(UInt32.random(in: 0...UInt32.max)).example"
             try FileManager.default.createDirectory(atPath: "/var/run/cdi", withIntermediateDirectories: true)
             defer { try? FileManager.default.removeItem(atPath: "/var/run/cdi/\(vendor).yaml") }
-            func installDriver(_ version: String) throws {
+            func installDriver(_ version: String) async throws {
+                let library = try host.file(version, version)
+                try await ChildProcess.check("chmod", ["a+r", library])
                 try """
                 kind: \(vendor)/gpu
                 devices: [{name: all, containerEdits: {deviceNodes: [{path: /dev/gpu0, hostPath: /dev/net/tun}]}}]
                 containerEdits:
                   env: [DRIVER=\(version)]
-                  mounts: [{hostPath: \(host.file(version, version)), containerPath: /driver, options: [ro, bind]}]
+                  mounts: [{hostPath: \(library), containerPath: /driver, options: [ro, bind]}]
                   hooks: [{hookName: createContainer, path: /bin/sh, args: [sh, -c, ": > \(host.directory)/hook"]}]
                 """.write(toFile: "/var/run/cdi/\(vendor).yaml", atomically: true, encoding: .utf8)
             }
             func shell(_ service: String, _ script: String) async throws -> String {
                 try await host.sctl("exec", "media.\(service)", "--", "sh", "-ec", script)
             }
-            try installDriver("v1")
+            try await installDriver("v1")
             _ = try host.file("key", "hidden")
             try await host.sctl(
                 "deploy",
@@ -129,7 +131,7 @@ struct ImageExpectationTests {
             try await expectEqual(shell("app", "touch /tmp/kept; " + look), "v1 v1 hidden /dev/dri/tun\n")
             #expect(FileManager.default.fileExists(atPath: "\(host.directory)/hook"))
 
-            try installDriver("v2")
+            try await installDriver("v2")
             try FileManager.default.removeItem(atPath: "\(host.directory)/v1")
             for (starts, target) in [(2, nil), (3, "media.vpn"), (4, "media")] as [(Int, String?)] {
                 if let target {

@@ -202,6 +202,11 @@ struct OCISpecificationTests {
         #expect(specification.mounts.first { $0.destination == "/sys" }?.options.contains("rw") == true)
     }
 
+    @Test(arguments: ["/dev/null", "/dev/dri/null"]) func plantedDevicesAreRecognized(path: String) {
+        let device = OCISpecification.Device(path: path, type: "c", major: 1, minor: 3, fileMode: 0, uid: 0, gid: 0)
+        #expect(device.isAtKernelPath == (path == "/dev/null"))
+    }
+
     @Test func cdiDevicesShareTheEditsOfTheirFile() throws {
         let directory = "/tmp/stellar-cdi-\(UUID())"
         try FileManager.default.createDirectory(atPath: directory, withIntermediateDirectories: true)
@@ -219,7 +224,7 @@ struct OCISpecificationTests {
         service.devices = [.init(source: "a.b/gpu=0"), .init(source: "a.b/gpu=1")]
         var specification = try make()
         try ServiceDevices(service, cdiDirectories: [directory]).apply(to: &specification)
-        #expect(specification.hooks == ["prestart": [.init(path: "/h")]])
+        #expect(specification.hooks == ["prestart": [.init(path: "/h", env: [SpecDefaults.path])]])
         #expect(specification.process.env.filter { $0.hasPrefix("A=") } == ["A=cdi"])
         #expect(specification.process.user.additionalGids.contains(44))
         #expect(specification.linux.resources.devices.map(\.major) == [nil, 1])

@@ -77,6 +77,8 @@ services:
     <<: *probe
     command: [sh, /probe.sh, serve, "8001"]
     network_mode: host
+    # Nothing has mounted sysfs in the lab's network namespace, so a read-only first mount would apply to both.
+    depends_on: [host]
 
   isolated:
     <<: *probe
