@@ -200,7 +200,19 @@ struct RolloutDriver {
         )
         let occasion = (dispatched == nil ? watcher?.command.occasion : nil) ?? .noticed
         let report = RolloutMonitor.deferringReadiness(of: monitored, progress)
+        // A node that has learned of this state through the store has gone ahead without reporting its steps.
+        let steps = dispatched == nil ? [] : plan.steps
+        let removed = steps.filter { $0.action == .remove }
+        for step in removed { report(SlotProgress(id: step.slot.id, node: step.node, state: .deleting)) }
+        for step in steps
+        where [.create, .replace].contains(step.action) && updated.contains(where: { $0.id == step.slot.id }) {
+            report(SlotProgress(id: step.slot.id, node: step.node, state: .creating))
+        }
         let outcome = await context.dispatcher.apply(records, plan, on: nodes, occasion, report)
+        let unfinished = outcome.unreachable.union(outcome.failures.map(\.id))
+        for step in removed where outcome.superseded == nil && !unfinished.contains(step.slot.id) {
+            report(SlotProgress(id: step.slot.id, node: step.node, state: .removed))
+        }
         // A node has a newer command for the app. Fetch that command, so that `dispatchLatest` sees it and ends this
         // rollout.
         if outcome.superseded != nil { await context.witnesses.catchUp(name) }
