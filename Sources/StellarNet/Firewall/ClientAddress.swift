@@ -80,7 +80,11 @@ extension NetworkPolicy {
         var table = table
         var writes: [String] = []
         var echoes: [String] = []
-        var translations: [String] = []
+        // Docker 28 drops the replies to its containers, unless their connections are masqueraded.
+        var translations = [
+            "ct status dnat ct original ip daddr != \(subnet) \(privateClient) ip daddr \(subnet) "
+                + "meta iifkind \"bridge\" iifname != @open-bridges snat ip to \(gateway)"
+        ]
         for (name, mask, _) in subnetSets {
             let forwarded = "\(syn) ct status dnat \(client) ip daddr & \(mask) == @\(name)"
             let hostBits = IPv4Address(rawValue: ~mask.rawValue)

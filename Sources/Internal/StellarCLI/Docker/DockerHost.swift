@@ -99,7 +99,7 @@ struct DockerHost {
             source.map {
                 "timeout 60 find -L \($0.shellQuoted) -type f '(' -size +\(FileTree.maximumSize)c -printf 'large  %p\\n' "
                     + "-o -exec sha256sum {} + ')' | head -n \(FileTree.maximumEntries + 1)"
-            } ?? "docker cp \("\(container.name):\(path)".shellQuoted) - | tar -xOf - | sha256sum"
+            } ?? "timeout 60 docker cp \("\(container.name):\(path)".shellQuoted) - | tar -xOf - | sha256sum"
         let lines = try run("exec 2>/dev/null; \(script)", or: "cannot read the project's files").split(separator: "\n")
         return lines.reduce(into: [:]) { checksums, line in
             let parts = line.split(separator: "  \(source ?? "-")", maxSplits: 1, omittingEmptySubsequences: false)
