@@ -43,10 +43,9 @@ extension ServiceTranslator {
             )
         }
         if isUDP, (first...last).contains(ClusterListener.olderWireGuardPort) {
-            let advice = ClusterListener.advice(forPortHeldBy: ClusterListener.wireguard.rawValue)
             diagnostics.require(
                 port,
-                "a cluster that was created by hand or with version 0.4.0 uses port \(ClusterListener.olderWireGuardPort)/udp; if yours does, \(advice)"
+                "some clusters use port \(ClusterListener.olderWireGuardPort)/udp for their own tunnel; check with sctl deploy --dry-run"
             )
         }
         guard

@@ -51,6 +51,7 @@ extension ProjectTranslator {
         let links = services.flatMap { $0["links"]?.items ?? [] }.filter {
             ($0.text + ":").hasPrefix(service.key + ":")
         }
-        return service.adding("docker-only", to: "profiles") + (dependencies + links).flatMap(\.removal)
+        let profile = TraefikServer.isTraefik(service) ? "traefik" : "docker-only"
+        return service.adding(profile, to: "profiles") + (dependencies + links).flatMap(\.removal)
     }
 }
