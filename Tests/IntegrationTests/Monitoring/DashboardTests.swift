@@ -22,7 +22,7 @@ struct DashboardTests {
             image: busybox
             replicas: 2
             stop_grace_period: 1ms
-            endpoints: ["shop.test:80/https"]
+            endpoints: ["shop.test:80/https", "10.77.0.2:80/http"]
             labels: ["note=\(markup) \(version)"]
             health_check: {type: exec, command: [test, -e, /ready], interval: 500ms, timeout: 30s, start_period: 10m}
             process:
@@ -48,7 +48,6 @@ struct DashboardTests {
             _ = try await cluster.push("library/busybox", .busybox())
             for node in nodes {
                 node.flags = node === nodes[0] ? [] : ["--peer", nodes[0].address]
-                try node.useOwnHosts("127.0.0.1 localhost\n\(nodes[1].address) shop.test\n")
                 try await node.start()
             }
             for node in nodes { try await node.sees(nodes.map { ($0, "alive") }) }
@@ -203,7 +202,7 @@ struct DashboardTests {
         try await node.sctl("exec", "shop.db", "--", "sh", "-c", "head -c 3072 /dev/urandom > /data/file")
         try await node.sctl("backups", "setup", "\(node.directory)/repository")
         try await node.sctl("backups", "run")
-        try await browser.waitFor("shop.test points only to this node")
+        try await browser.waitFor("10.77.0.2 points only to this node")
         try await browser.waitFor("shop.data Recent writes are lost", "You can restore its backup", "ago, 3 KiB")
         try await expectValue(browser.text()) { !$0.contains("Data is lost") }
     }
