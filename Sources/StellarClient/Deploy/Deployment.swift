@@ -170,6 +170,7 @@ public struct Deployment: Sendable {
         // An app that was made in code must not make the cluster forget which files the app comes from.
         let label = DeployRisk.optionsLabel
         if spec.app.labels[label] == nil { spec.app.labels[label] = old.labels[label] }
+        spec.app.labels[Placement.dockerNodeLabel] = old.labels[Placement.dockerNodeLabel]
         let removesService = old.services.contains { spec.app.service(named: $0.name) == nil }
         let volumes = removesService ? try await client.volumes(of: name).map(\.id) : []
         var risks = DeployRisk.all(replacing: old, with: spec, volumes: volumes)

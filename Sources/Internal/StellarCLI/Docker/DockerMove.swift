@@ -70,8 +70,15 @@ final class DockerMove {
         (self.verb, self.app, project) = (verb, app, name)
         existing = try await verb.withCluster { client in
             guard try await client.existingApp(app.name) == nil else {
-                let advice = "to update it, leave out --from-docker; to start over: sctl rm \(app.name)"
-                throw Failure("\(app.name) is already deployed; \(advice)", status: .conflict)
+                throw Failure(
+                    "\(app.name) is already deployed, and its data in the cluster may be newer than Docker's",
+                    status: .conflict,
+                    notes: [
+                        "If a move was interrupted, see whether it has completed: sctl why \(app.name)",
+                        "If so, run docker compose down on the Docker host, and deploy without --from-docker from now on.",
+                        "To start over with Docker's data: sctl rm \(app.name)",
+                    ]
+                )
             }
             return Set(try await client.volumes(of: app.name).map(\.id))
         }
@@ -291,7 +298,7 @@ final class DockerMove {
             isStopped = true
             if !running.isEmpty {
                 console.note(
-                    "Stopping \(project) on Docker. To undo that: docker start \(running.joined(separator: " "))"
+                    "Stopping \(project) on Docker. To go back, run sctl rm \(app.name), and then on \(host.name): docker start \(running.joined(separator: " "))"
                         .singleLine
                 )
             }

@@ -164,10 +164,11 @@ extension PortTable {
         else {
             return nil
         }
+        let start =
+            claim.app == served.name ? "If it is your own reverse proxy, remove that service. Otherwise" : "Either"
         return "\(claim.service) publishes port \(claim.port), which Stellar's proxy needs to serve \(host) of "
-            + "app \(served.name). Either serve \(claim.service) through the proxy too, by replacing the port with an "
+            + "app \(served.name). \(start) serve \(claim.service) through the proxy too, by replacing the port with an "
             + "HTTP endpoint (\"endpoints\", or x-ports in a compose file), or move it to another port, such as 8080"
-            + (claim.app == served.name ? ". If it is the app's own reverse proxy, remove the service" : "")
     }
 }
 
