@@ -141,6 +141,7 @@ struct ReplicaStreamTests {
             $1 run my_db sh -c 'echo $VIA'
             $1 run --entrypoint 'sh -c' web 'echo ${VIA-none}'
             $1 logs --tail all --no-color
+            $1 logs wbe 2>&1 | grep -q 'services: my_db, web'
             $1 stop 2>&1 | grep -o 'would stop habits on'
             $1 stop my_db web && $1 ps -q --status running
             $1 start web my_db && (cd / && $1 -p habits ps --services --status running)

@@ -61,13 +61,16 @@ package enum SctlMain {
             case .parse(let path, let own):
                 var style: OutputStyle? = asksForJSON ? .json : nil
                 guard
-                    let failure = await run(
+                    var failure = await run(
                         console: console,
                         path: path,
                         style: &style,
                         parse: { try parse(arguments, path: path, own: own) }
                     )
                 else { return .ok }
+                if ["logs", "exec", "cp", "restart", "stop", "start", "rm", "scale"].contains(path.last) {
+                    failure.notes += serviceHint(for: failure, arguments: own)
+                }
                 let runsCommand = path == ["exec"] || path == ["run"]
                 return report(
                     runsCommand ? failure.besideCommand : failure,
@@ -126,6 +129,15 @@ package enum SctlMain {
             console.print(HelpText.arranged(Sctl.fullMessage(for: error)))
             return nil
         }
+    }
+
+    /// Lists the project's services if a name on the command line was not found, because it may be a typo.
+    private static func serviceHint(for failure: Failure, arguments: [String]) -> [String] {
+        guard failure.status == .notFound, let message = failure.messages.first,
+            arguments.contains(where: { !$0.contains(".") && " \(message)".contains(" \($0) not found") }),
+            let project = try? ProjectOption.load(named: nil).project, !project.services.isEmpty
+        else { return [] }
+        return ["This project's services: \(project.services.sorted().joined(separator: ", "))".singleLine]
     }
 
     private static func report(_ failure: Failure, asJSON: Bool, to console: Console) -> SctlExit {

@@ -13,6 +13,8 @@ struct Top: AppVerb {
             On a terminal, the table refreshes until you press q. Otherwise it is printed once. A CPU usage of 100% \
             is one full core. Memory does not include file cache that the kernel can reclaim.
 
+            To list a replica's processes, run 'sctl exec SERVICE ps'.
+
             EXAMPLES:
               sctl top shop     # Show one app
               sctl top -o json  # Print the counters since each container started
