@@ -189,9 +189,16 @@ public struct Deployment: Sendable {
         for (index, service) in spec.app.services.enumerated() {
             let copy = DockerOrigin.copiedImage(of: service, in: name)
             guard old.service(named: service.name)?.image.hasPrefix(copy) == true, service.pullPolicy != .always,
-                !pulls.contains(service.name) || service.pullPolicy == .never,
                 try await client.imageNames().union(builds.map(\.image)).isDisjoint(with: service.pushedNames(in: name))
             else { continue }
+            if pulls.contains(service.name), service.pullPolicy != .never {
+                var request = ImagesPushStart()
+                request.name = service.image
+                request.app = name
+                // An image that was built on the Docker host must not keep the others from being pulled.
+                if try await client.query({ [request] in try await $0.images.lookUp(request) }).inRegistry { continue }
+                await answers.warn("cannot pull \(service.image): its registry lacks it, or is unreachable")
+            }
             spec.app.services[index].image = copy
             await answers.note("\(service.name) keeps the image that was copied from Docker")
         }
@@ -330,7 +337,13 @@ public struct Deployment: Sendable {
     public func run(progress: @escaping ClusterClient.ProgressHandler = { _ in }) async throws -> DeployResult {
         var deployment = self
         try await deployment.upload(progress: progress)
-        return try await client.follow(progress) { try await $0.application.create(deployment.request, progress: $1) }
+        var result = try await client.follow(progress) {
+            try await $0.application.create(deployment.request, progress: $1)
+        }
+        if let services = selection.services {
+            result.urls.removeAll { url in !services.contains { url.service == "\(name).\($0)" } }
+        }
+        return result
     }
 }
 

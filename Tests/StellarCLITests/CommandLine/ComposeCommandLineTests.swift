@@ -14,7 +14,7 @@ struct ComposeCommandLineTests {
         ("--progress quiet down --remove-orphans", "stop --down --progress none"), ("--dry-run rm", "rm --dry-run"),
         ("deploy --pull=missing web", "deploy web"), ("ps -aq", "ps -q"), ("ps -a web", "ps web"),
         ("stats --format json", "stats --output json"), ("volumes web", "volumes list web"),
-        ("images", "images list"), ("images web", "ps --output wide web"),
+        ("images", "ps --output wide"), ("images web", "ps --output wide web"),
     ])
     func rewrites(line: String, expected: String) throws {
         try expectEqual(translate(line).joined(separator: " "), expected)

@@ -87,7 +87,8 @@ struct ComposeCommandLine {
         case .unknown(let word, _) where services.contains(word) || rest.contains("--format"): break
         default: return false
         }
-        if command == "images", !services.isDisjoint(with: rest) {
+        // In a project, the replicas show which images it uses.
+        if command == "images", rest.isEmpty ? !services.isEmpty : !services.isDisjoint(with: rest) {
             result.replaceSubrange((result.count - 1)..., with: ["ps", "--output", "wide"])
         } else {
             result.append("list")
