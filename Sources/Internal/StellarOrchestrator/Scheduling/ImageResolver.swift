@@ -100,7 +100,7 @@ struct ImageResolver {
             guard ImagePulls().policy(of: users) == .never, let name = ImageReference(image), name.digest == nil,
                 !name.isPushed,
                 !services.contains(where: { $0.image == name.pushed(for: command.app)?.description }),
-                await firstDigest(of: image, .never, on: context.nodes().filter(\.isReachable)) == nil
+                await firstDigest(of: image, .never, on: context.nodes().filter(\.isAvailable)) == nil
             else { continue }
             missing.append(image)
         }
