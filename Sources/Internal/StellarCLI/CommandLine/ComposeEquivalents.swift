@@ -173,7 +173,9 @@ enum ComposeEquivalents {
             ["exec"],
             "-d",
             "--detach",
-            is: .advice("To run in the background: sctl exec -T SERVICE sh -c 'COMMAND >/dev/null 2>&1 &'")
+            is: .advice(
+                "The command stops when sctl exits. Leave sctl running: sctl exec SERVICE COMMAND < /dev/null &\nOr add the command to x-jobs, deploy, and run: sctl jobs run JOB"
+            )
         ),
         Row(["run"], "-d", "--detach", is: .advice("Add the command to x-jobs, deploy, and run: sctl jobs run JOB")),
         Row(["exec"], "--privileged", is: setting("privileged: true")),
