@@ -229,6 +229,8 @@ public struct Deployment: Sendable {
         let needed = spec.app.services.filter { images[$0.name] == nil }.flatMap { $0.pushedNames(in: name) }
         // One build may be the base of another, so keep all or none.
         if !builds.contains(where: { needed.contains($0.image) }) { builds = [] }
+        // Docker's images need not come from this checkout.
+        commit = nil
         spec.app.labels[Placement.dockerNodeLabel] = node
         spec.app.labels[DockerOrigin.directoryLabel] = project.map { fingerprint(of: $0.directory) }
     }

@@ -111,9 +111,9 @@ final class DockerMove {
         if let taken = existing.intersection(volumeIDs).sorted().nonEmpty {
             let advice = taken.map { "  sctl volumes delete \($0)" }
             throw Failure(
-                "the cluster already has data of \(app.name)",
+                "the cluster already has data of \(app.name), which may be newer than Docker's",
                 status: .conflict,
-                notes: ["If you do not need it, run:"] + advice
+                notes: ["To keep it, deploy without --from-docker. To replace it with Docker's, first run:"] + advice
             )
         }
         for item in data { console.note("\(item.path) on \(host.name) becomes volume \(item.volume)".singleLine) }
@@ -278,6 +278,7 @@ final class DockerMove {
     /// Copies the data, stops the Docker project, and calls `deploy`. If anything fails, Docker runs the project again.
     func run(_ deploy: () async throws -> Void) async throws {
         var isStopped = false
+        var mayBeDeployed = false
         do {
             let time = try await copyWhileRunning()
             guard
@@ -310,10 +311,11 @@ final class DockerMove {
                 try await volumeIDs.isSubset(of: verb.withCluster { try await $0.volumes(of: app.name).map(\.id) })
             }
             try Interruption.check()
+            mayBeDeployed = true
             try await deploy()
         } catch {
             var failure = error as? Failure ?? Failure(error, endpoint: try? verb.globals.endpoint())
-            if isStopped { failure.notes += await undo() }
+            if isStopped { failure.notes += await undo(mayBeDeployed: mayBeDeployed) }
             for volume in tokens.keys { try? await call("discard", volume) }
             throw failure
         }
@@ -334,7 +336,7 @@ final class DockerMove {
     }
 
     /// Removes the app and its new volumes, and starts the old containers. Returns what the user needs to know.
-    private func undo() async -> [String] {
+    private func undo(mayBeDeployed: Bool) async -> [String] {
         Interruption.postpone()
         var notes: [String] = []
         do {
@@ -347,9 +349,13 @@ final class DockerMove {
                     _ = try await client.volumes.delete(.with { $0.name = "\(volume)" })
                 }
             }
-            notes.append("\(app.name) was removed from the cluster again. Its volumes there are in the trash.")
+            if mayBeDeployed {
+                notes.append("\(app.name) was removed from the cluster again. Its volumes there are in the trash.")
+            }
         } catch {
-            notes.append("\(app.name) may still be in the cluster. To remove it: sctl rm \(app.name)")
+            if mayBeDeployed {
+                notes.append("\(app.name) may be running in the cluster. To remove it: sctl rm \(app.name)")
+            }
         }
         guard !running.isEmpty else { return notes }
         // Docker finishes an interrupted stop by itself, and ignores a start until then.

@@ -141,6 +141,7 @@ extension ApplicationFieldChange {
         var changes = after.app.fieldChanges(since: before.app).map { ApplicationFieldChange($0, of: after.app.name) }
         for (var new, newPinned) in zip(after.app.services, after.app.pinned(to: after.images).services) {
             guard var old = before.app.service(named: new.name) else { continue }
+            if old.image == newPinned.image { new.image = old.image }
             // If the tag is the same, compare the digests, because the tag may have been pushed again.
             if old.image == new.image, let oldDigest = before.images[old.image], after.images[new.image] != nil {
                 old.image = ImageReference(old.image)?.pinned(to: oldDigest).description ?? old.image

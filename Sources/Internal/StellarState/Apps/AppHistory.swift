@@ -278,9 +278,12 @@ extension DesiredApp {
         let names = Set((app.services + earlier.app.services).map(\.name)).sorted()
         return names.compactMap { name in
             guard let new = app.service(named: name) else { return "\(name): removed" }
-            guard let old = earlier.app.service(named: name) else { return "\(name): added" }
+            guard var old = earlier.app.service(named: name) else { return "\(name): added" }
+            // A move from Docker puts the digest into the name, and the next deploy keeps it beside the name.
+            let isSameImage = images[new.image].map { "\(new.image)@\($0)" } == old.image
+            if isSameImage { old.image = new.image }
             var fields = Self.fields(of: new, since: old)
-            if new.image == old.image, images[new.image] != earlier.images[old.image] {
+            if !isSameImage, new.image == old.image, images[new.image] != earlier.images[old.image] {
                 fields.insert("image (different build, same tag)", at: 0)
             }
             return fields.isEmpty ? nil : "\(name): \(fields.joined(separator: ", "))"
