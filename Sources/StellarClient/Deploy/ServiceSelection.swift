@@ -4,7 +4,7 @@ package import StellarCore
 /// Applies the options of a deploy that name services.
 struct ServiceSelection: Sendable {
     /// Counts the forced recreations of a service. A new value makes an ordinary rolling update, on nodes of any version.
-    private static let recreationPrefix = "STELLAR_RECREATED="
+    fileprivate static let recreationPrefix = "STELLAR_RECREATED="
 
     /// The services that the deploy changes or removes; nil for the whole app.
     private(set) var services: Set<String>?
@@ -88,6 +88,11 @@ struct ServiceSelection: Sendable {
         guard count > 0 else { return }
         service.process.env = service.process.env.filter { !$0.hasPrefix(prefix) } + ["\(prefix)\(count)"]
     }
+}
+
+extension Service.Process {
+    /// The variables without the one that a deploy adds to replace unchanged containers.
+    package var declaredEnv: [String] { env.filter { !$0.hasPrefix(ServiceSelection.recreationPrefix) } }
 }
 
 extension AppSpec {

@@ -137,9 +137,10 @@ struct ReplicaStreamTests {
             $1 exec web cat <&-
             $1 cp my_db:/data/file . && cat file
             $1 volumes list -o name data
-            $1 run --rm --no-deps web sh -c 'echo $VIA'
-            $1 run my_db sh -c 'echo $VIA'
-            $1 run --entrypoint 'sh -c' web 'echo ${VIA-none}'
+            KEY=2 $1 run web true 2>&1 | grep 'differs in: KEY$' >&2
+            KEY=1 $1 run --rm --no-deps web sh -c 'echo $VIA'
+            KEY=2 $1 run my_db sh -c 'echo $VIA'
+            KEY=2 $1 run -e KEY --entrypoint 'sh -c' web 'echo ${VIA-none}'
             $1 logs --tail all --no-color
             $1 logs wbe 2>&1 | grep -q 'services: my_db, web'
             $1 stop 2>&1 | grep -o 'would stop habits on'

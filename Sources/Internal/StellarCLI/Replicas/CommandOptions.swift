@@ -46,6 +46,13 @@ struct CommandOptions: ParsableArguments {
     )
     var node: String?
 
+    /// The values of `--env`, as `NAME=VALUE`.
+    var variables: [String] {
+        env.compactMap { variable in
+            variable.contains("=") ? variable : environmentVariable(variable).map { "\(variable)=\($0)" }
+        }
+    }
+
     /// Returns the command to run: the arguments after the name, without a leading `--`.
     static func command(_ words: [String]) -> [String] {
         Array(words.dropFirst().first == "--" ? words.dropFirst(2) : words.dropFirst())
@@ -75,9 +82,7 @@ struct CommandOptions: ParsableArguments {
         command.node = node
         command.user = user
         command.workingDirectory = workdir
-        command.environment = env.compactMap { variable in
-            variable.contains("=") ? variable : environmentVariable(variable).map { "\(variable)=\($0)" }
-        }
+        command.environment = variables
         command.hasInput = hasInput
         if hasTerminal { command.terminal = (TerminalSize.ofInput.columns, TerminalSize.ofInput.rows) }
         return command

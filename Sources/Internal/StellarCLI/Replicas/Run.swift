@@ -2,6 +2,7 @@ import ArgumentParser
 import StellarAPI
 import StellarClient
 import StellarCompose
+import StellarCore
 import StellarPlatform
 import StellarRPC
 
@@ -14,6 +15,9 @@ struct Run: Verb {
             The container uses an image, or the image, environment, network and volumes of a service. 'shop.web' is \
             treated as a service if an app named 'shop' exists. The container is removed when the command exits, and \
             sctl exits with the command's exit code, with 127 if the command is not found, or with 125 if sctl fails.
+
+            A service runs as it is deployed. Its short name is refused if the project's variables, image name or \
+            command differ from that; APP.SERVICE skips this check. Nothing is built.
 
             As in Docker, the command is passed to the entrypoint. A command after -- replaces the entrypoint instead. \
             Input and the terminal work as in 'sctl exec'. To name the project, write 'sctl -p APP run'.
@@ -86,7 +90,12 @@ struct Run: Verb {
         let resolver = try resolver(nil)
         let resolved = try await resolver.target(name, for: .read)
         let app = String(name.prefix { $0 != "." })
-        if resolved != name { return .newContainer(service: resolved) }
+        if resolved != name {
+            if resolver.project.services.contains(name) {
+                try await checkIsDeployed(name, as: resolved, client: client)
+            }
+            return .newContainer(service: resolved)
+        }
         if try await client.apps().contains(where: { $0.name == app }) { return .newContainer(service: name) }
         guard resolver.project.problem == nil else {
             throw Failure(
@@ -94,6 +103,59 @@ struct Run: Verb {
             )
         }
         return .image(name)
+    }
+
+    /// Refuses a service whose local settings are not the deployed ones. Compose would use the local ones, which may
+    /// point to another database.
+    private func checkIsDeployed(_ key: String, as fullName: String, client: ClusterClient) async throws {
+        guard let selection = Selection(fullName), let name = selection.service else { return }
+        guard let deployed = try await client.definition(of: selection.app).app.service(named: name) else {
+            throw Failure("\(fullName) is not deployed; to deploy it: sctl up -d \(key)", status: .notFound)
+        }
+        let leading = LeadingOptions.current
+        var input = ComposeProject.Options(
+            files: leading.files,
+            name: leading.name,
+            profiles: leading.profiles,
+            envFiles: leading.envFiles
+        )
+        input.services = [key]
+        let asDeployed = "To use the deployed settings, write \(fullName) instead of \(key)."
+        let local: Service?
+        do {
+            local = try ComposeProject(options: input).app.service(named: name)
+        } catch {
+            throw Failure(error.diagnostics.map(\.description), status: .badAppFile, notes: [asDeployed])
+        }
+        guard let changes = local.map({ differences(between: $0, and: deployed) }), !changes.isEmpty else { return }
+        throw Failure(
+            "run uses the deployed \(key), but this project differs in: \(changes.joined(separator: ", "))".singleLine,
+            notes: [
+                "To set a variable for this run only, add -e NAME=VALUE before \(key).",
+                "To deploy the changes first: sctl up -d \(key)", asDeployed,
+            ]
+        )
+    }
+
+    /// Names the variables and settings that differ, except those that the command line replaces.
+    private func differences(between local: Service, and deployed: Service) -> [String] {
+        let (new, old) = (local.process, deployed.process)
+        var names = Service.Process.variables(
+            differingBetween: new.declaredEnv + options.variables,
+            and: old.declaredEnv + options.variables
+        )
+        // A deploy renames the images that it builds or copies, and a move from Docker adds a digest.
+        if local.build == nil, let running = ImageReference(deployed.image), !running.isPushed,
+            let wanted = ImageReference(local.image), wanted != running, wanted != running.unpinned
+        {
+            names.append("image")
+        }
+        guard entrypoint == nil else { return names }
+        if new.entrypoint != old.entrypoint { names.append("entrypoint") }
+        if CommandOptions.command(words).isEmpty, new.args + new.command != old.args + old.command {
+            names.append("command")
+        }
+        return names
     }
 
     func run() async throws {
