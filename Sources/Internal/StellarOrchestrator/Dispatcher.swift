@@ -1,6 +1,7 @@
 import StellarCore
 import StellarState
 import StellarStore
+import StellarSystem
 
 /// Calls the agents of several nodes in parallel. Unreachable nodes are skipped, and get the app's records later through
 /// store replication.
@@ -45,8 +46,12 @@ struct Dispatcher {
         guard let node = await context.nodes().first(where: { $0.id == assignment[id] }),
             let status = context.store.status(of: id, on: node.id)
         else { return [] }
+        // A process that exits at once gets no start time, so the status may still have that of an earlier version.
+        let commandTime = context.cache.current.versions[id.app]?.command.time ?? 0
+        let isStale = status.pid == 0 && status.startedAt < commandTime
+        let second = isStale ? context.clock.unixSeconds : status.startedAt
         // The start time is rounded down to a second, so ask for the middle of that second.
-        let (start, didOverflow) = status.startedAt.multipliedReportingOverflow(by: 1000)
+        let (start, didOverflow) = second.multipliedReportingOverflow(by: 1000)
         let lines = await context.agent(of: node).lastLines(
             of: id,
             since: didOverflow ? 0 : min(start, .max - 500) + 500
