@@ -71,26 +71,19 @@ package struct CommandRunner: Sendable {
             backsUp: backsUp,
             commit: commit
         )
+        let uploaded = Array(secrets.values.keys)
         let ticket = pending.queue.add(record)
         defer { pending.queue.remove(ticket) }
         let hasCancelled = try await cancelSupersededCommands(by: record, ticket: ticket, progress)
         return try await context.witnesses.publishing(command.app) {
             var started: Started?
-            let write = try await ImageUpdateCheck(context: context).reportingWarnings(
-                about: command,
-                pulls: pulls,
-                to: progress
-            ) {
+            let updates = ImageUpdateCheck(context: context)
+            let write = try await updates.reportingWarnings(about: command, pulls: pulls, to: progress) {
                 try await rollouts.watching(command, progress) {
                     let result: (write: AppVersion.Write?, started: Started?) = try await context.withApp(command.app) {
                         defer { pending.queue.remove(ticket) }
                         try pending.queue.checkNotCancelled(ticket)
-                        try await checks.check(
-                            command,
-                            expecting: expectedVersion,
-                            uploading: Array(secrets.values.keys),
-                            at: .run
-                        )
+                        try await checks.check(command, expecting: expectedVersion, uploading: uploaded, at: .run)
                         if let spec = command.newSpec { try await save(files, of: spec) }
                         var record = record
                         record.command = try await SecretCommands(context: context).prepare(command, input: secrets)
