@@ -44,6 +44,9 @@ package struct Permissions: Sendable {
         return versions.map {
             var version = $0
             version.diff.removeAll { [$0.oldValue, $0.newValue].contains(FieldChange.mask) }
+            version.changes = version.changes.map {
+                $0.replacing(/variable [^,]*(, variable [^,]*)*(, and \d+ more)?/, with: "variables")
+            }
             return version
         }
     }
