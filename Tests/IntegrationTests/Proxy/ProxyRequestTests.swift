@@ -127,14 +127,14 @@ struct ProxyRequestTests {
             #expect(closed.hasSuffix(" 502") && closed.contains("closed the connection"), "\(closed)")
             try await expectEqual(lab.curl("http://web.test/closed"), "1 200")
             try await expectValue(lab.curl("http://slow.test/silent")) { $0.contains("did not respond in time") }
+            let truncated = "POST /truncated HTTP/1.1\r\nHost: web.test\r\nContent-Length: 9\r\n\r\nx"
+            try await expectValue(lab.send(truncated, hangingUp: true)) { $0.hasPrefix("HTTP/1.1 400") }
+            try await expectEqual(lab.curl("http://web.test/closed", "-d", "é{x}"), "1 200")
+
             for options in ["-G", "-HTransfer-Encoding: chunked"] {
                 let refused = try await lab.curl("http://deaf.test/", options, "-d", "x")
                 #expect(refused.hasSuffix(" 502") && refused.contains("could not connect"), "\(refused)")
             }
-
-            let truncated = "POST /truncated HTTP/1.1\r\nHost: web.test\r\nContent-Length: 9\r\n\r\nx"
-            try await expectValue(lab.send(truncated, hangingUp: true)) { $0.hasPrefix("HTTP/1.1 400") }
-            try await expectEqual(lab.curl("http://web.test/closed", "-d", "é{x}"), "1 200")
 
             let log = try await lab.node.sctl("proxy", "logs", "web")
             #expect(!log.contains("truncated"), "\(log)")
