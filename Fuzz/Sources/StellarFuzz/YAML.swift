@@ -1,8 +1,7 @@
-import StellarYAML
-
 @testable import StellarCompose
 @testable import StellarCore
 @testable import StellarRuntime
+@testable import StellarYAML
 
 @Sendable func fuzzYAML(_ input: [UInt8]) {
     _ = try? CDIFile(input, isJSON: false)
