@@ -254,13 +254,24 @@ repair() {
     if is_containerd_broken; then
         echo "Restarting containerd" >&2
         systemctl -q unmask containerd
+        ! systemctl -q is-active containerd || stop_tasks
         systemctl restart containerd || fail "containerd does not start; see its log on the host: journalctl -u containerd"
         lost=containerd
     fi
     [ -n "$lost" ] || return 0
     # The daemon looks for some programs only when it starts.
-    systemctl try-restart stellar
+    systemctl restart stellar
     echo repaired
+}
+
+# A containerd that has lost its records forgets the running containers when it restarts. They would keep writing to their
+# volumes beside their replacements.
+stop_tasks() {
+    systemctl stop stellar
+    set -- ctr --namespace "$(setting Namespace default)" tasks
+    for task in $("$@" list --quiet); do "$@" kill "$task" > /dev/null 2>&1 || true; done
+    for _ in $(seq 30); do "$@" list | grep -q RUNNING || break; sleep 1; done
+    for task in $("$@" list --quiet); do "$@" delete --force "$task" > /dev/null 2>&1 || true; done
 }
 
 # Whether containerd.service is stopped, or runs on a deleted directory. Docker's uninstall instructions delete it.

@@ -267,6 +267,8 @@ keeps_containerd_when_docker_is_removed() {
 }
 
 repairs_a_node() {
+    # The reboot is a power cut, so Redis must save first.
+    sctl restart shop.db
     on 1 'dpkg --purge --force-remove-protected stellar-needs-containerd containerd.io tini
         rm /usr/local/bin/stellar /etc/systemd/system/stellar.service'
     "$machines" boot 1
