@@ -84,7 +84,7 @@ package enum ScratchDirectory {
             }
             var new = stat()
             if existing.st_mode & S_IFMT == S_IFREG, lstat(source.cString, &new) == 0, new.st_mode & S_IFMT == S_IFREG {
-                // Whoever could read the old file may also run the new one. Some file systems have no modes.
+                // Allow execution where the old mode allowed reading. Ignore errors: some file systems have no modes.
                 let allowed = S_IRWXU | existing.st_mode | (existing.st_mode & 0o044) >> 2
                 chmod(source.cString, new.st_mode & allowed & 0o777)
             }

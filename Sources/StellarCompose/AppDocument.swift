@@ -17,7 +17,7 @@ package struct AppDocument: Sendable {
     /// The project's name as Docker Compose spells it; nil for an app file.
     package var composeName: String?
     package var contentMounts: [ContentMount] = []
-    /// What the project needs of a cluster. A deploy has the cluster check these instead.
+    /// Warnings about volumes, images and ports that the cluster must provide. In a deploy, the cluster checks them.
     package var requirements: [Diagnostic] = []
     package var fallbacks = DeployFallbacks()
     var overrideFile: String?

@@ -4,7 +4,7 @@ import StellarCore
 
 /// Turns the names on a command line into full names: in the project `shop`, `web` is `shop.web`, and no name is `shop`.
 struct NameResolver {
-    /// What a command does with a name. It decides the meaning of a name that is both a service and an app.
+    /// The kind of command, which decides how to resolve a name that is both a service and an app.
     enum Use {
         /// The service wins.
         case read
@@ -19,7 +19,7 @@ struct NameResolver {
     let project: ProjectOutline
     /// Whether `-p` named the project. All names then belong to it.
     let isNamed: Bool
-    /// What questions call the cluster.
+    /// The cluster's name in confirmation prompts.
     let cluster: String
     /// Returns the services of a deployed app, or nil if there is no such app.
     let deployedServices: (_ app: String) async throws -> [String]?

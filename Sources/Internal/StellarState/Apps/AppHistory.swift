@@ -5,7 +5,7 @@ package import StellarStore
 ///
 /// Only ``failure``, ``wasLost`` and ``commit`` change after the entry is written.
 package struct Revision: StoredValue {
-    /// Where a command takes its code from, which determines the ``commit``.
+    /// The origin of a version's code, which determines the ``commit``.
     package enum Source {
         case project(GitCommit?)
         /// The entry with this number.
