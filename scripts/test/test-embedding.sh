@@ -41,11 +41,11 @@ cp -r Package.swift Sources Tests Tools "$work/stellar"
 (
     cd "$work/stellar"
     export GIT_CONFIG_GLOBAL=/dev/null
-    git init -q -b main && git add . && git -c user.name=test -c user.email=test@localhost commit -qm release && git tag 0.4.0
+    git init -q -b main && git add . && git -c user.name=test -c user.email=test@localhost commit -qm release && git tag 0.5.0
 )
 cp -r Examples/Embedding/Sources "$work/user"
 echo 'module CSQLite {}' > "$work/user/Sources/CSQLite/module.modulemap"
-sed -e "s|name: \"stellar\", path: \"../..\"|url: \"file://$work/stellar\", .upToNextMinor(from: \"0.4.0\")|" \
+sed -e "s|name: \"stellar\", path: \"../..\"|url: \"file://$work/stellar\", .upToNextMinor(from: \"0.5.0\")|" \
     -e 's|^    targets: \[|&.systemLibrary(name: "CSQLite"),|' Examples/Embedding/Package.swift > "$work/user/Package.swift"
 for program in Embedding AppInCode; do
     # The tag names another commit in each run, so SwiftPM must not remember it.
