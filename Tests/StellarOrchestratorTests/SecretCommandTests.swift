@@ -93,6 +93,23 @@ struct SecretCommandTests {
         }
     }
 
+    @Test func anEmptyUploadDoesNotReplaceAValue() async throws {
+        try await FakeNodes.with { nodes in
+            let apps = try nodes["n1"].apps
+            func deploy(_ bytes: [UInt8]) async throws {
+                try await apps.commands.run(.deploy(app(source: nil)), secrets: SecretInput(values: ["pw": bytes])) {
+                    _ in
+                }
+            }
+            // An optional secret may be empty from the start.
+            for _ in 1...2 { try await deploy([]) }
+            try await deploy([65])
+            let error = await #expect(throws: AppError.self) { try await deploy([]) }
+            #expect(error?.message.contains("demo.pw") == true)
+            try expectEqual(value(on: apps), [65])
+        }
+    }
+
     @Test func badInputIsRefused() async throws {
         try await FakeNodes.with { nodes in
             let apps = try nodes["n1"].apps

@@ -2,7 +2,7 @@
 # app-packages.sh DIRECTORY [NAME...]: unpacks each application into DIRECTORY/NAME, with its libraries and its files from
 # Tests/Applications/images. app-image.sh and WordPressTests build images from them. The default names are wordpress and mariadb.
 #
-# Nothing is installed, and downloads are cached in .build/apps. MongoDB is not in Debian, so it needs micromamba.
+# Nothing is installed, and downloads are cached in .build/apps. MongoDB and PostgreSQL 17 need micromamba.
 #
 #     STELLAR_WORDPRESS=DIRECTORY swift test --filter WordPressTests
 set -euo pipefail
@@ -58,6 +58,18 @@ unpack_postgres() {
     rm -r "$target/$1"/usr/lib/postgresql/15/lib/{bitcode,llvmjit*}
 }
 
+# Debian 12 has only version 15. These binaries work only at the path where they were installed.
+unpack_postgres_17() {
+    local root=$target/postgres-17 prefix=$PWD/postgres-17
+    [ -x "$prefix/bin/postgres" ] || quietly micromamba create -y -p "$prefix" -c conda-forge postgresql=17 ||
+        fail "cannot get PostgreSQL from conda-forge; check that micromamba is installed"
+    unpack postgres-17 libc6 libc-bin
+    mkdir -p "$root$prefix"
+    cp -a "$prefix"/{bin,lib,share} "$root$prefix"
+    ln -s "$prefix" "$root/usr/lib/postgresql"
+    cp -r "$files/postgres/." "$root"
+}
+
 shift
 [ $# -gt 0 ] || set -- wordpress mariadb
 for name in "$@"; do
@@ -72,6 +84,7 @@ for name in "$@"; do
         rabbitmq) unpack rabbitmq $(with_libraries rabbitmq-server) libc-bin ;;
         mongo) unpack_mongo ;;
         postgres) unpack_postgres postgres ;;
+        postgres-17) unpack_postgres_17 ;;
         patroni) unpack_postgres patroni etcd-client etcd-server patroni python3-etcd ;;
         debian) unpack debian $(with_libraries gunicorn python3-flask python3-psycopg2) ;;
         prometheus) unpack prometheus prometheus libc6 ;;

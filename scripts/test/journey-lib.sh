@@ -24,11 +24,13 @@ write_other_binary() {
 
 # push NAME[:TAG]...: builds images with app-image.sh, and pushes them to the registry of servers.sh.
 push() {
-    local name image
-    for name in "$@"; do
-        image=$("$checkout/scripts/test/app-image.sh" "${name%:*}")
-        quietly "$machines" router skopeo copy --preserve-digests --dest-tls-verify=false "$image" "docker://127.0.0.1:5000/library/$name"
-    done
+    local name
+    for name in "$@"; do push_as "${name%:*}" "$name"; done
+}
+push_as() {
+    local image
+    image=$("$checkout/scripts/test/app-image.sh" "$1")
+    quietly "$machines" router skopeo copy --preserve-digests --dest-tls-verify=false "$image" "docker://127.0.0.1:5000/library/$2"
 }
 
 # start_s3 N: serves the bucket http://serverN:9400/backups. Commands that name it need `with_credentials`.
@@ -96,6 +98,11 @@ write_tutorial() {
     # The laptop has no internet access, so the base image already has the packages.
     sed -i "/^RUN apt-get /d" "$work/Dockerfile"
 }
+
+# guestbook N OPTION...: requests the tutorial's site from server N, and verifies its certificate.
+guestbook() { laptop curl -fsS -m 30 --connect-to "::server$1:" https://guestbook.example.com "${@:2}"; }
+sign() { guestbook "$1" -d "name=$2" > /dev/null && echo "$2" >> "$SERVERS_DIR/acknowledged"; }
+has_every_guest() { guestbook "$1" | sed 's/^Guests: //; s/, /\n/g' | sort | diff <(sort "$SERVERS_DIR/acknowledged") -; }
 
 enable_ufw() { quietly on "$1" 'apt-get update && apt-get install -y --no-install-recommends ufw && ufw allow 22 && ufw --force enable'; }
 

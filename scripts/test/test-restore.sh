@@ -20,11 +20,6 @@ location=s3:http://server5:9400/backups/guestbook
 
 sctl() { laptop sctl "$@"; }
 
-# guestbook N OPTION...: requests the site from server N, and verifies its certificate.
-guestbook() { laptop curl -fsS -m 30 --connect-to "::server$1:" https://guestbook.example.com "${@:2}"; }
-sign() { guestbook "$1" -d "name=$2" > /dev/null && echo "$2" >> "$SERVERS_DIR/acknowledged"; }
-has_every_guest() { guestbook "$1" | sed 's/^Guests: //; s/, /\n/g' | sort | diff <(sort "$SERVERS_DIR/acknowledged") -; }
-
 starts_the_storage() { start_s3 5; }
 
 runs_the_tutorials_app() {

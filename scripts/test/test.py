@@ -54,6 +54,7 @@ SOAK_JOURNEYS = [
     *(f"scripts/test/test-servers.sh {journey}" for journey in ("installer", "lifecycle")),
     *(f"scripts/test/test-nat.sh {journey}" for journey in ("replace", "hidden", "relay")),
     *(f"scripts/test/test-growth.sh {journey}" for journey in ("cloud", "home")),
+    "scripts/test/test-maintenance.sh",
     "scripts/test/test-restore.sh",
     "env DEPLOYS=40 scripts/test/test-small-server.sh",
     "scripts/test/test-package.sh",

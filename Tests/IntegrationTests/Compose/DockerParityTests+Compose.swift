@@ -37,7 +37,7 @@ extension DockerParityTests {
     }
 
     @Test func guideListsEveryDifference() async throws {
-        let guide = try String(contentsOfFile: "\(Self.root)/Docs/Guides/Compose.md", encoding: .utf8)
+        let guide = try String(contentsOfFile: "\(Self.root)/Docs/Reference/Docker.md", encoding: .utf8)
         let listed = Self.explanations.filter { guide.contains("\n| \($0.key) | ") }
         #expect(listed.count == Self.explanations.count)
         try await StellarCluster.with(2, containerd: .shared) { cluster in

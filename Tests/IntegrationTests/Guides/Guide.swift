@@ -136,6 +136,7 @@ struct GuideLab {
             export CURL_CA_BUNDLE=\(cluster.directory)/issuer.pem
             echo 'max-time = 60' > ~/.curlrc
             export STELLAR_BUILDER=buildah BUILDAH_ISOLATION=chroot
+            docker() { buildah "$@"; }
             export CONTAINERS_STORAGE_CONF=~/storage.conf CONTAINERS_REGISTRIES_CONF=~/registries.conf
             printf '[storage]\\ndriver = "vfs"\\ngraphroot = "%s/graph"\\nrunroot = "%s/run"\\n' ~ ~ > ~/storage.conf
             cat > ~/registries.conf << END

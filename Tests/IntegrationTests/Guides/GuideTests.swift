@@ -2,7 +2,7 @@ import FoundationEssentials
 import StellarTestKit
 import Testing
 
-/// Runs the README and the guides, one after the other on one cluster. `TutorialTests` runs the database guide.
+/// Runs the README and the guides, one after the other on one cluster.
 @Suite(
     .tags(.full),
     .requires(
@@ -22,10 +22,15 @@ import Testing
     .timeLimit(.minutes(30))
 )
 struct GuideTests {
+    /// `TutorialTests` runs the first, and `test-maintenance.sh` the others.
+    private static let testedElsewhere = ["Databases.md", "Patching.md", "PostgreSQLUpgrade.md"]
+
     /// Set `GUIDE=Secrets` to run only the pages whose path contains that word.
     @Test func commandsWork() async throws {
         let directory = Checkout.path("Docs/Guides")
-        let names = try FileManager.default.contentsOfDirectory(atPath: directory).filter { $0 != "Databases.md" }
+        let names = try FileManager.default.contentsOfDirectory(atPath: directory).filter {
+            !Self.testedElsewhere.contains($0)
+        }
         let filter = ProcessInfo.processInfo.environment["GUIDE"] ?? ".md"
         let guides = try (["README.md"] + names.sorted().map { "Docs/Guides/\($0)" })
             .filter { $0.contains(filter) }.map(Guide.init).filter { !$0.steps.isEmpty }

@@ -228,6 +228,7 @@ struct VolumeVerbTests {
             let moving = Transcript()
             await expectEqual(moving.sctl("-a", address, "node", "drain", "a", "--with-volumes"), .ok)
             #expect(moving.out == "a drained, except for global services\n")
+            #expect(moving.error.contains("check that your domains point to other nodes"))
             let moves = daemon.requests.filter { $0.hasPrefix("Move") }
             #expect(moves == [#"Move: name: "shop.data""#, #"Move: name: "shop.idle""#])
         }

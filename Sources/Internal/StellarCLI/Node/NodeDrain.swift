@@ -54,6 +54,7 @@ struct NodeDrain: Verb {
     func run() async throws {
         let (node, left) = (try argument.name, try await drain())
         report(node, "drained", left.isEmpty ? "\(node) is empty" : "\(node) drained, except for global services")
+        console.note("Before you turn \(node) off, check that your domains point to other nodes.".singleLine)
     }
 
     /// Drains the node, and returns the replicas of global services, which stay.

@@ -179,11 +179,16 @@ extension AppSecrets {
     /// Adds the values that a deploy uploads or generates, and returns its spec pinned to the current versions.
     ///
     /// - Parameter isRollback: if true, a deleted secret is not generated again.
-    /// - Throws: if a service uses a secret that has no value.
+    /// - Throws: if a service uses a secret that has no value, or if an empty upload would replace a value.
     package mutating func pin(_ spec: App, isRollback: Bool, input: SecretInput, now: Int64) throws(StellarError) -> App
     {
         var random = input.random
         for (name, bytes) in input.values.sorted(by: { $0.key < $1.key }) {
+            // CI systems pass a secret that they cannot find as an empty variable.
+            if bytes.isEmpty, value(of: name, version: versions[name])?.bytes.isEmpty == false {
+                let advice = "check its variable or file. If you no longer need it, remove it from the app"
+                throw StellarError(.failedPrecondition, "secret \(app).\(name) would become empty; \(advice)")
+            }
             try set(name, to: bytes, now: now, random: &random)
         }
         for (name, source) in spec.secrets.sorted(by: { $0.key < $1.key }) {
