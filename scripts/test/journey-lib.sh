@@ -116,6 +116,17 @@ deploys_behind_ufw() {
 # web_replicas N: lists the replicas of shop.web on server N, and fails if there are none.
 web_replicas() { on "$1" 'ctr tasks list -q | grep web'; }
 
+# runs BINARY N...: checks the executable of each server's running daemon.
+runs() {
+    local number
+    for number in "${@:2}"; do has "$(sha256sum < "$1")" on "$number" 'sha256sum < /proc/$(systemctl show -P MainPID stellar)/exe'; done
+}
+
+never_crashed() {
+    local number
+    for number in ${logged_servers:-1 2}; do on "$number" '! journalctl --unit stellar | grep -A 20 -F -e "*** Signal" -e "thread priority"'; done
+}
+
 # steps FUNCTION...: runs each function as a test. They build on each other, so the first failure ends the script.
 steps() {
     local step start number

@@ -112,17 +112,6 @@ healthy() {
     eventually sctl cluster health
 }
 
-# runs BINARY N...: checks the executable of each server's running daemon.
-runs() {
-    local number
-    for number in "${@:2}"; do has "$(sha256sum < "$1")" on "$number" 'sha256sum < /proc/$(systemctl show -P MainPID stellar)/exe'; done
-}
-
-never_crashed() {
-    local number
-    for number in $logged_servers; do on "$number" '! journalctl --unit stellar | grep -A 20 -F "*** Signal"'; done
-}
-
 # Replacing the first server
 
 # runner NAME ARGUMENT...: runs sctl on a CI runner, which has its own logins.

@@ -189,8 +189,6 @@ comes_back_after_a_server_is_killed() {
     eventually has 'disk of server2' laptop curl -fsS -m 10 http://files2.example.com
 }
 
-never_crashed() { for number in 1 2; do on $number '! journalctl --unit stellar | grep -A 20 -F -e "*** Signal" -e "thread priority"'; done; }
-
 readme() {
     steps installs_sctl_without_root leaves_the_server_alone_if_the_download_is_damaged refuses_a_server_without_caddy \
         sets_up_a_bare_server serves_the_page_over_https adds_a_second_server mounts_each_servers_own_files \
@@ -291,11 +289,8 @@ installer() {
 
 # A cluster's life
 
-# Uses the previous release, if there is one.
-installs_an_older_version() {
-    local previous
-    previous=$("$checkout/scripts/test/previous-release.sh")
-    [ -z "$previous" ] || cp "$previous" "$work/other"
+# test-upgrade.sh starts from the previous release instead.
+installs_another_build() {
     enable_ufw 2
     sctl cluster init root@server1 --binary "$work/other"
     sctl node add root@server2 --binary "$work/other"
@@ -403,7 +398,7 @@ keeps_an_sctl_that_root_installed() {
 
 lifecycle() {
     prepare_laptop
-    steps installs_an_older_version deploys_behind_ufw works_beside_docker deploys_while_versions_are_mixed upgrades_under_load \
+    steps installs_another_build deploys_behind_ufw works_beside_docker deploys_while_versions_are_mixed upgrades_under_load \
         rolls_back_a_broken_caddy switches_to_the_caddy_of_the_release \
         rolls_back_a_broken_binary upgrades_an_offline_node_later_through_its_tunnel removes_a_node_with_its_volume \
         refuses_a_node_of_another_cluster keeps_an_sctl_that_root_installed never_crashed

@@ -56,6 +56,7 @@ SOAK_JOURNEYS = [
     *(f"scripts/test/test-growth.sh {journey}" for journey in ("cloud", "home")),
     "scripts/test/test-maintenance.sh",
     "scripts/test/test-restore.sh",
+    "scripts/test/test-upgrade.sh",
     "env DEPLOYS=40 scripts/test/test-small-server.sh",
     "scripts/test/test-package.sh",
 ]
@@ -287,7 +288,7 @@ def soak(runner, pattern=""):
     if not selected:
         sys.exit("\n  ".join([f"test: no soak job matches {pattern}; the jobs are:", *(job.name for job in jobs)]))
     # The journeys would build these themselves, but not within their time limit.
-    builds = {"scripts/lab/servers.sh image": "scripts/test/", "scripts/test/previous-release.sh": "test-servers.sh lifecycle"}
+    builds = {"scripts/lab/servers.sh image": "scripts/test/", "scripts/test/previous-release.sh": "test-upgrade.sh"}
     needed = [command for command, user in builds.items() if any(user in job.name for job in selected)]
     downloads.fetch(runner, selected, more=[script(command, minutes=FULL_MINUTES) for command in needed])
     runner.resume("soak", selected, Path(".build/soak", f"{fingerprint(build)}-{minutes}min"))

@@ -83,6 +83,18 @@ struct InstallTests {
         try host("hostname=web-1\ncluster=old\ncluster=new").checkIsNode("web-1", of: authority)
     }
 
+    @Test(arguments: ["0.4.0", "0.5.0"], [false, true])
+    func upgradeAnnouncesChangedDefaults(version: String, yes: Bool) throws {
+        let transcript = Transcript()
+        let hosts = try [host("version=0.5.0"), host("version=\(version)")]
+        var isRefused = false
+        do { try UpgradeNotice.confirm(upgradeOf: hosts, yes: yes, console: transcript.console) } catch {
+            isRefused = true
+        }
+        #expect(transcript.error.contains("TrustedInterfaces") == (version == "0.4.0"))
+        #expect(isRefused == (version == "0.4.0" && !yes))
+    }
+
     @Test func upgradeRefusesVXLAN() throws {
         for overlay in [nil, "", "routes", "wireguard"] { try ClusterUpgrade.checkOverlay(overlay, of: "a") }
         let failure = #expect(throws: Failure.self) { try ClusterUpgrade.checkOverlay("vxlan", of: "a") }

@@ -6,9 +6,10 @@ struct ClusterUpgrade: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "upgrade",
         abstract: "Upgrade Stellar on all nodes over SSH, one at a time.",
-        usage: "sctl [global options] cluster upgrade [--binary <file>] [<node> ...]",
+        usage: "sctl [global options] cluster upgrade [--binary <file>] [--yes] [<node> ...]",
         discussion: """
             Update sctl on this machine first, because the command installs the same version on the nodes. \
+            If defaults have changed, it lists them and asks first. \
             Containers keep running. If a node is not healthy within two minutes, it rolls back \
             and the upgrade stops. Nodes that are up to date or offline are skipped. Run this command again when \
             the offline nodes are back.
@@ -20,6 +21,7 @@ struct ClusterUpgrade: Verb {
     )
 
     @OptionGroup var binary: BinaryOption
+    @Flag(name: .shortAndLong, help: "Accept changed defaults without asking.") var yes = false
     @Argument(
         help: ArgumentHelp("The nodes to upgrade. (default: all nodes)", valueName: "node"),
         completion: NameCompletion.nodes
@@ -40,7 +42,7 @@ struct ClusterUpgrade: Verb {
         let chosen = members.filter { nodes.isEmpty || nodes.contains($0.id) }.sorted { $0.id < $1.id }
         // Upgrade nodes that are down first, because the new version may fix them.
         let ordered = chosen.filter { $0.nodeStatus != .alive } + chosen.filter { $0.nodeStatus == .alive }
-        var outdated: [(node: ClusterNode, host: RemoteHost, binary: NodeBinary)] = []
+        var outdated: [(node: ClusterNode, host: RemoteHost, facts: HostDescription, binary: NodeBinary)] = []
         var offline: [String] = []
         // Nodes that must be up before a working one restarts, because the new version may be why they are down.
         var awaited: [String] = []
@@ -52,13 +54,15 @@ struct ClusterUpgrade: Verb {
                 continue
             }
             let host = try hosts.connect(to: node.id)
-            if let binary = try newBinary(for: node, on: host, from: &binaries) {
-                outdated.append((node, host, binary))
+            let facts = try host.facts()
+            if let binary = try newBinary(for: node, with: facts, from: &binaries) {
+                outdated.append((node, host, facts, binary))
             }
             if !isUp { awaited.append(node.id) }
         }
+        try UpgradeNotice.confirm(upgradeOf: outdated.map(\.facts), yes: yes, console: console)
         var count = 0
-        for (index, (node, host, binary)) in outdated.enumerated() {
+        for (index, (node, host, _, binary)) in outdated.enumerated() {
             do {
                 if node.nodeStatus == .alive {
                     try await hosts.waitUntilUp(awaited)
@@ -119,10 +123,9 @@ struct ClusterUpgrade: Verb {
     /// - Returns: nil if the host is up to date.
     private func newBinary(
         for node: ClusterNode,
-        on host: RemoteHost,
+        with facts: HostDescription,
         from binaries: inout NodeBinaries
     ) throws -> NodeBinary? {
-        let facts = try host.facts()
         guard !facts.isUpgrading else {
             throw Failure(
                 "\(node.id) is still checking an earlier upgrade, for up to two minutes; try again shortly",
@@ -133,7 +136,7 @@ struct ClusterUpgrade: Verb {
         let binary = try binaries.binary(for: facts)
         guard !binary.isInstalled(on: facts) else { return nil }
         guard !facts.isPackaged else {
-            throw Failure("\(host.name) has Stellar's Debian package; upgrade it there with apt", status: .conflict)
+            throw Failure("\(facts.host) has Stellar's Debian package; upgrade it there with apt", status: .conflict)
         }
         return binary
     }

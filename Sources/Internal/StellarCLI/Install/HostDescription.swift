@@ -34,6 +34,8 @@ struct HostDescription {
     var isRoot: Bool { self["user"] == "root" }
     /// Identifies the cluster that the host has joined; nil if it has joined none.
     var cluster: String? { self["cluster"] }
+    /// The version of the installed `stellar`, such as `0.4.0`; nil if it is missing or does not run.
+    var version: String? { self["version"] }
     /// The SHA-256 of the installed `stellar`.
     var checksum: String? { self["binary"] }
     /// The SHA-256 of the `stellar-caddy` next to it.

@@ -1,0 +1,4 @@
+FROM debian:12-slim
+WORKDIR /app
+COPY app.py .
+CMD ["gunicorn", "--bind", "0.0.0.0:8000", "app:app"]

@@ -1,0 +1,233 @@
+#!/usr/bin/env bash
+# test-upgrade.sh [BINARIES]: runs a shop on three servers of servers.sh with the previous release, and upgrades them under
+# traffic. It then restores that release's backup, in place and on a fourth server (`make soak`).
+#
+# BINARIES (default: bin) has the new stellar and sctl. previous-release.sh provides the old ones.
+#
+# Environment:
+#   KEEP=1        leaves the machines running for scripts/lab/servers.sh, and prints their SERVERS_DIR
+#   STEPS='A B'   runs only these functions of this script. Set SERVERS_DIR to run them on machines that were kept.
+set -euo pipefail
+source "$(dirname "$0")/../lib.sh"
+help_if_requested "$@"
+cd "$(dirname "$0")/../.."
+bin=$(realpath "${1:-bin}")
+previous=$(scripts/test/previous-release.sh)
+checkout=$PWD
+export SERVERS_DIR=${SERVERS_DIR:-/var/tmp/stellar-upgrade-$$}
+machines=$PWD/scripts/lab/servers.sh
+work=$SERVERS_DIR/work
+host=server
+logged_servers='1 2 3'
+source scripts/test/journey-lib.sh
+# `steps` hides the output of a step that passes, so measurements go to this descriptor.
+exec 3>&1
+
+storage=sftp:root@server4
+storage_key=(--sftp-key /root/.ssh/id_ed25519)
+# The seconds for which a proxy may refuse connections while it changes to another Caddy.
+longest_restart=10
+
+sctl() { laptop sctl "$@"; }
+old_sctl() { laptop "$work/old/sctl" "$@"; }
+# ci PROGRAM ARGUMENT...: runs an sctl with a login that the old version issued.
+ci() { laptop env HOME="$work/ci" "$@"; }
+# The hidden server is not always reachable over SSH.
+on() { "$machines" console "$1" sh -c "$2" < /dev/null; }
+
+# request N CURL_ARGUMENT...: sends a request to server N, and verifies its certificate.
+request() {
+    "$machines" router curl -fsS -m 30 --cacert "$SERVERS_DIR/router/pebble.crt" --connect-to "::203.0.113.$((6 + $1)):" "${@:2}"
+}
+
+# write N KIND: stores a new value in `orders` or `uploads` through server N. If that is acknowledged, adds it to $work/KIND.
+write() {
+    local id=$1-$EPOCHREALTIME
+    request "$1" -d "id=$id" "https://$2.example.com/$2" && echo "$id" >> "$work/$2"
+}
+
+# holds N KIND FILE: the app must return exactly the values in FILE. It lists an order once the worker has seen it.
+holds() { request "$1" "https://$2.example.com/$2" | sort | diff <(sort "$3") -; }
+
+# has_data N [SUFFIX]: compares the app's data with $work/orders and $work/uploads, or with the copies that have this suffix.
+has_data() { for kind in orders uploads; do eventually holds "$1" $kind "$work/$kind${2:-}"; done; }
+
+# Lists the containers of each server with their process IDs, which change if a replica restarts or moves.
+processes() { for number in 1 2 3; do on $number 'ctr tasks list' | awk -v n=$number 'NR > 1 {print n, $1, $2}' | sort; done; }
+
+is_undisturbed() {
+    eventually sctl cluster health
+    processes | diff "$work/processes" -
+    for number in 1 2; do
+        has_data $number
+        has "$(tail -n 1 "$work/uploads")" request $number http://uploads.example.com:8080/uploads
+    done
+}
+
+# traffic N: writes through server N until it is told to stop. Prints the time and curl's exit status for each request.
+traffic() {
+    while [ -e "$work/loading" ]; do
+        for kind in orders uploads; do
+            if write "$1" $kind; then echo "$EPOCHSECONDS 0"; else echo "$EPOCHSECONDS $?"; fi
+            sleep 0.3
+        done
+    done
+}
+
+# under_traffic RESTARTED COMMAND...: no write may fail while the command runs. Only the servers whose numbers are in RESTARTED
+# may refuse or drop connections (curl's statuses 7, 35, 52, 55 and 56), during one restart of their proxies.
+under_traffic() {
+    local number limit status=0
+    touch "$work/loading"
+    for number in 1 2; do traffic $number > "$work/traffic$number" & done
+    "${@:2}" || status=1
+    rm "$work/loading"
+    wait
+    for number in 1 2; do
+        if [[ $1 == *$number* ]]; then limit=$longest_restart; else limit=0; fi
+        awk -v n=$number -v limit=$limit '
+            $2 { if (!failed++) first = $1; span = $1 - first + 1; if ($2 !~ /^(7|35|52|55|56)$/) wrong = 1 }
+            END {
+                printf "      server%d: %d of %d writes failed, within %d s\n", n, failed, NR, span
+                exit wrong || span > limit || failed == NR
+            }' "$work/traffic$number" >&3 || status=1
+    done
+    return $status
+}
+
+# deploy_from_ci PROGRAM VERSION: changes `web`, which must leave the other services running.
+deploy_from_ci() {
+    sed -i "s/VERSION: [a-z]*/VERSION: $2/" compose.yaml
+    under_traffic none ci "$1" deploy
+    for number in 1 2; do has "$2" request $number https://orders.example.com/version; done
+    processes | grep -v web | diff <(grep -v web "$work/processes") -
+    processes > "$work/processes"
+}
+
+prepares_the_machines() {
+    push debian:12-slim postgres:17
+    quietly laptop apt-get install -y --no-install-recommends buildah libsqlite3-0
+    enable_ufw 2
+    # sctl installs the Caddy that is next to the daemon, as in a release.
+    "$checkout/scripts/test/pin-caddy.sh" "$work/caddy"
+    "$checkout/scripts/build/fetch-caddy.sh" "$work/caddy/caddy.pins" "$(dpkg --print-architecture)" "$work/caddy"
+    install "$work/caddy/caddy" "$SERVERS_DIR/laptop/root/usr/bin/stellar-caddy"
+}
+
+installs_the_old_version() {
+    install -D -t "$work/old" "$previous"/{stellar,sctl}
+    old_sctl cluster init root@server1
+    old_sctl node add root@server2
+    has hidden old_sctl node add root@server3
+    "$machines" site1 close-ssh
+    old_sctl cluster access grant ci --role deploy --apps shop > "$work/ci.login"
+    mkdir "$work/ci"
+    ci "$work/old/sctl" login "$work/ci.login"
+}
+
+runs_the_shop() {
+    old_sctl volumes create shop.data --node server2
+    old_sctl volumes create shop.uploads --node server3
+    ci "$work/old/sctl" deploy
+    for number in 1 2; do for kind in orders uploads; do eventually write $number $kind; done; done
+    under_traffic none sleep 5
+    has_data 1
+    processes > "$work/processes"
+    [ "$(wc -l < "$work/processes")" = 6 ]
+}
+
+backs_up_with_the_old_version() {
+    with_credentials "$work/old/sctl" backups setup $storage:backups "${storage_key[@]}"
+    old_sctl backups run
+    date -u +%FT%TZ > "$work/backup-time"
+    for kind in orders uploads; do cp "$work/$kind" "$work/$kind.saved"; done
+    # The new version never writes to this copy before it restores the cluster from it.
+    on 4 'cp -a /root/backups /root/old-backups'
+}
+
+installations() {
+    for number in 1 2 3; do
+        on $number 'cksum /usr/local/bin/* /etc/stellar.json /var/lib/dpkg/status && systemctl show -P MainPID stellar'
+    done
+}
+
+announces_changed_defaults_first() {
+    install_sctl
+    installations > "$work/installations"
+    if sctl cluster upgrade > "$work/notice" 2>&1; then echo "the upgrade did not ask" && return 1; fi
+    for change in stellar-caddy TrustedInterfaces --apps backup.replaces NET_RAW --pull 'mode: ingress' 'add --yes'; do
+        has "$change" cat "$work/notice"
+    done
+    installations | diff "$work/installations" -
+}
+
+upgrades_one_node() {
+    under_traffic 2 sctl cluster upgrade --yes server2
+    runs "$bin/stellar" 2
+    runs "$previous/stellar" 1 3
+    is_undisturbed
+}
+
+deploys_while_versions_are_mixed() { deploy_from_ci "$work/old/sctl" two; }
+
+takes_that_node_back() {
+    under_traffic 2 old_sctl cluster upgrade server2
+    runs "$previous/stellar" 2
+    is_undisturbed
+}
+
+upgrades_every_node() {
+    under_traffic '1 2' sctl cluster upgrade --yes
+    runs "$bin/stellar" 1 2 3
+    for number in 1 2; do on $number 'pgrep -x stellar-caddy && ! pgrep -x caddy'; done
+    has 'Nothing to upgrade' sctl cluster upgrade
+    is_undisturbed
+}
+
+backs_up_with_the_new_version() {
+    sctl backups run
+    sctl backups verify
+    is_undisturbed
+}
+
+deploys_with_the_new_sctl() {
+    deploy_from_ci sctl three
+    has_data 1
+}
+
+restores_the_app_from_the_old_backup() {
+    sctl backups restore shop --at "$(< "$work/backup-time")" --yes
+    has_data 1 .saved
+    has one request 1 https://orders.example.com/version
+}
+
+# DNS still points to server1, so server4 has to use the restored certificates.
+restores_the_cluster_from_the_old_backup() {
+    for number in 1 2 3; do "$machines" cut $number; done
+    with_credentials sctl cluster init root@server4 --restore $storage:old-backups "${storage_key[@]}"
+    has_data 4 .saved
+    for kind in orders uploads; do
+        cp "$work/$kind.saved" "$work/$kind"
+        write 4 $kind
+    done
+    has_data 4
+}
+
+journey() {
+    steps prepares_the_machines installs_the_old_version runs_the_shop backs_up_with_the_old_version \
+        announces_changed_defaults_first upgrades_one_node deploys_while_versions_are_mixed takes_that_node_back upgrades_every_node \
+        backs_up_with_the_new_version deploys_with_the_new_sctl restores_the_app_from_the_old_backup never_crashed
+    logged_servers=4 steps restores_the_cluster_from_the_old_backup never_crashed
+}
+
+if [ ! -e "$SERVERS_DIR" ]; then
+    trap 'if [ -z "${KEEP:-}" ]; then "$machines" down; else echo "kept: SERVERS_DIR=$SERVERS_DIR"; fi' EXIT
+    "$machines" up public public site1 public 3>&-
+    cp -r Tests/Applications/upgrade "$work/shop"
+elif [ -z "${STEPS:-}" ]; then
+    echo "test-upgrade: $SERVERS_DIR already exists; unset SERVERS_DIR, or name the STEPS to run there" >&2
+    exit 2
+fi
+cd "$work/shop"
+# shellcheck disable=SC2086 # Each step is a word.
+if [ -n "${STEPS:-}" ]; then steps $STEPS; else journey; fi
