@@ -76,8 +76,8 @@ public struct ClusterClient: Sendable {
     /// Runs `body` with a client, and then closes the connection.
     ///
     /// The client connects at its first call. With a login or a context, it moves to another node if its own fails. It then
-    /// repeats a query and resumes logs, but a change that was under way throws, because it may have taken effect.
-    /// Connecting times out after 5 seconds, and a query after 30. Deploys and logs have no timeout.
+    /// repeats a query, resumes logs and keeps following a deploy's rolling update. Any other change that was under way throws,
+    /// because it may have taken effect. Connecting times out after 5 seconds, and a query after 30. Deploys and logs have no timeout.
     ///
     /// - Parameters:
     ///   - endpoint: The cluster. An `ssh://` address runs `ssh` to open a tunnel.

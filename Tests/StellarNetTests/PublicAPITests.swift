@@ -37,6 +37,9 @@ import Testing
             await expectEqual(code { try zone.set([alias, invalid]) }, .invalidArgument)
         }
         #expect(zone.records == [alias])
+        // NXDOMAIN would tell a resolver that no name below this one exists either (RFC 8020).
+        try zone.set([Record(type: .a, name: "*.apps.lab.test", value: "10.0.0.3")])
+        try await expectValue(dig(port, "apps.lab.test")) { $0.contains("NOERROR") }
         await server.stop()
     }
 

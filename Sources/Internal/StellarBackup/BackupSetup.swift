@@ -16,7 +16,10 @@ struct TestLocation: BackupTask {
     func run(in session: BackupSession) async throws -> Bool {
         guard try await session.repository.id() == repository else {
             let advice = "a directory must be shared storage that every node has mounted. Otherwise use SFTP or S3"
-            throw StellarError(.failedPrecondition, "it sees other files there; \(advice)")
+            throw StellarError(
+                .failedPrecondition,
+                "this node does not find the same backups at that location; \(advice)"
+            )
         }
         try await session.repository.testWriting()
         return true

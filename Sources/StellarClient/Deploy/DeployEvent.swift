@@ -184,7 +184,7 @@ public struct DeployError: LocalizedError, Sendable, Hashable, Codable, CustomSt
 
     /// A replica or service that failed.
     public struct Failure: Sendable, Hashable, Codable {
-        /// The replica's ID, or `APP.SERVICE` for a step or a URL.
+        /// The replica's ID, or `APP.SERVICE` for a step or a URL. After a lost connection, it is the app's name.
         public var name: String
         /// The replica's node, if it is known.
         public var node: String?

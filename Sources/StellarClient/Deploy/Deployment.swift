@@ -334,14 +334,18 @@ public struct Deployment: Sendable {
     /// Deploys the app as a rolling update, and waits until it is serving. Cancelling the task does not cancel the update.
     ///
     /// - Throws: ``DeployError`` if the deploy was accepted but did not succeed, ``DeployRefusal`` if there are ``questions``,
-    ///   and `StellarError` if the cluster refused it or the connection was lost.
+    ///   and `StellarError` if the cluster refused it, or if the connection was lost and the outcome is unknown.
     @discardableResult
     public func run(progress: @escaping ClusterClient.ProgressHandler = { _ in }) async throws -> DeployResult {
         var deployment = self
         try await deployment.upload(progress: progress)
-        var result = try await client.follow(progress) {
-            try await $0.application.create(deployment.request, progress: $1)
-        }
+        let request = deployment.request
+        var result =
+            if client.connection.canMove {
+                try await DeployFollower(client: client, app: name).run(request, progress: progress)
+            } else {
+                try await client.follow(progress) { try await $0.application.create(request, progress: $1) }
+            }
         if let services = selection.services {
             result.urls.removeAll { url in !services.contains { url.service == "\(name).\($0)" } }
         }

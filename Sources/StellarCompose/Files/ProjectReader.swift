@@ -46,7 +46,7 @@ package final class ProjectReader: ProjectFiles {
 
     package func enterProject(at directory: String) {
         // With `-f /dev/stdin`, the directory is no project.
-        guard let real = directory.realPath, !real.isKernelPath else { return }
+        guard let real = directory.realPath, !real.isKernelPath || real.isPath(atOrBelow: "/dev/shm") else { return }
         let parents = sequence(first: real) { $0 == "/" ? nil : LexicalPath.absolute("..", in: $0) }
         // Some people keep their home directory in Git. That does not make it part of every project below it.
         let home = environmentVariable("HOME")?.realPath ?? "/"

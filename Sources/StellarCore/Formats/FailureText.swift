@@ -1,5 +1,8 @@
 /// The format of error messages about failed replicas.
 package enum FailureText {
+    /// Follows a service's name in the reason of a rollout that waits for a node.
+    package static let noReachableReplica = "has no replica on a reachable node"
+
     /// The separator between the message and the last lines of the process's output.
     package static let output = "; its last output:\n"
 

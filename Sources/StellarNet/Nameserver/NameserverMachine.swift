@@ -164,7 +164,8 @@ private struct Answering {
             if let records = authority.records(name, question.type) {
                 return records.isEmpty ? denial(.noError, of: name) : answer(records)
             }
-            return denial(zone.exists(name, for: client) ? .noError : .noSuchName, of: name)
+            let exists = zone.exists(name, for: client) || asked != name && zone.exists(asked)
+            return denial(exists ? .noError : .noSuchName, of: name)
         }
         if zone.hasAddress(reverse: name) { return denial(.noSuchName, of: name) }
         if let client, let decision = respond(as: zone.services(named: name, for: client), in: zone) { return decision }

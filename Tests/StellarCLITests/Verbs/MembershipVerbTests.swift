@@ -87,6 +87,16 @@ struct MembershipVerbTests {
         }
     }
 
+    @Test func rotationWithoutACAIsRefusedBeforeTheRemoval() async throws {
+        try await ScriptedDaemon.with { daemon in
+            [daemon.lists(nodes: ["a": "alive", "b": "dead"])]
+        } _: { address, _ in
+            let transcript = Transcript()
+            await expectEqual(transcript.sctl("-a", address, "node", "remove", "--gone", "--rotate", "b"), .conflict)
+            #expect(transcript.error.contains("without --rotate"))
+        }
+    }
+
     @Test func theLastRelayIsNeeded() {
         var nodes = ["home", "hub", "shop"].map { name in ClusterNode.with { $0.id = name } }
         nodes[1].publicAddresses = ["203.0.113.1"]

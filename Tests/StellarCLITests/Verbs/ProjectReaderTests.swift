@@ -53,6 +53,7 @@ struct ProjectReaderTests {
         ("true", "--env-file ../private/env"), ("true", "--env-file <(echo A=b)"),
         ("true", "-f compose.yaml -f ../private/compose.yaml"), ("export COMPOSE_FILE=../private/compose.yaml", ""),
         ("mkdir .git app; touch env; cd app; service 'env_file: ../env'", ""), ("touch .env; mkdir src; cd src", ""),
+        ("d=$(mktemp -dp /dev/shm appXXXXXX); trap 'rm -r $d' EXIT; cd $d; touch env; service 'env_file: env'", ""),
     ])
     func ownChoicesNeedNoPermission(script: String, options: String) async throws {
         let errors = try await deploy(after: script, options)

@@ -88,7 +88,7 @@ package actor ClusterConnection {
         } catch let error as RPCError where error.mayBeNodeFailure {
             await distrust()
             guard let tunnel = session.node.tunnel, error.message.contains(tunnel.socket) else { throw error }
-            throw StellarError(.unavailable, "no daemon responds at \(tunnel.host)")
+            throw tunnel.host.noResponse
         }
     }
 

@@ -186,7 +186,7 @@ struct ClusterDialer: Sendable {
             // The original Stellar has no cluster ID.
         } catch {
             await node.close()
-            throw StellarError(.unavailable, "no daemon responds at \(host)")
+            throw host.noResponse
         }
         if endpoint.cluster.isEmpty || endpoint.cluster == node.listing?.cluster { return node }
         await node.close()
@@ -215,5 +215,12 @@ struct ClusterDialer: Sendable {
         let texts = errors.prefix(maximumReasons).map { ($0 as? RPCError)?.message ?? "\($0)" }
         let more = errors.count > maximumReasons ? ["and \(errors.count - maximumReasons) more"] : []
         return (texts + more).joined(separator: "; ")
+    }
+}
+
+extension SSHHost {
+    /// The error for a tunnel that has opened, but through which a call fails.
+    var noResponse: StellarError {
+        StellarError(.unavailable, "no daemon responds at \(self) (on that server, see: systemctl status stellar)")
     }
 }

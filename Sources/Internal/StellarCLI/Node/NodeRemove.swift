@@ -79,6 +79,7 @@ struct NodeRemove: Verb {
     func run() async throws {
         let node = try argument.name
         if uninstall, node.contains("@") { return try uninstallFormerNode(at: node) }
+        if rotate { try await checkCanRotate() }
         let context = uninstall ? try globals.managedContext() : try? globals.managedContext()
         var host = gone ? nil : try await connect(to: node, in: context)
         let facts = try host?.facts()
@@ -405,6 +406,18 @@ struct NodeRemove: Verb {
         if let moveFailure { throw moveFailure }
         // Nodes that have not noticed the departure yet learn of it from the store.
         if !isLeaving { try outcomes.failUnlessAll("\(node) was removed") }
+    }
+
+    private func checkCanRotate() async throws {
+        do {
+            let _: String = try await withClient { try await $0.access.authority() }
+        } catch let error as RPCError where error.code == .unimplemented {
+            throw Failure(
+                "this cluster has no CA of its own to rotate; nothing was changed",
+                status: .conflict,
+                notes: ["Remove the node without --rotate. Then replace any certificates and gossip key yourself."]
+            )
+        }
     }
 
     /// Returns false if there is no key to revoke: the cluster has no CA, or does not know the node.

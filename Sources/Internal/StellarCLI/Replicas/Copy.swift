@@ -13,7 +13,7 @@ struct Copy: Verb {
         discussion: """
             Write a path in a replica as NAME:PATH, where NAME is an app, a service or a replica. A path that starts \
             with / or . is always local. If <to> is an existing directory, the files are copied into it and replace \
-            any with the same names.
+            any with the same names. Only one replica gets the files, so name it if the service has several.
 
             The container needs sh and tar. Copied files belong to you, or to the container's user. They \
             have the source's permissions, but a local file that is replaced never becomes accessible to more users.

@@ -112,6 +112,6 @@ extension DesiredApp {
     func absence(of service: String, among views: [NodeView]) -> String {
         let home = nodes(of: service).min() ?? ""
         let standing = (views.first { $0.id == home } ?? .unknown(home)).standing
-        return "\(app.name).\(service) has no replica on a reachable node: \(standing)"
+        return "\(app.name).\(service) \(FailureText.noReachableReplica): \(standing)"
     }
 }

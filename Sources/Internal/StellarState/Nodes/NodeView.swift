@@ -148,7 +148,7 @@ package struct NodeView: Sendable, Hashable {
         let detail = reason.isEmpty ? "" : " (\(reason))"
         switch status {
         case .dead: return "\(id) is down\(detail)" + (wasSeen ? ", last seen \(ago)" : "")
-        case .left: return "\(id) has left the cluster, last seen \(ago)"
+        case .left: return "\(id) has shut down or left the cluster, last seen \(ago)"
         case .alive, .suspect, .unreachable, .unknown: return "\(id) is \(status.rawValue)\(detail)"
         }
     }

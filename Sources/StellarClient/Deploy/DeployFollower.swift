@@ -1,0 +1,95 @@
+import StellarAPI
+import StellarCore
+import StellarRPC
+
+/// Sends a deploy, and learns its outcome from another node if the connection is lost during the rolling update.
+///
+/// The cluster finishes the update by itself. The request is never sent again, because that would repeat its migrations.
+struct DeployFollower {
+    let client: ClusterClient
+    let app: String
+    /// The pause between two queries.
+    var period = Duration.seconds(1)
+    /// How long the outcome may stay unknown before the connection's error is thrown. A daemon restarts within this time.
+    var patience = Duration.seconds(30)
+
+    func run(
+        _ request: ApplicationCreateRequest,
+        progress: @escaping ClusterClient.ProgressHandler
+    ) async throws -> DeployResult {
+        var lookup: Task<ApplicationVersion?, Never>?
+        defer { lookup?.cancel() }
+        do {
+            return try await client.follow(progress) { api, report in
+                try await api.application.create(request) { message in
+                    // Replicas are labelled old or new once the deploy is saved, so this node's newest version is the deploy's.
+                    if lookup == nil, !message.version.isEmpty {
+                        lookup = Task { [app] in try? await api.application.history(app).first }
+                    }
+                    try await report(message)
+                }
+            }
+        } catch  where error.mayBeNodeFailure {
+            guard let version = await lookup?.value else { throw error }
+            await progress(.message("Lost the connection. Reconnecting to follow version \(version.number) of \(app)."))
+            guard let result = try await wait(for: AppRevision(version)) else { throw error }
+            return result
+        }
+    }
+
+    /// Waits for the rolling update to end. Returns nil if its outcome stays unknown.
+    private func wait(for version: AppRevision) async throws -> DeployResult? {
+        var deadline = ContinuousClock.now + patience
+        while true {
+            do {
+                let status = try await client.status(of: app)
+                if status.state == .updating {
+                    try await Task.sleep(for: period)
+                    deadline = .now + patience
+                    continue
+                }
+                let history = try await client.history(of: app)
+                if let result = try outcome(of: version, given: status, history: history) { return result }
+            } catch  where error.mayBeNodeFailure {}
+            guard .now < deadline else { return nil }
+            try await Task.sleep(for: period)
+        }
+    }
+
+    /// Judges an app that is not updating. Returns nil without evidence, as on a node that never received the version.
+    private func outcome(
+        of version: AppRevision,
+        given status: AppStatus,
+        history: [AppRevision]
+    ) throws -> DeployResult? {
+        guard let entry = history.first(where: { $0.number == version.number && $0.id == version.id }) else {
+            return nil
+        }
+        var result = DeployResult(app: app, version: Int(status.source.message.version))
+        func failure(_ outcome: DeployError.Outcome, _ text: String) -> DeployError {
+            let message = "version \(version.number) of \(app) \(text) (see: sctl why \(app))"
+            var error = DeployError(outcome: outcome, result: result, cause: StellarError(.aborted, message))
+            // The status does not say which replica failed.
+            if outcome == .rolledBack || outcome == .paused, let reason = status.rollbackReason ?? status.rolloutReason
+            {
+                error.failures = [.init(name: app, reason: reason)]
+            }
+            return error
+        }
+        guard entry == history.first else { throw failure(.superseded, "was superseded by a newer one") }
+        // A history entry can arrive before the state that it describes.
+        guard result.version == version.number || entry.failure != nil else { return nil }
+        if status.state == .paused {
+            let isWaiting = status.rolloutReason?.contains(FailureText.noReachableReplica) == true
+            throw failure(isWaiting ? .waitingForNode : .paused, "is paused: \(status.rolloutReason ?? status.summary)")
+        }
+        if let reason = status.rollbackReason { throw failure(.rolledBack, "was rolled back: \(reason)") }
+        let reachable = status.replicas.filter { $0.state != nil }
+        let lacksService = Set(reachable.map(\.id.service)) != Set(status.replicas.map(\.id.service))
+        guard entry.failure == nil, !lacksService, reachable.allSatisfy({ $0.isReady || $0.state == .stopped }) else {
+            return nil
+        }
+        result.warnings = ["the results of the URL checks were lost with the connection (see: sctl why \(app))"]
+        return result
+    }
+}

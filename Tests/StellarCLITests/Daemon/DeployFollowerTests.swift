@@ -1,0 +1,100 @@
+import StellarAPI
+import StellarCore
+import StellarRPC
+import StellarRPCProtobuf
+import StellarTestKit
+import SwiftProtobuf
+import Testing
+
+@testable import StellarClient
+
+/// The node fails while it deploys version 2.
+@Suite(.timeLimit(.minutes(5)))
+struct DeployFollowerTests {
+    /// The cluster's state after the rolling update, and the outcome that the client must report.
+    struct Ending: Sendable {
+        var outcome: String
+        /// The IDs in the history, oldest first.
+        var history = ["old", "ours"]
+        var current: UInt32 = 2
+        var failure = ""
+        var pause: String?
+        var replica = "running"
+        var node = "alive"
+
+        var versions: [ApplicationVersion] {
+            history.enumerated().reversed().map { index, id in
+                var version = ApplicationVersion()
+                version.number = UInt32(index + 1)
+                version.id = id
+                if id == "ours" { version.failure = failure }
+                return version
+            }
+        }
+
+        var app: ApplicationApp {
+            var service = RuntimeService()
+            service.name = "shop.web.0"
+            service.status.state = replica
+            service.status.nodeStatus = node
+            var app = ApplicationApp()
+            app.version = current
+            app.services = [service]
+            app.rollbackReason = failure
+            if let pause { app.rollout = .with { ($0.state, $0.reason) = ("paused", pause) } }
+            return app
+        }
+    }
+
+    @Test(arguments: [
+        Ending(outcome: "version 2"),
+        Ending(outcome: "rolled_back", current: 1, failure: "web exited"),
+        Ending(outcome: "paused", pause: "web exited", node: "dead"),
+        Ending(outcome: "waiting_for_node", pause: "shop.web has no replica on a reachable node", node: "dead"),
+        Ending(outcome: "superseded", history: ["old", "ours", "theirs"], current: 3),
+        Ending(outcome: "lost", history: ["old"], current: 1),
+        Ending(outcome: "lost", history: ["old", "theirs"]),
+        Ending(outcome: "lost", current: 1),
+        Ending(outcome: "lost", replica: "restarting"),
+        Ending(outcome: "lost", node: "dead"),
+    ])
+    func reportsTheOutcomeWithoutDeployingAgain(ending: Ending) async throws {
+        try await ScriptedDaemon.with { daemon in
+            [
+                daemon.streaming(StellarMethods.Application.createStream, ApplicationCreateRequest.self) { writer in
+                    try await writer.send(ApplicationCreateProgress.with { $0.version = "new" })
+                    throw RPCError(.unavailable, "lost")
+                },
+                daemon.unary(StellarMethods.Application.history) { (_: ApplicationHistoryRequest) in
+                    let state = daemon.calls(of: "Get") == 0 ? Ending(outcome: "") : ending
+                    return ApplicationHistoryResponse.with { $0.versions = state.versions }
+                },
+                daemon.unary(StellarMethods.Application.get) { (_: ApplicationGetRequest) in
+                    var response = ApplicationGetResponse()
+                    response.application =
+                        daemon.calls(of: "Get") < 3 ? .with { $0.rollout.state = "running" } : ending.app
+                    return response
+                },
+            ]
+        } _: { address, daemon in
+            let outcome: String
+            do {
+                let result = try await ClusterClient.withClient(to: .address(address)) { client in
+                    let follower = DeployFollower(client: client, app: "shop", period: .zero, patience: .zero)
+                    return try await follower.run(ApplicationCreateRequest()) { _ in }
+                }
+                outcome = "version \(result.version)"
+            } catch let error as DeployError {
+                outcome = error.outcome.rawValue
+            } catch let error as StellarError {
+                outcome = error.message
+            }
+            #expect(outcome == ending.outcome)
+            #expect(daemon.calls(of: "CreateStream") == 1 && daemon.calls(of: "Get") == 3, "\(daemon.requests)")
+        }
+    }
+}
+
+extension ScriptedDaemon {
+    fileprivate func calls(of method: String) -> Int { requests.count { $0.hasPrefix(method) } }
+}
