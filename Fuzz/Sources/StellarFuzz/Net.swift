@@ -113,7 +113,7 @@ private func fuzzForwarding(
 /// Fuzzes what the kernel reports: an ICMP packet, WireGuard's state, IPv6 addresses and netlink messages.
 @Sendable func fuzzNetlink(_ input: [UInt8]) {
     let text = String(decoding: input, as: UTF8.self)
-    _ = TunnelPinger.Echo(packet: input)
+    _ = TunnelPinger.Echo(packet: input, token: [0, 0, 0, 0])
     _ = WireGuardState(dump: text).changes(to: [])
     for address in IPv6Address.global(in: text) {
         require(IPv6Address(address.description) == address, "an IPv6 address survives its text")

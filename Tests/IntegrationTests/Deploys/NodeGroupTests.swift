@@ -3,6 +3,31 @@ import Testing
 
 @Suite(.tags(.full), .requires(.root, .netns, .containerd, .cni, .registry, .busybox), .timeLimit(.minutes(10)))
 struct NodeGroupTests {
+    @Test func initialWindowMakesNoPrivatePortPublic() async throws {
+        try await StellarCluster.with(2, containerd: .shared) { cluster in
+            let (home, door) = (cluster.nodes[0], cluster.nodes[1])
+            try await home.start()
+            let compose = """
+                name: home
+                services:
+                  web: {image: "\(try await cluster.push("busybox", .busybox()))", ports: ["8123:80"], scale: 0}
+                """
+            try await home.sctl("deploy", "-f", home.file("compose.yaml", compose))
+            try await eventually("the window opens") { home.logs("the admission window is open") }
+            try await ChildProcess.check(
+                "ip",
+                ["-n", door.namespace, "address", "add", "203.0.113.9/32", "dev", "eth0"]
+            )
+            door.flags = ["--peer", home.address]
+            try door.launch()
+            try await eventually("it waits") { door.logs("waiting to be admitted") }
+            try await expectValue(home.run("cluster", "admission", "open", "1m").errors) {
+                $0.contains("Port 8123 of home.web becomes public")
+            }
+            try await door.responds()
+        }
+    }
+
     @Test func appLeavesItsGroupOnlyOnRequest() async throws {
         try await StellarCluster.with(2, containerd: .shared) { cluster in
             let image = try await cluster.push("busybox", .busybox())

@@ -30,6 +30,7 @@ struct ComposeCommandLineTests {
     @Test(arguments: [
         ("down -v", "sctl volumes delete"), ("down --yes --volumes", "sctl volumes delete"),
         ("up -dV", "sctl volumes delete"),
+        ("deploy --pull web --pull=db", "--pull web,db"),
         ("pull db", "sctl up -d --pull always db"), ("run -e A=1 --build web", "sctl up -d --build"),
     ])
     func refuses(line: String, advice: String) async {

@@ -64,10 +64,14 @@ struct WireGuardTests {
         try expectEqual(OverlayState(routes: closed).closingSteps(to: plan(.routes)).count, 2)
     }
 
-    @Test func truncatedEchoesAreIgnored() {
-        let reply: [UInt8] = [0x45] + Array(repeating: 0, count: 11) + [248, 0, 0, 3, 248, 0, 0, 5, 0]
-        #expect(TunnelPinger.Echo(packet: reply)?.source == IPv4Address(248, 0, 0, 3))
-        #expect(reply.indices.allSatisfy { TunnelPinger.Echo(packet: Array(reply[..<$0])) == nil })
+    @Test func truncatedAndForgedEchoesAreIgnored() {
+        let token: [UInt8] = [0xff, 0xfe, 1, 2]
+        #expect(TunnelPinger.request(token: token) == [8, 0, 0xf6, 0xfe, 0xff, 0xfe, 1, 2])
+        let header: [UInt8] = [0x45] + Array(repeating: 0, count: 11) + [248, 0, 0, 3, 248, 0, 0, 5]
+        let reply: [UInt8] = header + [0, 0, 0xfe, 0xfe] + token
+        #expect(TunnelPinger.Echo(packet: reply, token: [0xff, 0xfe, 1, 3]) == nil)
+        #expect(TunnelPinger.Echo(packet: reply, token: token)?.source == IPv4Address(248, 0, 0, 3))
+        #expect(reply.indices.allSatisfy { TunnelPinger.Echo(packet: Array(reply[..<$0]), token: token) == nil })
     }
 
     @Test func setuidProcessReportsRealUser() {

@@ -69,6 +69,21 @@ struct DatabaseTests {
         await database.close()
     }
 
+    @Test(.requires(.root, .loop)) func immutableFilesFailWritesUntilTheyAreWritableAgain() async throws {
+        let directory = try DatabaseDirectory()
+        let path = directory.path
+        let database = try await Database.open(path: path + "/test.db", schema: .local)
+        func write() async throws { try await database.write { try Buckets($0).set("key", in: "bucket", to: [1]) } }
+        try await write()
+        // Not every file system has this attribute.
+        if try await ChildProcess.run("chattr", ["-R", "+i", path]).status == 0 {
+            await #expect(throws: StorageError.self) { try await write() }
+            try await ChildProcess.check("chattr", ["-R", "-i", path])
+        }
+        try await write()
+        await database.close()
+    }
+
     @Test func throwingTransactionIsRolledBack() async throws {
         struct Stop: Error {}
         let directory = try DatabaseDirectory()

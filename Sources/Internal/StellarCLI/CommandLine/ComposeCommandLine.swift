@@ -110,6 +110,10 @@ struct ComposeCommandLine {
         guard !isGlobal(name, value: value),
             let (equivalent, includesValue) = ComposeEquivalents.option(name, value: value, of: command)
         else {
+            // The parser would keep only the last one, because it has no lists of optional values.
+            if name == "--pull", result.contains(where: { $0 == name || $0.hasPrefix("--pull=") }) {
+                throw refusal("--pull cannot be repeated", "Use commas, as in: --pull web,db", status: .failure)
+            }
             result.append(word)
             let takesNext =
                 CommandTopics.takesNext(word) || (command.isEmpty || runsCommand) && Self.valued.contains(word)

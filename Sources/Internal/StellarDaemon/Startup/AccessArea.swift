@@ -157,7 +157,7 @@ enum AccessArea {
 
 extension AccessParts {
     /// Creates the access control components; nil in an open cluster.
-    init?(_ context: DaemonContext, _ cluster: ClusterOperations, events: EventLog) {
+    init?(_ context: DaemonContext, _ cluster: ClusterOperations, cache: LiveAppCache, events: EventLog) {
         guard let identity = context.identity else { return nil }
         let records = AccessRecords(store: cluster.store)
         let bridge = context.configuration.bridge
@@ -183,6 +183,7 @@ extension AccessParts {
                     let stored = nodes.compactMap { cluster.store.addresses(of: $0.name) }.flatMap(\.apiAddresses)
                     return NearbyHosts.contain(caller, of: own, excluding: bridge, nodes: nodes.map(\.address) + stored)
                 },
+                previewPorts: { try $0.preview(among: cluster.store.portNodes(await cluster.nodes()), cache: cache) },
                 events: events,
                 clock: context.clock,
                 logger: context.logger("access")

@@ -55,7 +55,7 @@ struct DaemonParts: Sendable {
             storeClients: storeClients,
             control: AccessControl(
                 context,
-                AccessParts(context, operations, events: runtime.reconciler.events),
+                AccessParts(context, operations, cache: traffic.cache, events: runtime.reconciler.events),
                 operations,
                 events: runtime.reconciler.events
             ) { network.network.subnet },

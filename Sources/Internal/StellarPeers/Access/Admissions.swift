@@ -55,6 +55,8 @@ package final class Admissions: Sendable {
     private let members: @Sendable () async -> [ClusterMember]
     /// Whether a caller is eligible for the admission window (``NearbyHosts``).
     private let isNear: @Sendable (Caller) async -> Bool
+    /// Describes the ports that a new node would make public.
+    private let previewPorts: @Sendable (NetworkNodeChange) async throws -> NetworkPortPreview
     private let events: EventLog?
     private let clock: HostClock
     private let logger: Logger
@@ -70,11 +72,13 @@ package final class Admissions: Sendable {
         keys: @escaping @Sendable () async -> [GossipKey],
         members: @escaping @Sendable () async -> [ClusterMember],
         isNear: @escaping @Sendable (Caller) async -> Bool,
+        previewPorts: @escaping @Sendable (NetworkNodeChange) async throws -> NetworkPortPreview,
         events: EventLog? = nil,
         clock: HostClock = .system,
         logger: Logger
     ) {
         self.clock = clock
+        self.previewPorts = previewPorts
         self.usesWireGuard = usesWireGuard
         (self.identity, self.records, self.mode, self.events) = (identity, records, mode, events)
         (self.keys, self.members, self.isNear, self.logger) = (keys, members, isNear, logger)
@@ -101,7 +105,7 @@ package final class Admissions: Sendable {
         }
         let reason = try await reason(for: hello, caller) { [self] in
             try await responses.send(.with { $0.code = code.text })
-            try await wait(for: hello.name, code, caller, address)
+            try await wait(for: hello, code, caller, address)
         }
         // Another host may have taken the name during the wait.
         try await check(hello.name)
@@ -236,18 +240,28 @@ package final class Admissions: Sendable {
                 "this cluster requires a join token; create one with: sctl cluster token create"
             )
         }
-        if await windowAdmits(hello.name, from: caller) { return "admission window" }
+        if try await windowAdmits(hello, from: caller) { return "admission window" }
         try await wait()
         return "approved by an operator or a new admission window"
     }
 
     /// Whether the admission window admits a host. It never admits a known name, because the host would take over that node.
-    private func windowAdmits(_ name: String, from caller: Caller) async -> Bool {
+    private func windowAdmits(_ hello: AccessJoinRequest.Hello, from caller: Caller) async throws -> Bool {
         let windows = NearbyHosts.usesPrivateAddresses(caller) ? AccessRecords.Window.allCases : [.manual]
         guard mode == .window, records.windowEnd(of: windows, now: WallClock.now()) != nil, await isNear(caller) else {
             return false
         }
-        return await state(name) == nil && !records.knows(node: name, in: identity.own.cluster)
+        guard await state(hello.name) == nil, !records.knows(node: hello.name, in: identity.own.cluster) else {
+            return false
+        }
+        // An operator who opens a window is told which ports may become public. The initial window tells nobody.
+        guard records.windowEnd(of: [.manual], now: WallClock.now()) == nil else { return true }
+        var change = NetworkNodeChange()
+        change.node = hello.name
+        change.isNew = true
+        // A host that advertises the address of a NAT sends none of its own.
+        change.isPublic = hello.addresses.isEmpty || hello.addresses.contains(where: AddressPolicy.isPublicIPv4)
+        return try await previewPorts(change).exposedServices.isEmpty
     }
 
     /// A warning for the log and `cluster health`; nil unless this node admits hosts without approval.
@@ -293,7 +307,13 @@ package final class Admissions: Sendable {
         return known
     }
 
-    private func wait(for name: String, _ code: AdmissionCode, _ caller: Caller, _ address: String) async throws {
+    private func wait(
+        for hello: AccessJoinRequest.Hello,
+        _ code: AdmissionCode,
+        _ caller: Caller,
+        _ address: String
+    ) async throws {
+        let name = hello.name
         let host = AccessWaitingHost.with {
             ($0.name, $0.code, $0.address, $0.node) = (name, code.text, address, identity.own.name)
             $0.since.seconds = WallClock.now()
@@ -318,7 +338,7 @@ package final class Admissions: Sendable {
         let end = clock.now + Self.waitLimit
         while clock.now < end, !Task.isCancelled {
             if waiting.withLock({ $0[id]?.isAdmitted == true }) { return }
-            if await windowAdmits(name, from: caller) { return }
+            if try await windowAdmits(hello, from: caller) { return }
             change.set(clock.now + Self.windowPeriod)
             await change.wait()
         }

@@ -65,9 +65,13 @@ package final class Connection {
     func close() {
         for statement in statements.values { sqlite3_finalize(statement) }
         statements = [:]
-        sqlite3_close_v2(handle)
+        // The next connection recovers the write-ahead log, as after a crash.
+        if !isImmutable { sqlite3_close_v2(handle) }
         handle = nil
     }
+
+    /// SQLite writes to its memory-mapped `-shm` file even to read or close the database. After `chattr +i`, that raises SIGBUS.
+    private var isImmutable: Bool { "\(path)-shm".withCString { access($0, W_OK) != 0 && errno == EPERM } }
 
     /// Runs a statement and ignores any rows.
     package func execute(_ sql: String, _ values: StorageValue...) throws {
@@ -110,6 +114,9 @@ package final class Connection {
     }
 
     func transaction<Result>(_ begin: String, _ body: (Connection) throws -> Result) throws -> Result {
+        guard !isImmutable else {
+            throw StorageError(.statement, "\(path)-shm is immutable; run chattr -R -i on its directory")
+        }
         try execute(begin)
         do {
             let result = try body(self)
