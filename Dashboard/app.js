@@ -25,6 +25,9 @@ const CHARTS = [
   },
 ];
 
+/** A diff with more settings starts closed, so that the previous version stays in view. */
+const SHORT_DIFF = 5;
+
 let range = 'hour';
 
 export function appPage(name) {
@@ -37,12 +40,10 @@ export function appPage(name) {
     pageHeader([name, status(appStatus(app))], h('span.urls', urls(app)), canRead && logsLink(name), replicasOf(app).length > 0 && restart(name)),
     alerts.length > 0 && h('div.card', h('ul.rows', alerts.map(alertRow))),
     app.rollout && rollout(app),
-    canRead && charts(name, versions),
-    [...Map.groupBy(replicasOf(app), serviceOf)].map(([service, replicas]) => serviceCard(service, replicas)),
-    stoppedServices(app),
-    jobs(name),
-    volumes(name),
-    canRead && h('div.columns', history(name, versions), explanation(name)),
+    h('div.app',
+      services(app),
+      canRead && h('div.side', history(name, versions), explanation(name)),
+      h('div.stack', canRead && charts(name, versions), jobs(name), volumes(name))),
   ];
 }
 
@@ -93,30 +94,44 @@ function charts(name, versions) {
       : empty(error ?? 'No samples yet. Each node takes one every 15 seconds.'));
 }
 
-function serviceCard(service, replicas) {
-  const rows = replicas.map(replica => {
-    const { reason, health_reason: healthReason, restarts, started_at: startedAt, former, state: phase } = replica.status;
-    const shown = replicaStatus(replica);
-    return [
-      [h('b', replica.name.split('.').slice(1).join('.')), former && h('span.tag', 'old version')],
-      replica.node,
-      [status(shown), shown.tone !== 'ok' && h('div.note', healthReason ?? reason)],
-      restarts,
-      phase === 'running' && startedAt ? duration(secondsSince(startedAt)) : '–',
-      can('view', service.split('.')[0]) && logsLink(replica.name),
-    ];
-  });
-  const { image } = replicas.find(replica => !replica.status.former) ?? replicas[0];
-  return h('div.service', card([service.split('.')[1], h('code.clip', image.replace(/@sha256:.*/, ''))],
-    [squares(replicas), scale(service, replicas.length), restart(service)],
-    table(['Replica', 'Node', 'Status', '~Restarts', '~Uptime', ''], rows)));
+function services(app) {
+  const groups = Map.groupBy(replicasOf(app), serviceOf);
+  // Services without replicas are only in the app's definition.
+  const { value } = load(path`/v1/apps/${app.name}`, { seconds: 60, live: true });
+  const stopped = (value?.definition?.services ?? [])
+    .filter(({ name, replicas, job }) => replicas === 0 && !job && !groups.has(`${app.name}.${name}`))
+    .map(({ name, image }) =>
+      [serviceName(name, image), null, status({ tone: 'idle', label: 'Stopped' }), null, scale(`${app.name}.${name}`, 0)]);
+  const rows = [...[...groups].flatMap(([service, replicas]) => serviceRows(service, replicas)), ...stopped];
+  return rows.length > 0 && h('div.services', card('Services', null, table(['Service', 'Node', 'Status', '~Uptime', ''], rows)));
 }
 
-/** Services without replicas are only in the app's definition. */
-function stoppedServices(app) {
-  const { value } = load(path`/v1/apps/${app.name}`, { seconds: 60, live: true });
-  return (value?.definition?.services ?? []).filter(service => service.replicas === 0 && !service.job).map(service =>
-    card(service.name, [status({ tone: 'idle', label: 'Stopped' }), scale(`${app.name}.${service.name}`, 0)]));
+const serviceName = (name, image) =>
+  [h('b', name), h('div.note.clip', { title: image }, image.replace(/^.*\/|@sha256:.*/g, ''))];
+
+/** A row for the service. If it has several replicas, a row for each of them follows. */
+function serviceRows(service, replicas) {
+  const [app, name] = service.split('.');
+  const logs = target => can('view', app) && logsLink(target);
+  const { image } = replicas.find(replica => !replica.status.former) ?? replicas[0];
+  const tools = h('span.tools', scale(service, replicas.length), restart(service), logs(service));
+  if (replicas.length === 1) return [[serviceName(name, image), ...replicaCells(replicas[0]), tools]];
+  return [
+    [serviceName(name, image), null, squares(replicas), null, tools],
+    ...replicas.map(replica => [h('span.replica', replica.name.slice(app.length + 1)), ...replicaCells(replica), logs(replica.name)]),
+  ];
+}
+
+/** The node, status and uptime of a replica. */
+function replicaCells(replica) {
+  const { reason, health_reason: healthReason, restarts, started_at: startedAt, former, state: phase } = replica.status;
+  const shown = replicaStatus(replica);
+  const notes = [former && 'old version', restarts > 0 && count(restarts, 'restart'), shown.tone !== 'ok' && (healthReason ?? reason)];
+  return [
+    replica.node,
+    [status(shown), h('div.note', notes.filter(Boolean).join(' · '))],
+    phase === 'running' && startedAt ? duration(secondsSince(startedAt)) : '–',
+  ];
 }
 
 function jobs(app) {
@@ -177,8 +192,10 @@ function history(app, versions) {
       })),
     version.failure && h('div.note', version.failure),
     version.changes.map(change => h('div.note', change)),
-    version.diff && h('details', { open: version === versions[0] }, h('summary', count(version.diff.length, 'changed setting')), diff(version.diff))));
-  return card('History', null, rows.length ? h('ul.rows', rows) : empty('No versions yet.'));
+    version.diff && h('details', { open: version === versions[0] && version.diff.length <= SHORT_DIFF },
+      h('summary', count(version.diff.length, 'changed setting')), diff(version.diff))));
+  const list = h('ul.rows', { tabindex: 0, 'aria-label': 'Versions' }, rows);
+  return card('History', null, rows.length ? list : empty('No versions yet.'));
 }
 
 const diff = changes => h('div.diff', changes.map(change => {

@@ -42,7 +42,7 @@ function summary() {
 }
 
 function apps() {
-  const updates = app => app.image_updates?.length ? h('div.muted', `Update available: ${app.image_updates.join(', ')}`) : null;
+  const updates = app => app.image_updates?.length ? h('div.note', `Update available: ${app.image_updates.join(', ')}`) : null;
   const rows = state.apps.map(app =>
     [h('b', appLink(app.name)), h('div', status(appStatus(app)), updates(app)), squares(replicasOf(app)), h('div.urls', urls(app))]);
   return card('Apps', null, rows.length

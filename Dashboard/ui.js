@@ -127,7 +127,7 @@ function logOf({ kind, subject }) {
 export function alertRow(alert) {
   const hasLog = ['replicas_missing', 'crash_loop', 'job_failed', 'deploy_failed'].includes(alert.kind);
   const isAboutNodes = ['node_down', 'partition', 'disk_full', 'node'].includes(alert.kind);
-  const details = alert.app ? path`#/apps/${alert.app}` : isAboutNodes && '#/nodes';
+  const details = state.apps.some(app => app.name === alert.app) ? path`#/apps/${alert.app}` : isAboutNodes && '#/nodes';
   return h('li.alert', { class: alert.severity },
     h('span.dot'), h('span.hidden', `${alert.severity}: `), h('span.grow', alert.summary),
     h('span.tools',

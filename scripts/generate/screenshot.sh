@@ -21,11 +21,14 @@ name: shop
 services:
   - name: api
     image: busybox
-    replicas: 3
+    replicas: 2
     stop_grace_period: 1s
     resources: {memory: $1}
     process: {args: [httpd, -f, -p, "8080", -h, /etc]}
     endpoints: ["shop.test:8080/https"]
+  - name: worker
+    image: busybox
+    process: {args: [sleep, 1d]}
   - name: cache
     image: redis:alpine
 END
@@ -51,7 +54,7 @@ deploy 64MB
 flags='"--headless", "--no-sandbox", "--no-proxy-server", "--hide-scrollbars", "--user-data-dir='$work/browser'"'
 session=/$(driver '' '{"capabilities": {"alwaysMatch": {"goog:chromeOptions": {"args": ['"$flags"']}}}}' |
     sed 's/.*"sessionId":"\([^"]*\)".*/\1/')
-size='{"width": 1200, "height": 900, "deviceScaleFactor": 1.5, "mobile": false}'
+size='{"width": 1200, "height": 990, "deviceScaleFactor": 1.5, "mobile": false}'
 driver "$session/goog/cdp/execute" '{"cmd": "Emulation.setDeviceMetricsOverride", "params": '"$size}" > /dev/null
 driver "$session/url" '{"url": "'"$(cat "$work/link")"'"}' > /dev/null
 

@@ -19,6 +19,7 @@ let targets: [String: @Sendable ([UInt8]) -> Void] = [
     "files": fuzzFiles,
     "seeds": fuzzSeeds,
     "gateway": fuzzGateway,
+    "graphs": fuzzGraphs,
     "headers": fuzzHeaders,
     "http2": fuzzHTTP2,
     "keyring": fuzzKeyring,

@@ -149,7 +149,7 @@ package actor ClusterMonitor {
             group.addTask { await self.watchNodes(logger: logger) }
             group.addTask { await self.watchProxy(logger: logger) }
             group.addTask { await self.watchCertificates(logger: logger) }
-            group.addTask { try? await self.meter.run() }
+            group.addTask { try? await self.meter.run(logger: logger) }
             group.addTask { await self.domainRisks.run() }
             group.addTask {
                 await disk.run(waitsFirst: true) {

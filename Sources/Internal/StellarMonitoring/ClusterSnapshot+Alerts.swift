@@ -143,6 +143,7 @@ extension ClusterSnapshot {
 
     private var deployAlerts: [Alert] {
         failedDeploys.compactMap(alert) + lostDeploys.map(alert(aboutLost:)) + removalAlerts
+            + removedDeploys.compactMap(alert(aboutRemoved:))
     }
 
     private var removalAlerts: [Alert] {
@@ -173,6 +174,21 @@ extension ClusterSnapshot {
                 + "Another node changed the app without knowing about it. "
                 + "\(ports)Deploy the version that you want.",
             hint: "sctl history \(app)",
+            app: app
+        )
+    }
+
+    private func alert(aboutRemoved revision: Revision) -> Alert? {
+        guard revision.time > now - Self.failureLifetime else { return nil }
+        let app = revision.app.name
+        return Alert(
+            kind: Alert.deployLost,
+            subject: app,
+            severity: .warning,
+            summary:
+                "Version \(revision.number) of \(app), made on \(revision.node), was lost. "
+                + "Another node removed the app without knowing about it. Deploy it again if you still need it.",
+            hint: "sctl events \(app)",
             app: app
         )
     }
@@ -322,8 +338,8 @@ extension Alert {
     /// Warning. A failure paused a rolling update, or a deploy was rolled back. After a rollback, clears at the next
     /// deploy or after 24 hours.
     static let deployFailed = "deploy_failed"
-    /// Warning. A deploy or rollback was displaced by a concurrent one, for example during a network partition. Clears at
-    /// the next deploy or rollback.
+    /// Warning. A deploy or rollback was displaced by a concurrent one or by a removal, for example during a network
+    /// partition. Clears at the next deploy or rollback. If the app was removed, it also clears 24 hours after the deploy.
     static let deployLost = "deploy_lost"
     /// Warning. An app was removed, but a concurrent deploy has kept it. Clears at the next deploy, rollback or removal.
     static let removalLost = "removal_lost"

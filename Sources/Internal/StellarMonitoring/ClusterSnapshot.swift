@@ -74,6 +74,8 @@ package struct ClusterSnapshot: Sendable {
     var failedDeploys: [FailedDeploy] = []
     /// The newest version of each app that a concurrent command has displaced.
     var lostDeploys: [Revision] = []
+    /// The newest version of each app that a concurrent command has deleted.
+    var removedDeploys: [Revision] = []
     /// The services of each app whose ports are public only because a version was lost.
     var exposedByLoss: [String: [String]] = [:]
     /// For each app that has survived its deletion, the node that deleted it.
@@ -130,6 +132,7 @@ extension ClusterSnapshot {
         for lost in lostDeploys.map(\.app) {
             exposedByLoss[lost.name] = apps[lost.name]?.servicesExposed(unlike: lost, among: store.portNodes(members))
         }
+        removedDeploys = AppHistory.lostToRemovals(in: store)
         volumes = cache.volumeReports(nodes: members).map { ($0, apps[$0.volume.app]?.standby(of: $0.volume)) }
         for name in up.sorted() {
             proxyCrashes[name] = store.get(name, from: Tables.proxyCrashes)

@@ -11,9 +11,12 @@ package struct MetricHistory: Sendable {
         /// In seconds.
         let step: Int64
         let length: Int64
+        /// In the order of their arrival. They are limited by number instead of age, so that a wrong clock erases nothing.
         var points: [MonitorPoint] = []
         /// The number of samples that the last point is the average of.
         var samples = 0.0
+
+        var capacity: Int { Int(length / step) }
 
         mutating func add(_ sample: MonitorPoint) {
             var point = sample
@@ -22,8 +25,8 @@ package struct MetricHistory: Sendable {
                 samples += 1
                 points[points.count - 1] = last.combined(with: point) { $0 + ($1 - $0) / samples }
             } else {
-                // If the clock was set back, the newer points go too.
-                points.removeAll { $0.time <= point.time - length || $0.time >= point.time }
+                points.removeAll { $0.time == point.time }
+                if points.count == capacity { points.removeFirst() }
                 points.append(point)
                 samples = 1
             }
@@ -41,6 +44,33 @@ package struct MetricHistory: Sendable {
         day.add(sample)
     }
 
+    /// The whole history, as input for ``restore(_:)``.
+    var records: [MonitorHistoryResponse] {
+        [hour, day].map { series in
+            .with {
+                $0.step = UInt32(series.step)
+                $0.points = series.points
+            }
+        }
+    }
+
+    /// Replaces the series that has the record's step. A record without a step has samples to add.
+    mutating func restore(_ record: MonitorHistoryResponse) {
+        switch Int64(record.step) {
+        case 0:
+            for sample in record.points { add(sample) }
+        case hour.step:
+            hour.points = record.points.suffix(hour.capacity)
+            hour.samples = 1
+        case day.step:
+            day.points = record.points.suffix(day.capacity)
+            let last = day.points.last?.time
+            let step = day.step
+            day.samples = Double(hour.points.count { $0.time / step * step == last })
+        default: break
+        }
+    }
+
     /// - Parameter now: Seconds since 1970.
     package func response(for range: MonitorHistoryRequest.Range, now: Int64) -> MonitorHistoryResponse {
         let series = range == .day ? day : hour
@@ -48,6 +78,7 @@ package struct MetricHistory: Sendable {
             $0.step = UInt32(series.step)
             // The other nodes may not have taken the newest sample yet, which would show as a dip in the sum.
             $0.points = series.points.filter { $0.time > now - series.length && $0.time < now - 2 }
+                .sorted { $0.time < $1.time }
         }
     }
 

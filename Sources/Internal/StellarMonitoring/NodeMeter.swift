@@ -1,3 +1,4 @@
+import Logging
 package import StellarAPI
 package import StellarAgent
 import StellarCore
@@ -18,6 +19,7 @@ package actor NodeMeter {
     private let namespace: String
     private let clock: HostClock
     private let log: AccessLog
+    private let journal: MetricJournal
     private var weights = RequestWeights()
     package nonisolated let outOfMemory: OutOfMemoryWatch
 
@@ -30,12 +32,13 @@ package actor NodeMeter {
     /// Each replica's CPU time at the last sample, in nanoseconds.
     private var cpuTimes: [ContainerID: UInt64] = [:]
 
-    package init(agent: Reconciler, proxy: NodeProxy, namespace: String, clock: HostClock) {
+    package init(agent: Reconciler, proxy: NodeProxy, namespace: String, dataDirectory: String, clock: HostClock) {
         self.agent = agent
         self.proxy = proxy
         self.namespace = namespace
         self.clock = clock
         outOfMemory = OutOfMemoryWatch(agent: agent, namespace: namespace, clock: clock)
+        journal = MetricJournal(path: "\(dataDirectory)/graphs")
         log = AccessLog(directory: proxy.process.logDirectory)
         log.skipToEnd()
     }
@@ -52,7 +55,11 @@ package actor NodeMeter {
     }
 
     /// Runs until the task is cancelled.
-    package func run() async throws {
+    func run(logger: Logger) async throws {
+        let storage = Controller(failure: "cannot keep the dashboard's graphs on disk", clock: clock, logger: logger)
+        await storage.attempt { try await self.loadHistories() }
+        // The first sample has no CPU use and may lack replicas, which would show as a dip in the restored graphs.
+        var skipsSample = !histories.isEmpty
         var last = (slot: clock.unixSeconds / MetricHistory.sampleInterval, time: clock.now)
         var isBusy = false
         while true {
@@ -63,9 +70,31 @@ package actor NodeMeter {
             isBusy = await readLog() > 100
             let slot = clock.unixSeconds / MetricHistory.sampleInterval
             guard slot != last.slot else { continue }
-            await sample(seconds: max((clock.now - last.time) / .seconds(1), 1))
+            let points = await sample(seconds: max((clock.now - last.time) / .seconds(1), 1))
             last = (slot, clock.now)
+            if exchange(&skipsSample, with: false) { continue }
+            await storage.attempt { try await self.record(points, at: slot * MetricHistory.sampleInterval) }
         }
+    }
+
+    private func loadHistories() async throws { histories = try await journal.load() }
+
+    /// Adds a sample to each app's history, and then saves it.
+    ///
+    /// - Parameter time: Seconds since 1970.
+    private func record(_ points: [String: MonitorPoint], at time: Int64) async throws {
+        let apps = agent.cache.current.apps
+        histories = histories.filter { apps[$0.key] != nil && !$0.value.isIdle }
+        var samples: [String: MonitorPoint] = [:]
+        for app in Set(histories.keys).union(points.keys)
+        where histories[app] != nil || histories.count < Self.maximumApps {
+            // Without these zeros, averages would cover only the samples in which something happened.
+            var point = points[app] ?? MonitorPoint()
+            point.time = time
+            histories[app, default: MetricHistory()].add(point)
+            samples[app] = point
+        }
+        try await journal.save(samples, of: histories)
     }
 
     /// - Returns: The number of new lines.
@@ -93,7 +122,8 @@ package actor NodeMeter {
     }
 
     /// - Parameter seconds: The time since the last sample.
-    private func sample(seconds: Double) async {
+    /// - Returns: The resource use and requests of each app.
+    private func sample(seconds: Double) async -> [String: MonitorPoint] {
         let statuses = await agent.statuses
         var points = exchange(&recent, with: [:]).mapValues { counts in
             MonitorPoint.with {
@@ -114,16 +144,10 @@ package actor NodeMeter {
         let now = clock.unixSeconds
         let apps = agent.cache.current.apps
         totals = totals.filter { apps[$0.key] != nil }
-        histories = histories.filter { apps[$0.key] != nil && !$0.value.isIdle }
-        // Without these zeros, averages would cover only the samples in which something happened.
-        for app in histories.keys where points[app] == nil { points[app] = MonitorPoint() }
-        for (app, var point) in points where histories[app] != nil || histories.count < Self.maximumApps {
-            point.time = now
-            histories[app, default: MetricHistory()].add(point)
-        }
         let crashing = crashLoops.update(statuses, now: now).map(\.description)
         // The next sample tries again.
         try? await agent.store.update(agent.node.id, in: Tables.crashLoops, to: crashing.isEmpty ? nil : crashing)
         try? await outOfMemory.update(replicas: Array(statuses.keys))
+        return points
     }
 }

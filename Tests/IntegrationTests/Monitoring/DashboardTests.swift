@@ -139,6 +139,12 @@ struct DashboardTests {
     }
 
     private func act(_ browser: Browser, checkingOn node: Node) async throws {
+        // A service with one replica takes one row, and a rollback needs no scrolling.
+        try await browser.waitFor("db busybox:latest node-1")
+        let button = #"document.querySelector("[aria-label='Roll back shop to v1']")"#
+        try await eventually("the button is on the first screen", every: .milliseconds(300)) {
+            try await browser.run("return \(button).getBoundingClientRect().bottom + scrollY < 800") == "true"
+        }
         try await browser.press("\n", in: "[aria-label='Roll back shop to v1']")
         try await browser.checkAccessibility()
         try await browser.press("\n", in: "dialog .primary")

@@ -52,6 +52,7 @@ struct MonitoringTests {
             try await useAPI(of: nodes[0], from: watcher)
             try await scrape(nodes, from: watcher)
             try await receiveAlerts(of: cluster, on: watcher)
+            try await keepGraphs(of: nodes[0], readFrom: watcher)
 
             // An app may publish the same port as the gateway.
             let console = Self.app + "\n    ports: [\"9001:80\"]"
@@ -173,6 +174,22 @@ struct MonitoringTests {
                 )
                 return answer.output.contains(",\"\(value)\"]")
             }
+        }
+    }
+
+    /// - Parameter node: The only node with a replica, and so the only one that reports memory use.
+    private func keepGraphs(of node: Node, readFrom host: Node) async throws {
+        let script = """
+            curl -s --noproxy '*' --cacert stellar-ca.pem --oauth2-bearer "$(cat stellar.token)" \
+                https://\(node.address):9001/v1/apps/shop/metrics |
+                python3 -c 'import json, sys; print(next(p["time"] for p in json.load(sys.stdin)["points"] if p.get("memory")))'
+            """
+        let firstSample = try await host.asUser(script).output
+        try #require(!firstSample.isEmpty)
+        node.kill()
+        try await node.start()
+        try await eventually("the graph still starts at \(firstSample)", every: .milliseconds(500)) {
+            try await host.asUser(script).output == firstSample
         }
     }
 

@@ -167,6 +167,24 @@ import Testing
         #expect(found[3].isEmpty)
     }
 
+    @Test func aDeployThatLosesToARemovalAlerts() async throws {
+        let found: [Int?] = try await ClusterSimulation.with(1) { cluster in
+            func alerts(after steps: [Step], age: Int64 = 0) -> Int? {
+                Self.perform(steps, on: 0, in: cluster)
+                guard var snapshot = Self.snapshot(of: cluster) else { return nil }
+                snapshot.now = (snapshot.removedDeploys.first?.time ?? 0) + age
+                return snapshot.alerts.count { $0.kind == Alert.deployLost }
+            }
+            Self.run(Case(majority: [.deploy("2")], isolated: [Self.delete], running: ""), in: cluster)
+            cluster.run(for: .seconds(120))
+            return [
+                alerts(after: []), alerts(after: [], age: 86_400), alerts(after: [.deploy("3")]),
+                alerts(after: [Self.delete]),
+            ]
+        }
+        #expect(found == [1, 0, 0, 0])
+    }
+
     @Test func aRemovalThatHoldsLeavesNoRecords() async throws {
         let left: [String]? = try await ClusterSimulation.with(1) { cluster in
             Self.run(Case(majority: [Self.delete], isolated: [.rollBack], running: ""), in: cluster)

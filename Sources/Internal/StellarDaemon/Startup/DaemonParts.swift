@@ -90,12 +90,17 @@ struct DaemonParts: Sendable {
     private static func monitor(_ context: DaemonContext, agent: Reconciler, traffic: NodeTraffic) -> ClusterMonitor {
         let transport = CurlAlertTransport()
         context.resources.add { await transport.client.shutdown() }
-        let namespace = context.configuration.namespace
         return ClusterMonitor(
             cluster: traffic.cluster,
             cache: traffic.cache,
             proxy: traffic.proxy,
-            meter: NodeMeter(agent: agent, proxy: traffic.proxy, namespace: namespace, clock: context.clock),
+            meter: NodeMeter(
+                agent: agent,
+                proxy: traffic.proxy,
+                namespace: context.configuration.namespace,
+                dataDirectory: context.configuration.dataDirectory,
+                clock: context.clock
+            ),
             events: agent.events,
             transport: transport
         )

@@ -97,6 +97,22 @@ package struct AppHistory {
         }
     }
 
+    /// The newest version of each deleted app that its deletion did not know about. A deletion erases all entries that it knows.
+    package static func lostToRemovals(in store: any StoreBackend) -> [Revision] {
+        let apps = Set(store.keys(in: Tables.history).map(\.parent))
+        return apps.sorted().compactMap { name -> Revision? in
+            // The writes of one command can arrive separately.
+            guard let removal = store.entry(name, in: Tables.apps), removal.value == nil,
+                store.hasWrites(of: removal.origin, upTo: removal.stamp)
+            else { return nil }
+            return AppHistory(of: name, in: store).revisions.first { revision in
+                guard let entry = store.entry(revision.key, in: Tables.history) else { return false }
+                return revision.failure.isEmpty && store.hasWrites(of: entry.origin, upTo: entry.stamp)
+                    && (revision.changesCode == true || revision.resized != nil)
+            }
+        }
+    }
+
     /// A sentence for the latest lost version, and one for a lost deletion.
     package func lossWarnings(for desired: DesiredApp) -> [String] {
         let name = desired.app.name
