@@ -40,7 +40,8 @@ extension ClusterClient {
         progress: @escaping ProgressHandler = { _ in }
     ) async throws -> Deployment {
         var project = project
-        try await project.applyFallbacks(in: self, options: options, progress: progress)
+        var lookups = DeployLookups(client: self, app: project.app.name)
+        try await project.applyFallbacks(with: &lookups, options: options, progress: progress)
         var deployment = try Deployment(
             of: project.spec,
             in: project,
@@ -48,6 +49,7 @@ extension ClusterClient {
             options: options,
             progress: progress
         )
+        deployment.lookups = lookups
         try await deployment.prepare()
         return deployment
     }

@@ -128,6 +128,17 @@ import Testing
         }
     }
 
+    @Test func allMissingImagesAreReportedAtOnce() async throws {
+        try await FakeNodes.with(["n1"]) { nodes in
+            let services = ["web", "db"].map { Service(name: $0, image: "docker.io/library/\($0):latest") }
+            try nodes["n1"].host.state.withLock { $0.missingImages = Set(services.map(\.image)) }
+            let error = await #expect(throws: AppError.self) {
+                try await nodes["n1"].apps.create(.sample("demo", services)) { _ in }
+            }
+            for service in services { #expect(error?.message.contains("demo.\(service.name).0") == true) }
+        }
+    }
+
     @Test func onlyDeployPicksUpARepushedTag() async throws {
         try await FakeNodes.with { nodes in
             let apps = try nodes["n1"].apps

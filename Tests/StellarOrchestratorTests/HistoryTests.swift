@@ -38,6 +38,8 @@ struct HistoryTests {
             #expect(history.map(\.id) == [before[1].id, before[0].id, before[1].id])
             #expect(history[0].command == "rollback to 1" && history[0].changes == ["web: variable VERSION"])
             #expect(history[2] == before[1])
+            // Version 0.4.0 shows this field to every role.
+            #expect(AppHistory(of: "demo", in: node.reconciler.store).revisions[0].changes == ["web: variables"])
             try await node.apps.rollback("demo", to: "") { _ in }
             try expectEqual(environment(nodes), ["VERSION=2"])
         }

@@ -192,6 +192,15 @@ import Testing
         try expectNil(desired(new, keeping: before.assignment).rollout(from: before).rollout)
     }
 
+    @Test func aRollbackLeavesAStoppedServiceReadyToStart() throws {
+        var before = try desired(app(0, "v1"))
+        before.stopped = [before.app.services[0].name: 2]
+        var deploy = try desired(app(3, "v2"))
+        deploy.rollout = Rollout(former: [before.rollbackTarget])
+        let back = try deploy.rollback(PlacementInput(nodes: nodes), broken: [], because: "it fails")
+        #expect(back.app == before.app && back.stopped == before.stopped)
+    }
+
     @Test func rollbackRemovesFailedReplicasFirst() throws {
         let before = try desired(app(3, "v1"))
         let input = PlacementInput(nodes: nodes)

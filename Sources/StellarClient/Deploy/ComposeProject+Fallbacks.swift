@@ -7,15 +7,15 @@ extension ComposeProject {
     /// Does what Docker does with a missing file, and with `image` beside `build`, unless that would replace a file or a
     /// built image that the cluster has.
     mutating func applyFallbacks(
-        in client: ClusterClient,
+        with lookups: inout DeployLookups,
         options: DeployOptions,
         progress: ClusterClient.ProgressHandler
     ) async throws {
         let skipsBuilds = if case .skip = options.builds { true } else { false }
         let images = options.alwaysBuilds || skipsBuilds ? [] : pullableImages
         guard !images.isEmpty || !document.fallbacks.directories.isEmpty else { return }
-        let deployed = try await client.existingApp(app.name)?.definition.decodedSpec
-        for image in images where try await shouldPull(image, over: deployed, in: client) {
+        let deployed = try await lookups.currentApp()?.definition.decodedSpec
+        for image in images where try await shouldPull(image, over: deployed, with: &lookups) {
             for index in app.services.indices where app.services[index].image == image {
                 app.services[index].build = nil
             }
@@ -26,7 +26,7 @@ extension ComposeProject {
             )
         }
         guard !document.fallbacks.directories.isEmpty else { return }
-        let stored = try await client.volumes(of: app.name).map(\.id.name)
+        let stored = try await lookups.client.volumes(of: app.name).map(\.id.name)
         useDirectories(except: stored + (deployed?.services.flatMap(\.volumes).map(\.name) ?? []))
     }
 
@@ -41,16 +41,17 @@ extension ComposeProject {
         }.keys.sorted()
     }
 
-    private func shouldPull(_ image: String, over deployed: App?, in client: ClusterClient) async throws -> Bool {
+    private func shouldPull(
+        _ image: String,
+        over deployed: App?,
+        with lookups: inout DeployLookups
+    ) async throws -> Bool {
         let users = app.services.filter { $0.image == image }
         let running = users.compactMap { deployed?.service(named: $0.name) }.compactMap { ImageReference($0.image) }
         // The registry's image may be older than the code that was built here.
         guard !running.contains(where: \.isPushed) else { return false }
-        var request = ImagesPushStart()
-        request.name = image
-        request.app = app.name
         // Version 0.4.0 lacks this method.
-        let found = (try? await client.query { try await $0.images.lookUp(request) }) ?? .init()
+        let found = (try? await lookups.image(named: image)) ?? .init()
         return !found.pushed && (found.inRegistry || running.contains { $0.unpinned == ImageReference(image) })
     }
 
@@ -68,6 +69,9 @@ extension ComposeProject {
 }
 
 extension App {
+    /// The directories in which version 0.4.0 did not create the source of a writable mount, but later versions do.
+    private static let formerSystemPaths = ["/etc", "/run", "/var/run"]
+
     /// Keeps the deployed mounts of host paths that differ only in not creating their source, as after a deploy with version
     /// 0.4.0 or a move from Docker. Their paths exist, so the change would replace the replicas for nothing.
     mutating func keepHostMounts(of deployed: App) {
@@ -75,7 +79,7 @@ extension App {
             let old = deployed.service(named: service.name)?.mounts ?? []
             // For other writable mounts, the setting also affects placement.
             for (index, var mount) in service.mounts.enumerated()
-            where mount.isReadOnly || ["/etc", "/run", "/var/run"].contains(where: mount.source.isPath(atOrBelow:)) {
+            where mount.isReadOnly || Self.formerSystemPaths.contains(where: mount.source.isPath(atOrBelow:)) {
                 mount.createsSource = false
                 if old.contains(mount) { services[number].mounts[index] = mount }
             }

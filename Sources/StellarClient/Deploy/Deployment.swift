@@ -14,6 +14,7 @@ public struct Deployment: Sendable {
     /// nil for an app that was made in code.
     package private(set) var project: ComposeProject?
     package private(set) var spec: AppSpec
+    var lookups: DeployLookups
     private var answers: DeployQuestions
     private var selection: ServiceSelection
     private var commit: GitCommit?
@@ -53,6 +54,7 @@ public struct Deployment: Sendable {
         self.client = client
         self.project = project
         self.spec = spec
+        lookups = DeployLookups(client: client, app: spec.app.name)
         answers = DeployQuestions(options: options, progress: progress)
         selection = try ServiceSelection(options, in: spec.app, composeName: project?.document.composeName)
         guard UInt32(exactly: options.expectedVersion ?? 0) != nil else {
@@ -87,7 +89,7 @@ public struct Deployment: Sendable {
         let isCompared =
             !options.isOriginalCreate || hasContent || !spec.app.seededVolumes.isEmpty || options.expectedVersion != nil
             || options.backsUp == true || selection.services != nil || options.recreates
-        let current = isCompared ? try await client.existingApp(name) : nil
+        let current = isCompared ? try await lookups.currentApp() : nil
         let deployed = current?.definition.decodedSpec
         try checkVersion(of: current)
         guard options.backsUp != true || current?.version != 0 else {
@@ -189,14 +191,13 @@ public struct Deployment: Sendable {
         for (index, service) in spec.app.services.enumerated() {
             let copy = DockerOrigin.copiedImage(of: service, in: name)
             guard old.service(named: service.name)?.image.hasPrefix(copy) == true, service.pullPolicy != .always,
-                try await client.imageNames().union(builds.map(\.image)).isDisjoint(with: service.pushedNames(in: name))
+                try await lookups.imageNames().union(builds.map(\.image)).isDisjoint(
+                    with: service.pushedNames(in: name)
+                )
             else { continue }
             if pulls.contains(service.name), service.pullPolicy != .never {
-                var request = ImagesPushStart()
-                request.name = service.image
-                request.app = name
                 // An image that was built on the Docker host must not keep the others from being pulled.
-                if try await client.query({ [request] in try await $0.images.lookUp(request) }).inRegistry { continue }
+                if try await lookups.image(named: service.image).inRegistry { continue }
                 await answers.warn("cannot pull \(service.image): its registry lacks it, or is unreachable")
             }
             spec.app.services[index].image = copy

@@ -133,7 +133,8 @@ extension AppDecoder {
             } else if service.replicas > 1, volume.scope == nil, !volume.readOnly {
                 message =
                     "\(service.replicas) replicas would write to volume \(quoted(volume.name)), which corrupts a database. To give each "
-                    + "replica its own volume, write \(own). To share one volume on one node, use \"scope\": \"app\""
+                    + "replica its own volume, write \(own). To share one volume on one node, use \"scope\": \"app\". "
+                    + "In a compose file, declare the volume with x-stellar: {scope: replica} or {scope: app}"
             } else {
                 continue
             }

@@ -134,8 +134,7 @@ extension ServiceField {
         ServiceField(
             "max_freeze",
             \.maxFreeze,
-            summary: "How long a standby update or a backup may freeze the service to capture its volumes, up to `5m`. "
-                + "Default: `2s`.",
+            summary: "How long a standby update or a backup may freeze the service to capture its volumes, up to `5m`.",
             format: .duration(upTo: .seconds(300)),
             change: .keepsContainer,
             role: .deploy,

@@ -11,7 +11,7 @@ struct DockerComparisonTests {
     init() throws {
         let container = """
             {"name": "shop-web-1", "created": "", "isRunning": true, "imageID": "a", "networks": {"backend": {}},
-             "host": {"PortBindings": {"80/tcp": [{"HostIp": "0.0.0.0", "HostPort": "8080"}], "81/tcp": null}},
+             "host": {"Memory": 0, "PortBindings": {"80/tcp": [{"HostIp": "0.0.0.0", "HostPort": "8080"}], "81/tcp": null}},
              "configuration": {"Image": "nginx", "Env": ["KEY=secret", "PATH=/bin", "UNSET"], "Entrypoint": ["start"], "Cmd": ["serve"],
                "Labels": {"com.docker.compose.project": "shop", "com.docker.compose.service": "web"}}}
             """
@@ -32,6 +32,7 @@ struct DockerComparisonTests {
     @Test mutating func namesEachDifferenceWithoutSecrets() {
         var web = Service(name: "web", image: "nginx:2", process: .init(user: "www", env: ["DEBUG=1"]), replicas: 2)
         web.process.entrypoint = ["start"]
+        web.resources.memory = 64 << 20
         web.privileged = true
         comparison.app.services = [web]
         let expected = [
@@ -40,6 +41,7 @@ struct DockerComparisonTests {
             "web: these variables differ: DEBUG, KEY",
             "web: the command or entrypoint differs",
             "web: the user is root on Docker, and www here",
+            "web: the memory limit is not set on Docker, and 64 MiB here",
             "web: only Docker has port 8080:80",
             "web: only your files have privileged mode",
         ]

@@ -38,7 +38,7 @@ extension ApplicationApp {
             return count == 0 ? nil : "\(count) \(health.rawValue)"
         }
         let old = known.count { $0.status.former }
-        let progress = hasRollout ? ["rollout \(rollout.state) (\(old) old)"] : []
+        let progress = hasRollout ? ["rollout \(rollout.state)" + (old == 0 ? "" : " (\(old) old)")] : []
         let isUnknown = others > 0 && known.count(where: \.status.isUnknown) >= others
         return ([isUnknown ? RuntimeReplicaStatus.unknownState : state] + unready + waits + progress).joined(
             separator: ", "

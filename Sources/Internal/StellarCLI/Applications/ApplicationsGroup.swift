@@ -63,8 +63,8 @@ extension Verb {
     /// Returns the app's name for a command that always changes a whole app.
     ///
     /// - Throws: `Failure` if `name` is one of several services, because the command would change the others too.
-    func wholeApp(named name: String?, in project: ProjectOption) async throws -> String {
-        let name = try await resolver(project).target(name, for: .app)
+    func wholeApp(named name: String?, with resolver: NameResolver) async throws -> String {
+        let name = try await resolver.target(name, for: .app)
         guard let selection = Selection(name), selection.service != nil else { return name }
         let replicas = try await withCluster { try await $0.status(of: selection.app) }.replicas.map(\.id)
         guard !replicas.isEmpty, replicas.allSatisfy(selection.contains) else {

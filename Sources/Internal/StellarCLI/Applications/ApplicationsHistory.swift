@@ -118,15 +118,14 @@ struct ApplicationsRollback: AppVerb {
     }
 
     func run(with client: ClusterClient) async throws {
+        let resolver = try resolver(project)
         // In a project, `sctl rollback 3` names a version, unless an app has that name.
         var isVersion = false
-        if let name = self.name, self.version == nil, !withData, UInt(name) != nil,
-            try resolver(project).project.app != nil
-        {
-            isVersion = try await resolver(project).deployedServices(name) == nil
+        if let name = self.name, self.version == nil, !withData, UInt(name) != nil, resolver.project.app != nil {
+            isVersion = try await resolver.deployedServices(name) == nil
         }
         let version = isVersion ? self.name : self.version
-        let name = try await wholeApp(named: isVersion ? nil : self.name, in: project)
+        let name = try await wholeApp(named: isVersion ? nil : self.name, with: resolver)
         guard !withData else {
             var request = BackupRestoreRequest()
             (request.name, request.beforeDeploy) = (name, true)

@@ -34,7 +34,7 @@ struct ApplicationsRolloutPause: AppVerb {
     var name: String?
 
     func run(with client: ClusterClient) async throws {
-        let name = try await wholeApp(named: name, in: project)
+        let name = try await wholeApp(named: name, with: resolver(project))
         try await client.pauseRollout(of: name)
         try await reportApp(name)
         console.note("to continue: sctl apps rollout resume \(name)")
@@ -62,7 +62,7 @@ struct ApplicationsRolloutResume: AppVerb {
     var name: String?
 
     func run(with client: ClusterClient) async throws {
-        let name = try await wholeApp(named: name, in: project)
+        let name = try await wholeApp(named: name, with: resolver(project))
         try await follow(progress.progress) { try await client.resumeRollout(of: name, progress: $0) }
         try await reportApp(name)
     }

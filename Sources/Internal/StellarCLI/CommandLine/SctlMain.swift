@@ -25,12 +25,7 @@ package enum SctlMain {
         var arguments = arguments
         do {
             arguments = try ComposeCommandLine.translate(arguments) {
-                Set(
-                    ProjectOutline.load(
-                        in: ".",
-                        options: ComposeProject.Options(files: $0.files, envFiles: $0.envFiles)
-                    ).services
-                )
+                Set(ProjectOutline.load(in: ".", options: $0.projectOptions).services)
             }
         } catch {
             return report(error, asJSON: asksForJSON(arguments), to: console)
@@ -60,17 +55,12 @@ package enum SctlMain {
                 return .ok
             case .parse(let path, let own):
                 var style: OutputStyle? = asksForJSON ? .json : nil
-                guard
-                    var failure = await run(
-                        console: console,
-                        path: path,
-                        style: &style,
-                        parse: { try parse(arguments, path: path, own: own) }
-                    )
-                else { return .ok }
-                if ["logs", "exec", "cp", "restart", "stop", "start", "rm", "scale"].contains(path.last) {
-                    failure.notes += serviceHint(for: failure, arguments: own)
+                let failure = await NameResolver.explainingUnknownNames {
+                    await run(console: console, path: path, style: &style) {
+                        try parse(arguments, path: path, own: own)
+                    }
                 }
+                guard let failure else { return .ok }
                 let runsCommand = path == ["exec"] || path == ["run"]
                 return report(
                     runsCommand ? failure.besideCommand : failure,
@@ -129,15 +119,6 @@ package enum SctlMain {
             console.print(HelpText.arranged(Sctl.fullMessage(for: error)))
             return nil
         }
-    }
-
-    /// Lists the project's services if a name on the command line was not found, because it may be a typo.
-    private static func serviceHint(for failure: Failure, arguments: [String]) -> [String] {
-        guard failure.status == .notFound, let message = failure.messages.first,
-            arguments.contains(where: { !$0.contains(".") && " \(message)".contains(" \($0) not found") }),
-            let project = try? ProjectOption.load(named: nil).project, !project.services.isEmpty
-        else { return [] }
-        return ["This project's services: \(project.services.sorted().joined(separator: ", "))".singleLine]
     }
 
     private static func report(_ failure: Failure, asJSON: Bool, to console: Console) -> SctlExit {

@@ -82,6 +82,10 @@ struct DockerComparison {
         if (process.workdir ?? image?.directory ?? "").pathParts != (actual.directory ?? "").pathParts {
             lines.append("the working directory differs")
         }
+        if let memory = container.host.memory.map({ UInt64(clamping: $0) }), memory != service.resources.memory ?? 0 {
+            let limits = [memory, service.resources.memory ?? 0].map { $0 == 0 ? "not set" : "\($0 >> 20) MiB" }
+            lines.append("the memory limit is \(limits[0]) on Docker, and \(limits[1]) here")
+        }
         return lines
     }
 

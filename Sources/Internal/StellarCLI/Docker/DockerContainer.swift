@@ -39,10 +39,13 @@ struct DockerContainer: Decodable {
         var devices: [[String: String]]?
         var extraHosts: [String]?
         var gpus: [Object]?
+        /// The limit in bytes; 0 if there is none.
+        var memory: Int64?
 
         private enum CodingKeys: String, CodingKey {
             case ports = "PortBindings", networkMode = "NetworkMode", isPrivileged = "Privileged"
             case capabilities = "CapAdd", devices = "Devices", extraHosts = "ExtraHosts", gpus = "DeviceRequests"
+            case memory = "Memory"
         }
     }
 

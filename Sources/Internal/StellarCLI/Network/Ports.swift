@@ -20,18 +20,25 @@ struct Ports: Verb {
     @Argument(help: "List only the ports of this app or service.", completion: NameCompletion.replicas)
     var name: String?
 
-    @Argument(help: "List only the ports that lead to this container port.")
+    @Argument(help: "Print the address that leads to this container port, such as 0.0.0.0:8080.")
     var port: UInt16?
 
-    private func leadsToPort(_ entry: NetworkServicePort) -> Bool {
-        guard let port, let published = try? PublishedPort.parse(entry.port) else { return true }
-        return (0..<published.ports.count).contains(Int(port) - Int(published.containerPort))
+    /// The address that leads to a container port, in the format of `docker compose port`; nil if the mapping lacks that port.
+    static func address(of port: UInt16, in mapping: String) -> String? {
+        guard let published = try? PublishedPort.parse(mapping), port >= published.containerPort,
+            let number = published.ports.dropFirst(Int(port - published.containerPort)).first
+        else { return nil }
+        return "\(published.place == .everywhere ? "0.0.0.0" : mapping.prefix { $0 != ":" }):\(number)"
+    }
+
+    private func address(in entry: NetworkServicePort) -> String? {
+        port.flatMap { Self.address(of: $0, in: entry.port) }
     }
 
     func run() async throws {
         var ports = try await withClient { try await $0.network.ports() }
         if let name = try await resolver(project).filter(name, for: .read) {
-            ports = ports.filter { "\($0.service).".hasPrefix("\(name).") && leadsToPort($0) }
+            ports = ports.filter { "\($0.service).".hasPrefix("\(name).") && (port == nil || address(in: $0) != nil) }
             if let port, ports.isEmpty {
                 throw Failure(
                     "\(name) does not publish port \(port); to reach it from here: sctl forward \(name) \(port)",
@@ -39,7 +46,8 @@ struct Ports: Verb {
                 )
             }
         }
-        render(ports) { Self.table(ports) }
+        let addresses = Set(ports.compactMap(address)).sorted()
+        render(ports) { port == nil ? Self.table(ports) : addresses.map { "\($0.singleLine)\n" }.joined() }
         for port in ports where !port.problem.isEmpty {
             console.note("port \(port.port) is not open on the contacted node: \(port.problem)")
         }

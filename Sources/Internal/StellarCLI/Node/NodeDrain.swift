@@ -14,8 +14,9 @@ struct NodeDrain: Verb {
             first. The node gets no new replicas until you run 'sctl node uncordon'. Ctrl-C does not stop the drain, \
             but it cancels a volume move.
 
-            Replicas with volumes move only if you pass --with-volumes. Replicas that have writable bind mounts or \
-            are pinned to the node never move. If a replica cannot move, the command exits with \
+            Replicas with volumes move only if you pass --with-volumes. Replicas that are pinned to the node or \
+            mount its paths never move, except with read-only system paths such as /proc. If a replica cannot move, \
+            the command exits with \
             \(SctlExit.conflict.rawValue). Replicas of global services do not count.
 
             EXAMPLES:

@@ -1,3 +1,5 @@
+import StellarCompose
+
 /// The options that select a project before the command's name, as in `sctl -f prod.yaml logs -f`.
 ///
 /// They are parsed separately, because `-f` and `-p` have other meanings after some commands.
@@ -9,6 +11,10 @@ struct LeadingOptions: Equatable {
     var files: [String] = []
     var envFiles: [String] = []
     var profiles: [String] = []
+
+    var projectOptions: ComposeProject.Options {
+        ComposeProject.Options(files: files, name: name, profiles: profiles, envFiles: envFiles)
+    }
 
     /// Removes the options from a command line, and returns them.
     static func extract(from arguments: inout [String]) -> LeadingOptions {

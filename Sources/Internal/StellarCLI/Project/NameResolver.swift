@@ -1,6 +1,7 @@
 import ArgumentParser
 import StellarCompose
 import StellarCore
+import Synchronization
 
 /// Turns the names on a command line into full names: in the project `shop`, `web` is `shop.web`, and no name is `shop`.
 struct NameResolver {
@@ -16,6 +17,12 @@ struct NameResolver {
         case app
     }
 
+    private final class Hint: Sendable {
+        let text = Mutex<String?>(nil)
+    }
+
+    @TaskLocal private static var hint: Hint?
+
     let project: ProjectOutline
     /// Whether `-p` named the project. All names then belong to it.
     let isNamed: Bool
@@ -23,6 +30,16 @@ struct NameResolver {
     let cluster: String
     /// Returns the services of a deployed app, or nil if there is no such app.
     let deployedServices: (_ app: String) async throws -> [String]?
+
+    /// Runs a command, and lists the project's services if a name that is not one of them may have caused its failure.
+    ///
+    /// The resolver cannot refuse such a name, because it may be an image, or an app that was deleted.
+    static func explainingUnknownNames(in command: () async -> Failure?) async -> Failure? {
+        let hint = Hint()
+        var failure = await $hint.withValue(hint) { await command() }
+        if failure?.status == .notFound, let text = hint.text.withLock({ $0 }) { failure?.notes.append(text) }
+        return failure
+    }
 
     /// Returns the project's app, or throws if there is no project.
     func app() throws -> String {
@@ -48,6 +65,10 @@ struct NameResolver {
         if use == .app, name == project.app { return name }
         if let service = try await service(name) { return try await choose(service, orApp: name, for: use) }
         if !name.contains(".") { noteProblem() }
+        if use != .app, !name.contains("."), name != project.app, !project.services.isEmpty {
+            let services = project.services.sorted().joined(separator: ", ")
+            Self.hint?.text.withLock { $0 = "\(name) is not one of this project's services: \(services)".singleLine }
+        }
         guard isNamed, let app = project.app, name.prefix(while: { $0 != "." }) != app else { return name }
         throw Failure("\(name.singleLine) not found in \(app) (see: sctl ps -p \(app))", status: .notFound)
     }

@@ -16,18 +16,16 @@ struct ProjectOption: ParsableArguments {
 
     /// Finds the project, and says whether `-p` named it. A broken project is an error only if an option selected it.
     static func load(named name: String?) throws -> (project: ProjectOutline, isNamed: Bool) {
-        let leading = LeadingOptions.current
-        let name = name ?? leading.name
+        var options = LeadingOptions.current.projectOptions
+        options.name = name ?? options.name
         // An unset shell variable must not select this directory's project.
-        guard name != "" else { throw ValidationError("the project name is empty") }
-        let project = ProjectOutline.load(
-            in: ".",
-            options: ComposeProject.Options(files: leading.files, name: name, envFiles: leading.envFiles)
-        )
-        if let problem = project.problem, name != nil || !leading.files.isEmpty || !leading.envFiles.isEmpty {
+        guard options.name != "" else { throw ValidationError("the project name is empty") }
+        let project = ProjectOutline.load(in: ".", options: options)
+        let isNamed = options.name != nil
+        if let problem = project.problem, isNamed || !options.files.isEmpty || !options.envFiles.isEmpty {
             throw Failure(problem.singleLine, status: .badAppFile)
         }
-        return (project, name != nil)
+        return (project, isNamed)
     }
 }
 

@@ -112,13 +112,7 @@ struct Run: Verb {
         guard let deployed = try await client.definition(of: selection.app).app.service(named: name) else {
             throw Failure("\(fullName) is not deployed; to deploy it: sctl up -d \(key)", status: .notFound)
         }
-        let leading = LeadingOptions.current
-        var input = ComposeProject.Options(
-            files: leading.files,
-            name: leading.name,
-            profiles: leading.profiles,
-            envFiles: leading.envFiles
-        )
+        var input = LeadingOptions.current.projectOptions
         input.services = [key]
         let asDeployed = "To use the deployed settings, write \(fullName) instead of \(key)."
         let local: Service?

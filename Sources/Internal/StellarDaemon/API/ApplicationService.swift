@@ -146,7 +146,11 @@ struct ApplicationService: Sendable {
             },
             .unary(StellarMethods.Application.history) { (request: ApplicationHistoryRequest, caller) in
                 var response = ApplicationHistoryResponse()
-                response.versions = permissions.shown(try view.history(of: request.name), to: caller)
+                let versions = try view.history(
+                    of: request.name,
+                    namingVariables: permissions.showsSecretNames(to: caller)
+                )
+                response.versions = permissions.shown(versions, to: caller)
                 let lost = await images.versionsWithoutImages(of: request.name)
                 for (index, version) in response.versions.enumerated() {
                     response.versions[index].imageMissing = lost.contains(version.id)

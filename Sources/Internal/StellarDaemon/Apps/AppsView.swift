@@ -52,7 +52,7 @@ package struct AppsView: Sendable {
     }
 
     /// Returns an app's revisions, newest first.
-    func history(of name: String) throws -> [ApplicationVersion] {
+    func history(of name: String, namingVariables: Bool = true) throws -> [ApplicationVersion] {
         let desired = try reconciler.cache.current.desired(name)
         let history = AppHistory(of: name, in: reconciler.store)
         let current = history.current(in: desired)
@@ -66,7 +66,7 @@ package struct AppsView: Sendable {
                 version.command = revision.command
                 version.commit = revision.commit?.description ?? ""
                 version.createdAt.seconds = revision.time
-                version.changes = revision.changes
+                version.changes = namingVariables ? revision.detailedChanges ?? revision.changes : revision.changes
                 version.current = revision == current
                 version.failure = revision.failure
                 version.lost = revision.wasLost == true || lost.contains(revision)

@@ -3,7 +3,9 @@ import StellarState
 
 /// Collects the failures of independent checks, so that the user learns of all of them at once.
 struct Problems {
-    private var errors: [any Error] = []
+    private var errors: [any Error]
+
+    init(_ errors: [any Error] = []) { self.errors = errors }
 
     var isEmpty: Bool { errors.isEmpty }
 

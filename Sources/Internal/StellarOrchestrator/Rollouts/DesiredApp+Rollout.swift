@@ -164,6 +164,7 @@ extension DesiredApp {
             slots: earlier.reduce(into: slots) { $0.subtract($1.slots) }
         )
         own.scaled = scaled.nonEmpty
+        own.stopped = stopped.nonEmpty
         own.declaredReplicas = declaredReplicas
         var revisions = [own] + earlier
         // The first revision is the rollback target. If the current revision is only partly deployed, keep the target of its
@@ -302,12 +303,10 @@ extension DesiredApp {
         target.images = good.images
         target.scaled.formUnion(good.scaled ?? [])
         target.declaredReplicas = good.declaredReplicas
-        // A scaled service that the deploy has started is stopped again, and must not count as scaled to zero.
-        for service in app.services
-        where service.replicas > 0 && scaled.contains(service.name)
-            && good.app.service(named: service.name)?.replicas == 0
-        {
-            target.stopped[service.name] = service.replicas
+        // A service that the deploy has started is stopped again, and must not count as scaled to zero.
+        for service in app.services where service.replicas > 0 && good.app.service(named: service.name)?.replicas == 0 {
+            target.stopped[service.name] =
+                scaled.contains(service.name) ? service.replicas : good.stopped?[service.name]
         }
         target.rollout = nil
         target.rollbackReason = reason

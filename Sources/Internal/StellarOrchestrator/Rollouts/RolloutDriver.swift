@@ -155,11 +155,14 @@ struct RolloutDriver {
     private func failure(of desired: DesiredApp) async -> AppError {
         guard let rollout = desired.rollout else {
             let isReachable = await context.nodes().availableIDs.isSuperset(of: desired.assignment.entries.map(\.node))
+            let stopped = desired.stopped.keys.sorted().nonEmpty.map {
+                "with \($0.joined(separator: ", ")) stopped. To start that version: sctl start \(name)"
+            }
             let state =
                 isReachable
                 ? stillFailingReplica(of: desired).map {
                     "but \($0) fails with that version too (see: sctl why \(name))"
-                } ?? "which is running"
+                } ?? stopped ?? "which is running"
                 : "but some of its nodes are unreachable and have not received the rollback yet"
             return AppError(
                 outcome: .rolledBack,

@@ -38,7 +38,7 @@ struct ImageResolver {
     /// The digests of the images that a command needs, by image name. Services without replicas only keep theirs.
     ///
     /// - Parameter isDryRun: tolerates a registry that is down, and the app's own images, which may not be pushed yet.
-    /// - Throws: `SlotFailure` for the first replica of a service whose image no node can resolve.
+    /// - Throws: an error that names each image that no node can resolve.
     func digests(
         for command: AppCommand,
         given current: DesiredApp?,
@@ -87,8 +87,27 @@ struct ImageResolver {
                     }
                 }
             }
-            return try await group.reduce(into: [:]) { $0[$1.0] = $1.1 }
+            return try await Self.collect(&group)
         }
+    }
+
+    /// Waits for the other lookups if an image is missing, so that the user learns of all missing images at once.
+    private static func collect(
+        _ lookups: inout ThrowingTaskGroup<(String, String?), any Error>
+    ) async throws -> [String: String] {
+        var digests: [String: String] = [:]
+        var errors: [any Error] = []
+        while let result = await lookups.nextResult() {
+            switch result {
+            case .success(let (image, digest)): digests[image] = digest
+            case .failure(let error):
+                try Task.checkCancellation()
+                if errors.isEmpty, StellarError(of: error).isOutage { throw error }
+                errors.append(error)
+            }
+        }
+        try Problems(errors.sorted { AppError(of: $0).message < AppError(of: $1).message }).check()
+        return digests
     }
 
     /// Throws if no node has an image that a deploy may not pull.

@@ -38,15 +38,15 @@ package struct Permissions: Sendable {
         role(caller).includes(.deploy) ? containers : containers.map(\.withoutSecrets)
     }
 
-    /// An app's versions as a caller may see them. The role `view` does not get the names of secret settings either.
+    /// Whether a caller may learn the names of variables and other secret settings.
+    package func showsSecretNames(to caller: Caller) -> Bool { role(caller).includes(.deploy) }
+
+    /// An app's versions with the differences that a caller may see.
     package func shown(_ versions: [ApplicationVersion], to caller: Caller) -> [ApplicationVersion] {
-        guard !role(caller).includes(.deploy) else { return versions }
+        guard !showsSecretNames(to: caller) else { return versions }
         return versions.map {
             var version = $0
             version.diff.removeAll { [$0.oldValue, $0.newValue].contains(FieldChange.mask) }
-            version.changes = version.changes.map {
-                $0.replacing(/variable [^,]*(, variable [^,]*)*(, and \d+ more)?/, with: "variables")
-            }
             return version
         }
     }

@@ -117,6 +117,7 @@ package actor NodeClients {
 
     /// Names a node in an error. A tunnel address means nothing to the user, but a real one helps to find a firewall rule.
     private static func displayName(of node: String, at address: String) -> String {
+        guard !node.isEmpty else { return address }
         let host = HostPort(address).flatMap { IPv4Address($0.host) }
         return host.map { IPv4Subnet.tunnels.contains($0) } == true ? node : "\(node) at \(address)"
     }

@@ -29,8 +29,10 @@ package struct Revision: StoredValue {
     package var hash: String
     /// The ``hash`` of the last fully deployed revision before this one, which is the default target of a rollback.
     package var predecessor: String?
-    /// The differences from the revision that this one replaced, one line for each service.
+    /// The differences from the revision that this one replaced, one line for each service. Every role sees them.
     package var changes: [String]
+    /// The ``changes`` with the names of variables, which the `view` role must not see; nil if no variable changed.
+    package var detailedChanges: [String]?
     /// Why the rollout of this revision was rolled back or abandoned; empty if the rollout did not fail.
     package var failure = ""
     /// Whether more than secret values changed; nil if version 0.4.0 wrote the entry.
@@ -198,6 +200,8 @@ package struct AppHistory {
             predecessor = rollout.former.first.map { Revision.id(of: $0.app, $0.images) }
         }
         if predecessor == hash { predecessor = revision(withHash: hash)?.predecessor }
+        let changes = previous.map { next.changeSummary(since: $0, namingVariables: false) }
+        let detailedChanges = previous.map { next.changeSummary(since: $0) }
         let entry = Revision(
             number: next.latestRevision,
             node: node,
@@ -207,7 +211,8 @@ package struct AppHistory {
             images: next.images,
             hash: hash,
             predecessor: predecessor,
-            changes: previous.map(next.changeSummary) ?? [],
+            changes: changes ?? [],
+            detailedChanges: detailedChanges == changes ? nil : detailedChanges,
             changesCode: previous?.hasSameCode(as: next.app, images: next.images) != true,
             resized: resized,
             commit: commit(of: next, from: source, replacing: previous)
@@ -290,7 +295,7 @@ extension DesiredApp {
     package var revisionHash: String { Revision.id(of: app, images) }
 
     /// The differences from an earlier state, one line for each service: `web: image nginx:1 → nginx:2, variable PORT`.
-    package func changeSummary(since earlier: DesiredApp) -> [String] {
+    package func changeSummary(since earlier: DesiredApp, namingVariables: Bool = true) -> [String] {
         let names = Set((app.services + earlier.app.services).map(\.name)).sorted()
         return names.compactMap { name in
             guard let new = app.service(named: name) else { return "\(name): removed" }
@@ -298,7 +303,7 @@ extension DesiredApp {
             // A move from Docker puts the digest into the name, and the next deploy keeps it beside the name.
             let isSameImage = images[new.image].map { "\(new.image)@\($0)" } == old.image
             if isSameImage { old.image = new.image }
-            var fields = Self.fields(of: new, since: old)
+            var fields = Self.fields(of: new, since: old, namingVariables: namingVariables)
             if !isSameImage, new.image == old.image, images[new.image] != earlier.images[old.image] {
                 fields.insert("image (different build, same tag)", at: 0)
             }
@@ -326,13 +331,13 @@ extension DesiredApp {
         return counts.nonEmpty
     }
 
-    private static func fields(of new: Service, since old: Service) -> [String] {
+    private static func fields(of new: Service, since old: Service, namingVariables: Bool) -> [String] {
         let files = Set(Set(new.files).symmetricDifference(old.files).map(\.destination)).sorted()
         return new.changedFields(since: old).map { field in
             switch field {
             case "image": "image \(short(old.image)) → \(short(new.image))"
             case "files" where (1...3).contains(files.count): files.map { "file \($0)" }.joined(separator: ", ")
-            case "process": processChanges(of: new, since: old)
+            case "process": processChanges(of: new, since: old, namingVariables: namingVariables)
             case "secret_versions":
                 Set(new.secretVersions.keys).union(old.secretVersions.keys).sorted()
                     .filter { new.secretVersions[$0] != old.secretVersions[$0] }
@@ -346,12 +351,13 @@ extension DesiredApp {
     private static let variableLimits = (count: 10, length: 64)
 
     /// Names the variables that were added, changed or removed, without their values.
-    private static func processChanges(of new: Service, since old: Service) -> String {
+    private static func processChanges(of new: Service, since old: Service, namingVariables: Bool) -> String {
         let prefix = "process.env."
         let fields = new.fieldChanges(since: old).map(\.field).filter { $0.hasPrefix("process.") }
         let names = fields.filter { $0.hasPrefix(prefix) }.map { $0.dropFirst(prefix.count) }
         var parts = names.prefix(variableLimits.count).map { "variable \($0.prefix(variableLimits.length))" }
         if parts.count < names.count { parts.append("and \(names.count - parts.count) more") }
+        if !namingVariables, !names.isEmpty { parts = ["variables"] }
         if names.isEmpty || names.count < fields.count { parts.insert("process", at: 0) }
         return parts.joined(separator: ", ")
     }

@@ -18,6 +18,8 @@ package struct Rollout: Sendable, Hashable, Codable {
         /// The revision's ``DesiredApp/scaled`` and ``DesiredApp/declaredReplicas``, which a rollback brings back.
         package var scaled: Set<String>?
         package var declaredReplicas: [String: Int]?
+        /// The revision's ``DesiredApp/stopped``.
+        package var stopped: [String: Int]?
 
         package init(app: App, images: [String: String], slots: Set<ContainerID> = []) {
             self.app = app
