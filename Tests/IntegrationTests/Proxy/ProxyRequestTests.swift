@@ -97,6 +97,13 @@ struct ProxyRequestTests {
                 #expect(load.requests >= 4 && load.failed == 0, "\(host): \(load)")
             }
 
+            // A race in Caddy can truncate about one in 200 responses to a streamed HTTP/1.1 body.
+            let uploads = """
+                head -c 200000 /dev/zero | curl -sk --http1.1 -m 60 --connect-to ::127.0.0.1 --data-binary @- \
+                    'https://chat.test/mirror?[1-500]' | wc -c
+                """
+            try await expectEqual(lab.node.inside("sh", "-c", uploads).output, "100000000\n")
+
             // Changing one app's settings makes Caddy reload.
             var warnings = ""
             let reload = try await WebApp.load("chat.test", socketsTo: "chat.test", from: lab.node) {

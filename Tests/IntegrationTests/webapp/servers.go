@@ -67,6 +67,10 @@ func serve(port string) {
 		count, _ := io.Copy(io.Discard, request.Body)
 		fmt.Fprint(out, count)
 	})
+	http.HandleFunc("/mirror", func(out http.ResponseWriter, request *http.Request) {
+		body, _ := io.ReadAll(request.Body)
+		out.Write(body)
+	})
 	http.HandleFunc("/uploads", func(out http.ResponseWriter, _ *http.Request) { fmt.Fprint(out, uploads.Load()) })
 	secure := httptest.Server{Listener: must(net.Listen("tcp", ":8443")), Config: &http.Server{}}
 	secure.StartTLS()

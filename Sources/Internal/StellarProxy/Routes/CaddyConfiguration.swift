@@ -217,7 +217,7 @@ package struct CaddyConfiguration: Sendable, Hashable {
 
     private func publicServer(isTLS: Bool) -> JSONNode {
         var routes = [Self.normalizeHost, CaddyPages.rejectOpaqueTarget, CaddyPages.healthByAddress]
-        routes.append(CaddyReverseProxy.bufferSmallBody)
+        routes += [CaddyReverseProxy.bufferSmallBody, CaddyReverseProxy.rememberEndOfBody]
         routes += CaddyClientHeaders.routes(trusting: trustedProxies)
         if !isTLS, !trustedProxies.isEmpty {
             // A trusted proxy that has terminated TLS must not be redirected to HTTPS, or its client would loop.

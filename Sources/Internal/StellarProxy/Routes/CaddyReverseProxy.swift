@@ -56,6 +56,16 @@ struct CaddyReverseProxy {
         return [.subroute([.route([connectFirst(retryingFor: tryDuration)], match: Self.hasStreamedBody)]), handler]
     }
 
+    /// Prevents truncated responses. Go's HTTP/1 server closes a request's body when the response starts, and Go's client reads
+    /// once more after the last byte. If that read comes second, it fails, and the client drops the connection to the replica.
+    /// A size limit wraps the body in a reader that remembers the end, so this route sets one that no request reaches.
+    ///
+    /// `enable_full_duplex` also works, but it resets connections after Caddy has refused an upload.
+    static let rememberEndOfBody = JSONNode.route(
+        [.bodyLimit(1 << 50)],
+        match: .header("Content-Length", matching: "^[0-9]{6,}$")
+    )
+
     // MARK: Holding requests during a replacement
 
     // A request whose attempts have ended at `ProxyNames.hold` waits for an internal server, and is then tried again. That server
@@ -120,8 +130,7 @@ struct CaddyReverseProxy {
     /// Reads a small body into memory, as a side effect of evaluating the placeholder. Caddy replaces the body only in the original
     /// request, so this route must come before any handler that copies the request.
     ///
-    /// Newer versions need this too. Go's HTTP/1 server closes a request's body when the response starts. If the proxy has yet to
-    /// read the end of that body, it drops the connection to the replica, and the response is truncated.
+    /// Newer versions use this too, in place of ``rememberEndOfBody``.
     static let bufferSmallBody = JSONNode.route(
         [
             .bodyLimit(bufferedBytes), .handler("vars", [("body", .text("{http.request.body}"))]),
