@@ -84,6 +84,47 @@ import Testing
         #expect(orders["a"]?.plan(["x.org"], nodes: ["a"], own: "a", now: 0) == .init(orders: ["x.org"]))
     }
 
+    /// Runs two nodes whose orders never finish, and returns their attempts. The second node starts four seconds later.
+    private func attempts(for host: String, during times: Range<Int64>) -> [(node: String, time: Int64)] {
+        let nodes = ["node-0", "node-1"]
+        return zip(nodes, [0, 4] as [Int64]).flatMap { node, delay in
+            var orders = CertificateOrders()
+            return stride(from: times.lowerBound + delay, to: times.upperBound, by: 2)
+                .filter { !orders.plan([host], nodes: nodes, own: node, now: $0).orders.isEmpty }
+                .map { (node: node, time: $0) }
+        }
+    }
+
+    /// At this quarter of an hour, the turn for one.org passes from node-1 to node-0.
+    private static let turnChange: Int64 = 1_798_922_700
+
+    @Test func theFirstOrderIsNeitherRepeatedNorDelayedByTheClock() {
+        for start in Self.turnChange - 40...Self.turnChange + 40 {
+            let times = attempts(for: "one.org", during: start..<start + 50).map(\.time)
+            #expect(times == [start] || times == [start + 4])
+        }
+    }
+
+    /// A visitor can start an order in the last second of a turn.
+    @Test func theNextNodeWaitsForItsPredecessor() throws {
+        let change = Self.turnChange
+        let all = attempts(for: "one.org", during: change - 800..<change + 60)
+        #expect(all.filter { $0.time < change }.max { $0.time < $1.time }?.node == "node-1")
+        let next = try #require(all.first { $0.time >= change })
+        #expect(next.node == "node-0" && next.time == change - 2 + CertificateOrders.handover)
+    }
+
+    @Test func ordersStartAtOnceWhenANodeJoinsOrFails() {
+        let hosts = Set((0..<20).map { "\($0).org" })
+        var old = CertificateOrders()
+        var new = CertificateOrders()
+        for now: Int64 in [9000, 9400, 9460, 9520] { _ = old.plan(hosts, nodes: ["a"], own: "a", now: now) }
+        let first = old.plan(hosts, nodes: ["a", "b"], own: "a", now: 9800)
+        let second = new.plan(hosts, nodes: ["a", "b"], own: "b", now: 9800)
+        #expect(first.orders == second.waits && first.waits == second.orders && !second.waits.isEmpty)
+        #expect(new.plan(hosts, nodes: ["b"], own: "b", now: 9802) == .init(orders: second.waits))
+    }
+
     /// Two nodes whose stores sync instantly.
     @Test func filesAreReplicatedToAllNodes() async throws {
         let (key, other) = (try #require(GossipKey(Array(0..<16))), try #require(GossipKey(Array(1..<33))))

@@ -301,7 +301,10 @@ package actor NodeProxy {
         var new = ProxyRoutes(apps, replicas: directory.serving(), drained: directory.drained)
         if let dashboardHost { new.addDashboard(host: dashboardHost) }
         new.use(added: certificates.shared.added.all())
-        table.checked = (try? await check(new)) ?? CheckedSettings(unchecked: new)
+        let checked = (try? await check(new)) ?? CheckedSettings(unchecked: new)
+        // Once a host's files exist, a visitor can make Caddy order its certificate.
+        if state.isRunning, new.publicHosts != routes.publicHosts { await certificates.plan(for: new) }
+        table.checked = checked
         guard table.write(new, caddy: state) else { return false }
         table.basis = current.versions
         return true
@@ -518,6 +521,11 @@ package actor NodeProxy {
         } else {
             await certificates.plan(for: routes)
         }
+        // A slow start outlasts the locks that keep Caddy from repeating other nodes' orders.
+        let lockRenewal = Task {
+            while (try? await clock.sleep(for: Self.period)) != nil { await certificates.plan(for: routes) }
+        }
+        defer { lockRenewal.cancel() }
         await adopt(try await runner.waitUntilServing(isNew: isNew))
     }
 

@@ -212,9 +212,6 @@ struct CertificateOrderTests {
             }
             let old = try await eventually("both nodes serve the host", within: .seconds(200)) { try await common() }
             let issued = authority.issued()
-            // Another node is elected every quarter of an hour, which must not happen during the order.
-            let untilElection = 900 - Int(Date().timeIntervalSince1970) % 900
-            if untilElection < 45 { try await Task.sleep(for: .seconds(untilElection)) }
 
             // Caddy would ask the CA again in six hours. It reads that time from the storage after a restart.
             try await authority.requestRenewal(of: old)
