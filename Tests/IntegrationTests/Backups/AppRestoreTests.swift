@@ -21,6 +21,8 @@ struct AppRestoreTests {
                 "backups",
                 "setup",
                 "\(shop.spare.directory)/repository",
+                "--schedule",
+                distantSchedule,
                 "--password-file",
                 node.file("password", "a password for the backups")
             )

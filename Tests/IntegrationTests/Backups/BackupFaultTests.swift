@@ -86,7 +86,7 @@ struct BackupFaultTests {
             try await deploy(version: 1, of: plain, on: first)
             try await first.sctl("exec", "shop.db", "--", "sh", "-c", "echo saved > /db/row")
             let password = try first.file("password", ClusterRestoreTests.password)
-            try await first.sctl("backups", "setup", url, "--password-file", password)
+            try await first.sctl("backups", "setup", url, "--schedule", distantSchedule, "--password-file", password)
 
             let killed = try await backUp(from: first, to: url) { first.kill() }
             // Storage that is down when a node starts does not stop changes.

@@ -28,7 +28,9 @@ struct BackupRunTests {
             }
             let location = "\(front.directory)/offsite"
             try await expectValue(front.run("backups", "run").errors) { $0.contains("sctl backups setup") }
-            try await expectValue(front.sctl("backups", "setup", location)) { $0.contains(/Password: \w{32}\n/) }
+            try await expectValue(front.sctl("backups", "setup", location, "--schedule", distantSchedule)) {
+                $0.contains(/Password: \w{32}\n/)
+            }
             let wrong = try await back.run(
                 "backups",
                 "setup",

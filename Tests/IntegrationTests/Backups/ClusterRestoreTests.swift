@@ -87,7 +87,7 @@ struct ClusterRestoreTests {
 
     /// The newest row is only in a backup of one app. Returns a login for CI.
     private func backUpAndDropImage(on old: StellarCluster.Node, in cluster: StellarCluster) async throws -> String {
-        try await old.sctl("backups", "setup", "--schedule", "7 4 * * *", "--keep", "daily=30")
+        try await old.sctl("backups", "setup", "--schedule", distantSchedule, "--keep", "daily=30")
         let login = try await old.sctl("cluster", "access", "grant", "ci", "--role", "deploy")
         try await old.sctl("backups", "run")
         try await old.sctl("exec", "notes.db", "--", "sh", "-c", "echo saved > /db/row")
@@ -138,7 +138,7 @@ struct ClusterRestoreTests {
         let options = try await APIClient.connected(to: StellarEndpoint(new.socket)) {
             try await $0.backups.list().options
         }
-        #expect(options.schedule == "7 4 * * *" && options.keep["daily"] == 30)
+        #expect(options.schedule == distantSchedule && options.keep["daily"] == 30)
         let runner = cluster.nodes[1]
         let file = try runner.file("notes.json", notes(image: await cluster.push("busybox", .busybox())))
         _ = try runner.file("ci", login + "\naddress: \(new.address):9000\n")
@@ -175,7 +175,15 @@ struct ClusterRestoreTests {
             }
             try await old.sctl("cluster", "access", "revoke", "eve")
             let original = try await contents(of: old)
-            try await old.sctl("backups", "setup", url, "--password-file", old.file("password", Self.password))
+            try await old.sctl(
+                "backups",
+                "setup",
+                url,
+                "--schedule",
+                distantSchedule,
+                "--password-file",
+                old.file("password", Self.password)
+            )
             try await old.sctl("backups", "run")
 
             try await expectValue(restore(url, on: old)) { $0.contains("already a cluster with apps") }

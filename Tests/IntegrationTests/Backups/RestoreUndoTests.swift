@@ -17,7 +17,7 @@ struct RestoreUndoTests {
                 images.append(try await cluster.push("vault", tag: version, builder))
             }
             let vault = Vault(node: node)
-            try await node.sctl("backups", "setup", vault.location)
+            try await node.sctl("backups", "setup", vault.location, "--schedule", distantSchedule)
             try await node.sctl("deploy", "-f", vault.file(image: images[0], key: "old", watch: "2s"))
             try await vault.giveUpAfterTwoAttempts(image: images[0])
             try await vault.undoAnUpgrade(to: images[1])
