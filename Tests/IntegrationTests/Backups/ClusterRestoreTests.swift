@@ -175,15 +175,8 @@ struct ClusterRestoreTests {
             }
             try await old.sctl("cluster", "access", "revoke", "eve")
             let original = try await contents(of: old)
-            try await old.sctl(
-                "backups",
-                "setup",
-                url,
-                "--schedule",
-                distantSchedule,
-                "--password-file",
-                old.file("password", Self.password)
-            )
+            let password = try old.file("password", Self.password)
+            try await old.sctl("backups", "setup", url, "--schedule", distantSchedule, "--password-file", password)
             try await old.sctl("backups", "run")
 
             try await expectValue(restore(url, on: old)) { $0.contains("already a cluster with apps") }
@@ -231,9 +224,7 @@ struct ClusterRestoreTests {
             try await new.sctl("backups", "setup", url + "-new")
             try await new.sctl("backups", "run")
             for (location, opens) in [(url, true), (url + "-new", false)] {
-                let restic = [
-                    "env", "RESTIC_PASSWORD=\(Self.password)", "restic", "--no-cache", "-r", location, "snapshots",
-                ]
+                let restic = ["restic", "--password-file", password, "--no-cache", "-r", location, "snapshots"]
                 try await expectEqual(new.inside(restic).status == 0, opens)
             }
         }
