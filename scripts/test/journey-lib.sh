@@ -40,8 +40,15 @@ start_s3() {
     on "$1" 'mkdir -p /srv/s3/backups && systemd-run rclone serve s3 --addr :9400 --auth-key ada,storage-secret /srv/s3'
     eventually laptop curl -sS "http://server$1:9400"
 }
-with_credentials() {
-    laptop env AWS_ACCESS_KEY_ID=ada AWS_SECRET_ACCESS_KEY=storage-secret STELLAR_BACKUP_PASSWORD=correct-horse-battery-staple "$@"
+credentials=(AWS_ACCESS_KEY_ID=ada AWS_SECRET_ACCESS_KEY=storage-secret STELLAR_BACKUP_PASSWORD=correct-horse-battery-staple)
+with_credentials() { laptop env "${credentials[@]}" "$@"; }
+
+# install_docker N: installs Docker and its Compose plugin on server N.
+install_docker() {
+    local newest=${STELLAR_NEWEST:-$checkout/.build/apps/newest}
+    [ -x "$newest/usr/bin/docker-compose" ] || "$checkout/scripts/test/newest-programs.sh" "$newest"
+    quietly on "$1" 'apt-get update && apt-get install -y --no-install-recommends ca-certificates docker.io'
+    install -D -t "$SERVERS_DIR/server$1/root/usr/libexec/docker/cli-plugins" "$newest/usr/bin/docker-compose"
 }
 
 # post N TEXT: sends TEXT through the proxy of server N. The app appends it to a list in Redis, and returns the list.

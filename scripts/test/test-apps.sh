@@ -304,10 +304,8 @@ docker_data() {
 }
 
 installs_docker() {
-    local newest=${STELLAR_NEWEST:-$checkout/.build/apps/newest}
-    [ -x "$newest/usr/bin/docker-compose" ] || "$checkout/scripts/test/newest-programs.sh" "$newest"
-    quietly on 1 'apt-get install -y --no-install-recommends docker.io libyaml-0-2'
-    install -D -t "$SERVERS_DIR/server1/root/usr/libexec/docker/cli-plugins" "$newest/usr/bin/docker-compose"
+    install_docker 1
+    quietly on 1 'apt-get install -y --no-install-recommends libyaml-0-2'
     install "$bin/sctl" "$SERVERS_DIR/server1/root/usr/local/bin"
 }
 
