@@ -58,6 +58,7 @@ runs_the_tutorials_app_on_15() {
 recovers_from_a_changed_tag() {
     sed -i s/postgres:15/postgres:17/ "$work/compose.yaml"
     refused 'database files are incompatible with server' sctl deploy
+    works_on 15
     follow PostgreSQLUpgrade 'If you changed only the tag'
     works_on 15
 }
