@@ -165,21 +165,18 @@ extension ClusterSnapshot {
         let app = revision.app.name
         let exposed = exposedByLoss[app, default: []].joined(separator: ", ")
         let ports = exposed.isEmpty ? "" : "Unlike in that version, ports of \(exposed) are public (see: sctl ports). "
-        return Alert(
-            kind: Alert.deployLost,
-            subject: app,
-            severity: .warning,
-            summary:
-                "Version \(revision.number) of \(app), made on \(revision.node), was lost. "
-                + "Another node changed the app without knowing about it. "
-                + "\(ports)Deploy the version that you want.",
-            hint: "sctl history \(app)",
-            app: app
-        )
+        let advice = "\(ports)Deploy the version that you want."
+        return lossAlert(revision, action: "changed", advice: advice, hint: "sctl history \(app)")
     }
 
     private func alert(aboutRemoved revision: Revision) -> Alert? {
         guard revision.time > now - Self.failureLifetime else { return nil }
+        let advice = "Deploy it again if you still need it."
+        return lossAlert(revision, action: "removed", advice: advice, hint: "sctl events \(revision.app.name)")
+    }
+
+    /// - Parameter action: What the other node did to the app, in the past tense.
+    private func lossAlert(_ revision: Revision, action: String, advice: String, hint: String) -> Alert {
         let app = revision.app.name
         return Alert(
             kind: Alert.deployLost,
@@ -187,8 +184,8 @@ extension ClusterSnapshot {
             severity: .warning,
             summary:
                 "Version \(revision.number) of \(app), made on \(revision.node), was lost. "
-                + "Another node removed the app without knowing about it. Deploy it again if you still need it.",
-            hint: "sctl events \(app)",
+                + "Another node \(action) the app without knowing about it. \(advice)",
+            hint: hint,
             app: app
         )
     }
