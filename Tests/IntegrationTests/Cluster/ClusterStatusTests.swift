@@ -47,12 +47,13 @@ struct ClusterStatusTests {
                 "120s"
             )
             for node in nodes { try await expectValue(node.sctl("nameserver", "list")) { $0.contains("a.example") } }
-            try await eventually(
+            let table = try await eventually(
                 "all nodes show that all are converged",
                 within: .seconds(120),
                 every: .milliseconds(200)
             ) {
-                () -> Bool? in
+                () -> String? in
+                let entries = try await status(nodes[1]).map(\.store?.entries)
                 for node in nodes {
                     let rows = try await status(node)
                     guard rows.count == 3, rows.allSatisfy({ $0.store?.synced ?? false && ($0.behind ?? []).isEmpty })
@@ -60,9 +61,10 @@ struct ClusterStatusTests {
                         return nil
                     }
                 }
-                return true
+                let table = try await nodes[1].run("cluster", "health", "--verbose").output
+                // A node that has just started still adds entries, and the others are then behind for a moment.
+                return try await status(nodes[1]).map(\.store?.entries) == entries ? table : nil
             }
-            let table = try await nodes[1].run("cluster", "health", "--verbose").output
             #expect(table.split(separator: "\n").first?.hasPrefix("NAME") ?? false, "\(table)")
             #expect(table.split(separator: "\n").count { $0.contains(" converged ") } == 3, "\(table)")
 
