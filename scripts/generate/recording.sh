@@ -8,22 +8,14 @@ set -euo pipefail
 source "$(dirname "$0")/../lib.sh"
 help_if_requested "$@"
 cd "$(dirname "$0")/../.."
-bin=$(realpath "${1:-bin}")
-checkout=$PWD
-export SERVERS_DIR=/var/tmp/stellar-recording-$$
-machines=$PWD/scripts/lab/servers.sh
-host=server
-work=$SERVERS_DIR/work
 source scripts/test/journey-lib.sh
-trap 'if [ -z "${KEEP:-}" ]; then "$machines" down; else echo "kept: SERVERS_DIR=$SERVERS_DIR"; fi' EXIT
+use_lab recording "${1:-bin}"
 
 location=s3:http://server3:9400/backups
 site=https://guestbook.example.com
 # Each line is [seconds since the previous line, terminal output].
 events=$SERVERS_DIR/events
 cast=$SERVERS_DIR/command.cast
-
-sctl() { laptop sctl "$@"; }
 
 # caption DELAY TEXT: adds text that is not a command's output.
 caption() { printf '%b' "$2" | jq -Rsc "[$1, .]" >> "$events"; }
@@ -114,7 +106,7 @@ renders_the_recording() {
 }
 
 scripts/build/packages.sh recording
-"$machines" up 3
+start_lab 3
 mkfifo "$SERVERS_DIR/keyboard"
 mkdir "$work/guestbook"
 cd "$work/guestbook"

@@ -1,11 +1,41 @@
-# Functions shared by the tests that use servers from a laptop. Source this file after setting:
-#   machines   the script that runs the machines: servers.sh or vm.sh
-#   checkout   the root of the repository, if the machines are those of servers.sh
+# Functions shared by the tests that use servers from a laptop. Source this file in the root of the repository.
+# For the machines of servers.sh, then call `use_lab`. For other machines, set:
+#   machines   the script that runs the machines
 #   host       the servers' host name, without its number
 #   work       a directory that the laptop can read
-# shellcheck shell=bash disable=SC2154 # The script that sources this file sets the variables.
+# shellcheck shell=bash
+
+# use_lab NAME BINARIES: sets the variables for a lab of servers.sh.
+use_lab() {
+    export SERVERS_DIR=${SERVERS_DIR:-/var/tmp/stellar-$1-$$}
+    bin=$(realpath "$2")
+    checkout=$PWD
+    machines=$checkout/scripts/lab/servers.sh
+    host=server
+    work=$SERVERS_DIR/work
+    # `steps` hides the output of a step that passes, so measurements go to this descriptor.
+    exec 3>&1
+}
+
+# start_lab COUNT|PLACE...: starts the machines, and removes them at exit unless KEEP is set. STEPS can reuse a lab that was kept.
+start_lab() {
+    if [ ! -e "$SERVERS_DIR" ]; then
+        trap 'if [ -z "${KEEP:-}" ]; then "$machines" down; else echo "kept: SERVERS_DIR=$SERVERS_DIR"; fi' EXIT
+        "$machines" up "$@" 3>&-
+    elif [ -z "${STEPS:-}" ]; then
+        echo "${0##*/}: $SERVERS_DIR already exists; unset SERVERS_DIR, or name the STEPS to run there" >&2
+        exit 2
+    fi
+}
+
+# run_journey FUNCTION: runs the function, or only the steps in STEPS if that is set.
+run_journey() {
+    # shellcheck disable=SC2086 # Each step is a word.
+    if [ -n "${STEPS:-}" ]; then steps $STEPS; else "$1"; fi
+}
 
 laptop() { "$machines" run "$@" < /dev/null; }
+sctl() { laptop sctl "$@"; }
 on() { laptop ssh -o ConnectTimeout=10 -o ServerAliveInterval=5 "root@$host$1" "${@:2}"; }
 
 # install_sctl [PACKAGE...]: installs the binaries in $bin on the laptop of servers.sh.

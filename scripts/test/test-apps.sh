@@ -17,18 +17,11 @@ help_if_requested "$@"
 cd "$(dirname "$0")/../.."
 all='etcd rabbitmq mongo redis patroni prometheus wordpress media'
 if [ "${1:-}" = --list ]; then exec echo "$all"; fi
-bin=$(realpath "${1:-bin}")
 apps=${*:2}
 for app in $apps; do [[ " $all " == *" $app "* ]] || { echo "test-apps: unknown app '$app'; choose from: $all" >&2; exit 2; }; done
-checkout=$PWD
-export SERVERS_DIR=${SERVERS_DIR:-/var/tmp/stellar-apps-$$}
-machines=$PWD/scripts/lab/servers.sh
-host=server
-work=$SERVERS_DIR/work
 source scripts/test/journey-lib.sh
-trap 'if [ -z "${KEEP:-}" ]; then "$machines" down; else echo "kept: SERVERS_DIR=$SERVERS_DIR"; fi' EXIT
+use_lab apps "${1:-bin}"
 
-sctl() { laptop sctl "$@"; }
 http() { laptop curl -sS --fail-with-body -m 120 "$@"; }
 inside() { sctl exec "$app.$1" -- "${@:2}"; }
 
@@ -385,7 +378,7 @@ a_new_deploy_needs_the_server_with_the_directory() {
 test_media() { steps services_share_the_directory_that_exists a_new_deploy_needs_the_server_with_the_directory; }
 
 if [ ! -d "$work" ]; then
-    "$machines" up 3
+    start_lab 3
     steps sets_up_three_servers
 fi
 status=0

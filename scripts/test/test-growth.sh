@@ -19,14 +19,9 @@ case $journey in
     home) places=(public site1 site2) first=2 ;;
     *) echo "test-growth: name a journey: cloud or home" >&2; exit 2 ;;
 esac
-bin=$(realpath "${2:-bin}")
-checkout=$PWD
-export SERVERS_DIR=${SERVERS_DIR:-/var/tmp/stellar-growth-$$}
-machines=$PWD/scripts/lab/servers.sh
-work=$SERVERS_DIR/work
-host=server
 logged_servers='1 2 3'
 source scripts/test/journey-lib.sh
+use_lab growth "${2:-bin}"
 
 projects=(sensors notes votes documents guestbook)
 old_apps=("${projects[@]/%/1}")
@@ -218,12 +213,5 @@ home() {
         shows_the_app_the_visitors_address survives_without_the_new_public_server waits_for_the_home_server
 }
 
-if [ -n "${STEPS:-}" ]; then
-    # shellcheck disable=SC2086 # Each step is a word.
-    steps $STEPS
-else
-    [ ! -e "$SERVERS_DIR" ] || { echo "test-growth: $SERVERS_DIR already exists; unset SERVERS_DIR, or name the STEPS to run there" >&2; exit 2; }
-    trap 'if [ -z "${KEEP:-}" ]; then "$machines" down; else echo "kept: SERVERS_DIR=$SERVERS_DIR"; fi' EXIT
-    "$machines" up "${places[@]}"
-    $journey
-fi
+start_lab "${places[@]}"
+run_journey "$journey"

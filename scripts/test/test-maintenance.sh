@@ -3,20 +3,14 @@
 # servers.sh, and checks that the tutorial's app keeps its rows (`make soak`). PostgreSQL 17 needs micromamba.
 #
 # BINARIES (default: bin) has release builds of stellar and sctl. KEEP=1 leaves the machines running.
+# To run some functions of this script on them, set SERVERS_DIR and STEPS='A B'.
 set -euo pipefail
 source "$(dirname "$0")/../lib.sh"
 help_if_requested "$@"
 cd "$(dirname "$0")/../.."
-bin=$(realpath "${1:-bin}")
-checkout=$PWD
-export SERVERS_DIR=/var/tmp/stellar-maintenance-$$
-machines=$PWD/scripts/lab/servers.sh
-host=server
-work=$SERVERS_DIR/work
 source scripts/test/journey-lib.sh
-trap 'if [ -z "${KEEP:-}" ]; then "$machines" down; else echo "kept: SERVERS_DIR=$SERVERS_DIR"; fi' EXIT
+use_lab maintenance "${1:-bin}"
 
-sctl() { laptop sctl "$@"; }
 query() { sctl exec db psql -U postgres -Atc "$1"; }
 
 # follow GUIDE HEADING: runs the commands below a heading on the laptop.
@@ -109,6 +103,10 @@ serves_during_a_reboot_after_a_drain() {
     eventually has_every_guest 2
 }
 
-"$machines" up 2
-steps runs_the_tutorials_app_on_15 recovers_from_a_changed_tag upgrades_and_goes_back upgrades_again \
-    installs_updates_without_a_restart reboots_with_the_database serves_during_a_reboot_after_a_drain
+journey() {
+    steps runs_the_tutorials_app_on_15 recovers_from_a_changed_tag upgrades_and_goes_back upgrades_again \
+        installs_updates_without_a_restart reboots_with_the_database serves_during_a_reboot_after_a_drain
+}
+
+start_lab 2
+run_journey journey

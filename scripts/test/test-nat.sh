@@ -24,18 +24,10 @@ case $journey in
     relay) places=(public public site1) ;;
     *) echo "test-nat: name a journey: replace, hidden or relay" >&2; exit 2 ;;
 esac
-bin=$(realpath "${2:-bin}")
-checkout=$PWD
-export SERVERS_DIR=${SERVERS_DIR:-/var/tmp/stellar-servers-$$}
-machines=$PWD/scripts/lab/servers.sh
-work=$SERVERS_DIR/work
-host=server
 logged_servers=$(seq ${#places[@]})
 source scripts/test/journey-lib.sh
-# `steps` hides the output of a step that passes, so measurements go to this descriptor.
-exec 3>&1
+use_lab nat "${2:-bin}"
 
-sctl() { laptop sctl "$@"; }
 # Hidden servers are not always reachable over SSH.
 on() { "$machines" console "$1" sh -c "$2" < /dev/null; }
 
@@ -335,16 +327,9 @@ relay() {
     logged_servers='1 3' steps never_crashed
 }
 
-if [ ! -e "$SERVERS_DIR" ]; then
-    trap 'if [ -z "${KEEP:-}" ]; then "$machines" down; else echo "kept: SERVERS_DIR=$SERVERS_DIR"; fi' EXIT
-    "$machines" up "${places[@]}" 3>&-
-    write_project
-elif [ -z "${STEPS:-}" ]; then
-    echo "test-nat: $SERVERS_DIR already exists; unset SERVERS_DIR, or name the STEPS to run there" >&2
-    exit 2
-fi
+start_lab "${places[@]}"
+[ -d "$work/shop" ] || write_project
 install_sctl buildah
 write_other_binary
 cd "$work/shop"
-# shellcheck disable=SC2086 # Each step is a word.
-if [ -n "${STEPS:-}" ]; then steps $STEPS; else $journey; fi
+run_journey "$journey"

@@ -3,22 +3,15 @@
 # servers and the laptop, and restores the site on a new server from a new laptop (`make soak`).
 #
 # BINARIES (default: bin) has release builds of stellar and sctl. KEEP=1 leaves the machines running.
+# To run some functions of this script on them, set SERVERS_DIR and STEPS='A B'.
 set -euo pipefail
 source "$(dirname "$0")/../lib.sh"
 help_if_requested "$@"
 cd "$(dirname "$0")/../.."
-bin=$(realpath "${1:-bin}")
-checkout=$PWD
-export SERVERS_DIR=/var/tmp/stellar-restore-$$
-machines=$PWD/scripts/lab/servers.sh
-host=server
-work=$SERVERS_DIR/work
 source scripts/test/journey-lib.sh
-trap 'if [ -z "${KEEP:-}" ]; then "$machines" down; else echo "kept: SERVERS_DIR=$SERVERS_DIR"; fi' EXIT
+use_lab restore "${1:-bin}"
 
 location=s3:http://server5:9400/backups/guestbook
-
-sctl() { laptop sctl "$@"; }
 
 starts_the_storage() { start_s3 5; }
 
@@ -80,7 +73,11 @@ accepts_an_old_login() {
     refused admin sctl --context alice cluster access grant bob --role view
 }
 
-"$machines" up 5
-steps starts_the_storage runs_the_tutorials_app backs_up_twice keeps_the_context_after_a_refused_restore
-logged_servers=4
-steps loses_every_machine restores_with_one_command serves_every_row accepts_new_rows accepts_an_old_login
+journey() {
+    steps starts_the_storage runs_the_tutorials_app backs_up_twice keeps_the_context_after_a_refused_restore
+    logged_servers=4
+    steps loses_every_machine restores_with_one_command serves_every_row accepts_new_rows accepts_an_old_login
+}
+
+start_lab 5
+run_journey journey

@@ -7,24 +7,18 @@
 #   lifecycle   Docker on a node, upgrades under load, and removing a node (`make soak`)
 #
 # SERVERS_SUITE=trixie uses Debian 13. KEEP=1 leaves the machines running for scripts/lab/servers.sh.
+# To run some functions of this script on them, set SERVERS_DIR and STEPS='A B'.
 set -euo pipefail
 source "$(dirname "$0")/../lib.sh"
 help_if_requested "$@"
 cd "$(dirname "$0")/../.."
 journey=${1:-}
 [[ $journey =~ ^(readme|installer|lifecycle)$ ]] || { echo "test-servers: name a journey: readme, installer or lifecycle" >&2; exit 2; }
-bin=$(realpath "${2:-bin}")
-checkout=$PWD
-export SERVERS_DIR=/var/tmp/stellar-servers-$$
-machines=$PWD/scripts/lab/servers.sh
-host=server
-work=$SERVERS_DIR/work
 source scripts/test/journey-lib.sh
+use_lab servers "${2:-bin}"
 release=http://203.0.113.1:8000
 archive=stellar-$("$bin/stellar" --version | cut -d' ' -f3)-linux-$(dpkg --print-architecture).tar.gz
-trap 'if [ -z "${KEEP:-}" ]; then "$machines" down; else echo "kept: SERVERS_DIR=$SERVERS_DIR"; fi' EXIT
 
-sctl() { laptop sctl "$@"; }
 address() { echo "server$1"; }
 
 # typing PASSWORD ARGUMENT...: runs sctl in a terminal, and answers its password prompts.
@@ -404,6 +398,7 @@ lifecycle() {
         refuses_a_node_of_another_cluster keeps_an_sctl_that_root_installed never_crashed
 }
 
-"$machines" up 2
+start_lab 2
 "$machines" release "$bin" > /dev/null
-$journey
+[ ! -d "$work/shop" ] || cd "$work/shop"
+run_journey "$journey"

@@ -8,6 +8,7 @@
 #   DISK=3072     the size of the server's disk in MiB, including the operating system
 #   LAYER=64      the size of each deploy's new layer in MiB. Ten versions should not fit on the disk.
 #   KEEP=1        leaves the machines running
+#   STEPS='A B'   runs only these functions of this script. Set SERVERS_DIR to run them on machines that were kept.
 set -euo pipefail
 source "$(dirname "$0")/../lib.sh"
 help_if_requested "$@"
@@ -18,23 +19,14 @@ layer=${LAYER:-64}
 for number in "$deploys" "$disk" "$layer"; do
     [[ $number =~ ^[1-9][0-9]*$ ]] || { echo "test-small-server: DEPLOYS, DISK and LAYER must be positive numbers, not '$number'" >&2; exit 2; }
 done
-bin=$(realpath "${1:-bin}")
-checkout=$PWD
-export SERVERS_DIR=/var/tmp/stellar-small-$$
-machines=$PWD/scripts/lab/servers.sh
-host=server
 logged_servers=1
-work=$SERVERS_DIR/work
 source scripts/test/journey-lib.sh
-trap 'if [ -z "${KEEP:-}" ]; then "$machines" down; else echo "kept: SERVERS_DIR=$SERVERS_DIR"; fi' EXIT
-# `steps` hides the output of a step that passes, so measurements go to this descriptor.
-exec 3>&1
+use_lab small "${1:-bin}"
 
 url=https://guestbook.example.com
 # One line for each deploy: the disk use in MiB, and the daemon's anonymous memory in KiB.
 samples=$SERVERS_DIR/samples
 
-sctl() { laptop sctl "$@"; }
 system_processes() { on 1 'systemctl show -P MainPID stellar containerd ssh && pidof caddy stellar-caddy'; }
 
 runs_the_tutorials_app() {
@@ -219,10 +211,14 @@ levels_off() {
 disk_use_levels_off() { levels_off 1 $((2 * layer)); }
 memory_use_levels_off() { levels_off 2 4096; }
 
-"$machines" up 1 3>&-
-"$machines" shrink 1 1024 "$disk" 3>&-
-steps runs_the_tutorials_app starts_a_visitor starts_a_leak_and_a_log_flood accepts_every_deploy answered_every_request kept_its_processes
-[ "$deploys" -lt 30 ] || steps disk_use_levels_off memory_use_levels_off
-steps kills_the_app_that_fills_memory_with_files recovers_from_running_out_of_inodes
-steps switches_to_a_current_caddy reports_a_proxy_crash
-steps keeps_serving_during_connection_floods serves_only_http1_after_running_out_of_memory
+journey() {
+    "$machines" shrink 1 1024 "$disk" 3>&-
+    steps runs_the_tutorials_app starts_a_visitor starts_a_leak_and_a_log_flood accepts_every_deploy answered_every_request kept_its_processes
+    [ "$deploys" -lt 30 ] || steps disk_use_levels_off memory_use_levels_off
+    steps kills_the_app_that_fills_memory_with_files recovers_from_running_out_of_inodes
+    steps switches_to_a_current_caddy reports_a_proxy_crash
+    steps keeps_serving_during_connection_floods serves_only_http1_after_running_out_of_memory
+}
+
+start_lab 1
+run_journey journey

@@ -11,24 +11,16 @@ set -euo pipefail
 source "$(dirname "$0")/../lib.sh"
 help_if_requested "$@"
 cd "$(dirname "$0")/../.."
-bin=$(realpath "${1:-bin}")
 previous=$(scripts/test/previous-release.sh)
-checkout=$PWD
-export SERVERS_DIR=${SERVERS_DIR:-/var/tmp/stellar-upgrade-$$}
-machines=$PWD/scripts/lab/servers.sh
-work=$SERVERS_DIR/work
-host=server
 logged_servers='1 2 3'
 source scripts/test/journey-lib.sh
-# `steps` hides the output of a step that passes, so measurements go to this descriptor.
-exec 3>&1
+use_lab upgrade "${1:-bin}"
 
 storage=sftp:root@server4
 storage_key=(--sftp-key /root/.ssh/id_ed25519)
 # The seconds for which a proxy may refuse connections while it changes to another Caddy.
 longest_restart=10
 
-sctl() { laptop sctl "$@"; }
 old_sctl() { laptop "$work/old/sctl" "$@"; }
 # ci PROGRAM ARGUMENT...: runs an sctl with a login that the old version issued.
 ci() { laptop env HOME="$work/ci" "$@"; }
@@ -220,14 +212,7 @@ journey() {
     logged_servers=4 steps restores_the_cluster_from_the_old_backup never_crashed
 }
 
-if [ ! -e "$SERVERS_DIR" ]; then
-    trap 'if [ -z "${KEEP:-}" ]; then "$machines" down; else echo "kept: SERVERS_DIR=$SERVERS_DIR"; fi' EXIT
-    "$machines" up public public site1 public 3>&-
-    cp -r Tests/Applications/upgrade "$work/shop"
-elif [ -z "${STEPS:-}" ]; then
-    echo "test-upgrade: $SERVERS_DIR already exists; unset SERVERS_DIR, or name the STEPS to run there" >&2
-    exit 2
-fi
+start_lab public public site1 public
+[ -d "$work/shop" ] || cp -r Tests/Applications/upgrade "$work/shop"
 cd "$work/shop"
-# shellcheck disable=SC2086 # Each step is a word.
-if [ -n "${STEPS:-}" ]; then steps $STEPS; else journey; fi
+run_journey journey
