@@ -35,14 +35,14 @@ extension OCISpecification.Device {
     /// Looks up the device, or the directory of devices, that a service requests.
     ///
     /// - Throws: `StellarError` if the node has no device there.
-    static func find(_ device: StellarCore.Device, of service: String) throws(StellarError) -> [Self] {
-        if let found = Self(path: device.destination, source: device.source) { return [found] }
+    static func find(_ device: StellarCore.Device, of service: Service) throws(StellarError) -> [Self] {
+        if let found = try lookUp(device.source, as: device.destination, for: service) { return [found] }
         var devices = all(in: device.source).filter(\.isAtKernelPath)
         guard !devices.isEmpty else {
             let place = access(device.source, F_OK) == 0 ? "files in \(device.source)" : device.source
             throw StellarError(
                 .failedPrecondition,
-                "service \(service): devices: this node has no device \(place); connect the device, or remove it from the list"
+                "service \(service.name): devices: this node has no device \(place); connect the device, or remove it from the list"
             )
         }
         for index in devices.indices {
@@ -67,9 +67,9 @@ extension OCISpecification.Device {
     /// Completes an entry of a CDI file from the node's device, whose numbers can change at each boot.
     ///
     /// - Throws: `StellarError` if the node lacks the device and the entry does not describe it.
-    init(_ node: CDIFile.DeviceNode, of service: String) throws(StellarError) {
+    init(_ node: CDIFile.DeviceNode, of service: Service) throws(StellarError) {
         let source = node.hostPath ?? node.path
-        if let found = Self(path: node.path, source: source) {
+        if let found = try Self.lookUp(source, as: node.path, for: service) {
             self = found
         } else if let type = node.type, let major = node.major {
             self = Self(
@@ -84,7 +84,7 @@ extension OCISpecification.Device {
         } else {
             throw StellarError(
                 .failedPrecondition,
-                "service \(service): devices: a CDI file lists \(source), which this node does not have; "
+                "service \(service.name): devices: a CDI file lists \(source), which this node does not have; "
                     + "load the driver, or generate the file again"
             )
         }
@@ -93,11 +93,24 @@ extension OCISpecification.Device {
         gid = node.gid ?? gid
     }
 
-    private init?(path: String, source: String) {
+    /// Returns the device at `source` with its path in the container, or nil if there is none.
+    ///
+    /// - Throws: `StellarError` if the service could have put another device there. A privileged one has them all anyway.
+    private static func lookUp(_ source: String, as path: String, for service: Service) throws(StellarError) -> Self? {
         var status = stat()
         // A device often has a stable name that is a link: /dev/serial/by-id/….
         guard stat(source, &status) == 0, [S_IFCHR, S_IFBLK].contains(status.st_mode & S_IFMT) else { return nil }
-        self.init(path: path, status: status)
+        if !service.privileged, !Self(path: source, status: status).isAtKernelPath,
+            let directory = WritableDirectories(of: service).source(controlling: source)
+        {
+            throw StellarError(
+                .failedPrecondition,
+                "service \(service.name): devices: the container could replace \(source) with any device of the node, "
+                    + "because it can write to \(directory); check that it is the right device, and mount "
+                    + "\(directory) read-only (:ro), which still lets the container write to the device"
+            )
+        }
+        return Self(path: path, status: status)
     }
 
     private init(path: String, status: stat) {

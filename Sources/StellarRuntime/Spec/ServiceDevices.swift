@@ -11,7 +11,7 @@ struct ServiceDevices: Sendable {
 
     /// Looks up the service's devices. Blocks.
     ///
-    /// - Throws: `StellarError` if the node lacks a device or the init binary.
+    /// - Throws: `StellarError` if the node lacks a device or the init binary, or a container could have replaced a device.
     init(_ service: Service, cdiDirectories: [String] = CDIRegistry.directories) throws(StellarError) {
         if service.hasInit, access(SpecDefaults.initSource, X_OK) != 0 {
             throw StellarError(
@@ -21,7 +21,7 @@ struct ServiceDevices: Sendable {
             )
         }
         for device in service.devices where !device.isCDI {
-            for found in try OCISpecification.Device.find(device, of: service.name) {
+            for found in try OCISpecification.Device.find(device, of: service) {
                 add(found, access: device.access)
             }
         }
@@ -29,7 +29,7 @@ struct ServiceDevices: Sendable {
             edits = try CDIRegistry(directories: cdiDirectories).edits(for: service)
         }
         for node in edits.flatMap({ $0.deviceNodes ?? [] }) {
-            add(try OCISpecification.Device(node, of: service.name), access: node.permissions ?? Device.fullAccess)
+            add(try OCISpecification.Device(node, of: service), access: node.permissions ?? Device.fullAccess)
         }
         guard service.privileged else { return }
         let taken = Set(devices.map(\.path))

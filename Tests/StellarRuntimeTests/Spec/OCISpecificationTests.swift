@@ -207,6 +207,37 @@ struct OCISpecificationTests {
         #expect(device.isAtKernelPath == (path == "/dev/null"))
     }
 
+    @Test(arguments: ["usb/modem", "by-id/modem", "alias/modem", "usb/bus/zero"], ["", "/usb", "/alias"])
+    func replaceableDevicesAreRefused(device: String, mounted: String) throws {
+        let root = try TemporaryDirectory.make()
+        defer { TemporaryDirectory.remove(root) }
+        for name in ["usb", "usb2", "by-id"] {
+            try FileManager.default.createDirectory(atPath: "\(root)/\(name)", withIntermediateDirectories: true)
+        }
+        let links = [
+            "usb/modem": "/dev/zero", "usb/bus": "/dev", "by-id/modem": "../usb/modem", "alias": "\(root)/usb",
+        ]
+        for (name, target) in links {
+            try FileManager.default.createSymbolicLink(atPath: "\(root)/\(name)", withDestinationPath: target)
+        }
+        var service = Service(name: "modem", image: "img")
+        service.devices = [.init(source: "\(root)/\(device)", destination: "/dev/modem")]
+        service.mounts = [.init(source: root + mounted, destination: "/usb")]
+        let error = #expect(throws: StellarError.self) { try ServiceDevices(service) }
+        #expect(error?.message.contains("mount \(root + mounted) read-only") == true)
+
+        service.mounts[0].options = ["ro"]
+        service.mounts += ["\(root)/usb2", "/dev/zero"].map { .init(source: $0, destination: $0) }
+        #expect(try ServiceDevices(service).rules.map(\.minor) == [5])
+    }
+
+    @Test func devicesWithTheKernelsNameMayBeInWritableDirectories() throws {
+        var service = Service(name: "modem", image: "img")
+        service.devices = [.init(source: "/dev/null", destination: "/dev/modem")]
+        service.mounts = [.init(source: "/dev", destination: "/host/dev")]
+        #expect(try ServiceDevices(service).rules.map(\.minor) == [3])
+    }
+
     @Test func cdiDevicesShareTheEditsOfTheirFile() throws {
         let directory = "/tmp/stellar-cdi-\(UUID())"
         try FileManager.default.createDirectory(atPath: directory, withIntermediateDirectories: true)

@@ -34,6 +34,8 @@ enum UpgradeNotice {
           - It has NET_RAW, as on Docker, unless it is on the host network.
           - A secret file that not everyone may read belongs to the service's user.
           - It waits for a host directory that has disappeared.
+          - It does not start if it could replace a link in its devices, such as
+            /dev/serial/by-id/NAME. First add :ro to its mounts from /dev.
 
         From an app's next deploy:
           - Compose services keep their images until you run sctl deploy --pull.
