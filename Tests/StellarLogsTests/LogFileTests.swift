@@ -140,7 +140,7 @@ import Testing
         }
     }
 
-    @Test(.tags(.soak)) func readsLegacyLogAsPlainText() async throws {
+    @Test func readsLegacyLogAsPlainText() async throws {
         try await TemporaryDirectory.with { directory in
             try TemporaryDirectory.write("plain\nlines\n".utf8, to: "\(directory)/log")
             var reader = LogReader("\(directory)/log")
@@ -176,7 +176,7 @@ import Testing
     }
 
     /// The container writes bytes without ever ending the line.
-    @Test(.timeLimit(.minutes(5))) func loggerMemoryIsBoundedForLongLines() async throws {
+    @Test(.tags(.soak), .timeLimit(.minutes(5))) func loggerMemoryIsBoundedForLongLines() async throws {
         try await TemporaryDirectory.with { directory in
             let (program, length) = (BuiltProduct.path("stellar-log"), Soak.either(100_000_000, long: 1_000_000_000))
             // The limit applies to address space, of which a Swift process needs about 200 MB.

@@ -6,24 +6,39 @@ import Testing
 /// latest commands. Partitions are short except in `make soak`; `Tests/SimulationTests` covers hours in virtual time.
 @Suite(.tags(.full, .soak), .requires(.root, .netns, .containerd, .cni, .registry, .busybox), .timeLimit(.minutes(180)))
 struct AppNetworkFaultTests {
-    /// Injects the faults one after another into a single cluster.
-    @Test func clusterRecoversFromPartitionsOneWayLossAndFlapping() async throws {
+    private enum Fault {
+        case split(seconds: Int)
+        case oneWay(from: Int, to: Int)
+        case flapping
+    }
+
+    private var faults: [Fault] {
+        let few: [Fault] = [.split(seconds: 10), .oneWay(from: 0, to: 2), .flapping]
+        let more: [Fault] = [.split(seconds: 30), .split(seconds: 180), .oneWay(from: 2, to: 0)]
+        return Soak.either(few, long: Soak.part(of: few + more))
+    }
+
+    /// Injects the faults one after another into a single cluster. Together, their long forms exceed a job's time limit.
+    @Test(.tags(.soakInParts)) func clusterRecoversFromPartitionsOneWayLossAndFlapping() async throws {
         var random = SplitMix64(seed: Soak.seed("loose cables"))
         try await StellarCluster.with(3, containerd: .shared) { cluster in
             let image = try await cluster.push("busybox", .busybox())
             try await cluster.form()
             let before = try await cluster.warm(image)
-            for seconds in Soak.either([10], long: [10, 30, 180]) {
-                try await split(cluster, image, seconds)
-                try await cluster.isUnchanged(since: before, "split for \(seconds) s")
-            }
-            for (from, to) in Soak.either([(0, 2)], long: [(0, 2), (2, 0)]) {
-                try await oneWay(cluster, image, from: cluster.nodes[from], to: cluster.nodes[to])
-                try await cluster.isUnchanged(since: before, "lost from \(from) to \(to)")
-            }
-            try await Soak.rounds(1) { round in
-                try await flap(cluster, image, round, using: &random)
-                try await cluster.isUnchanged(since: before, "flapping \(round)")
+            for fault in faults {
+                switch fault {
+                case .split(let seconds):
+                    try await split(cluster, image, seconds)
+                    try await cluster.isUnchanged(since: before, "split for \(seconds) s")
+                case .oneWay(let from, let to):
+                    try await oneWay(cluster, image, from: cluster.nodes[from], to: cluster.nodes[to])
+                    try await cluster.isUnchanged(since: before, "lost from \(from) to \(to)")
+                case .flapping:
+                    try await Soak.rounds(1) { round in
+                        try await flap(cluster, image, round, using: &random)
+                        try await cluster.isUnchanged(since: before, "flapping \(round)")
+                    }
+                }
             }
         }
     }

@@ -15,6 +15,8 @@ final class AppClient: Sendable {
         /// The counts that files have stated, and that were set with `scale`.
         var declared: Set<Int> = []
         var scaled: Set<Int> = []
+        /// Whether a delete may have been accepted since the last acknowledged deploy.
+        var mayBeDeleted = false
         var isFinished = false
         /// Whether commands on different nodes may be concurrent, in which case any acknowledged one can win.
         var isConcurrent = false
@@ -60,15 +62,19 @@ final class AppClient: Sendable {
                 defer { state.possible.formUnion(kept) }
                 if replicas > 0, creates { state.declared.insert(replicas) }
                 if replicas > 0, !creates { state.scaled.insert(replicas) }
+                if replicas == 0, ![2, 4].contains(result.status) { state.mayBeDeleted = true }
                 switch result.status {
                 // The command was accepted. Exit status 9 means that some replicas are not running yet.
                 case 0, 9:
                     // A new app is removed again if none of its replicas ran.
                     let isPerhapsWithdrawn = result.status == 9 && creates && state.possible.contains(0)
+                    // A scale on a node that has missed the delete succeeds, but does not bring the app back.
+                    if replicas > 0, creates { state.mayBeDeleted = false }
+                    let counts: Set = isPerhapsWithdrawn || state.mayBeDeleted ? [0, replicas] : [replicas]
                     if wasConcurrent || state.isConcurrent {
-                        state.possible.formUnion(isPerhapsWithdrawn ? [0, replicas] : [replicas])
+                        state.possible.formUnion(counts)
                     } else {
-                        state.possible = isPerhapsWithdrawn ? [0, replicas] : [replicas]
+                        state.possible = counts
                     }
                 // The command was rejected and had no effect.
                 case 2, 4: break
