@@ -85,6 +85,8 @@ import Testing
         #expect(count > 200)
         #expect(Self.problem(in: ["volumes", "mvoe"]) == "mvoe")
         #expect(Self.problem(in: ["deploy", "--dry"]) == "--dry")
+        #expect(Self.problem(in: ["exec", "--user", "postgres", "db", "pg_restore", "--clean"]) == nil)
+        #expect(Self.problem(in: ["exec", "--clean", "db", "pg_restore"]) == "--clean")
     }
 
     /// The first word of a command line that is not a known subcommand or long option.
@@ -95,7 +97,10 @@ import Testing
         case .parse(let path, let arguments):
             let options = arguments.filter { $0.hasPrefix("--") }.map { $0.prefix { $0 != "=" } }
             guard !options.isEmpty else { return nil }
-            let help = Sctl.helpMessage(for: CommandTopics.command(at: path), includeHidden: true)
+            let command = CommandTopics.command(at: path)
+            // Only the parser knows where the options of the container's command begin.
+            if path == ["exec"] || path == ["run"], (try? command.parseAsRoot(arguments)) != nil { return nil }
+            let help = Sctl.helpMessage(for: command, includeHidden: true)
             let known = help.split { !$0.isLetter && !$0.isNumber && $0 != "-" }
             return options.first { !known.contains($0) }.map(String.init)
         }

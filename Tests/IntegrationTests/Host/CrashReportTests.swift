@@ -16,7 +16,12 @@ struct CrashReportTests {
                 let threads = try await ChildProcess.check("ps", ["-L", "-o", "tid,comm", "\(daemon.pid)"])
                 let eventLoop = try #require(threads.split(separator: "\n").first { $0.contains("NIO-") }, "\(threads)")
                 kill(try #require(Int32(eventLoop.split(separator: " ")[0])), signal)
-                try await expectNotEqual(eventually("the daemon exits") { daemon.status }, 0)
+                let status = try await eventually("the daemon exits") { () -> Int32? in
+                    // A debug build uses Swift's backtracer, which returns and relies on the fault happening again.
+                    if node.logged().contains("Backtrace took") { daemon.signal(signal) }
+                    return daemon.status
+                }
+                #expect(status != 0)
                 // AddressSanitizer writes its own report, with mangled names.
                 let log = node.logged()
                 let name = log.contains("AddressSanitizer") ? "SelectableEventLoopC3run" : "SelectableEventLoop.run()"

@@ -71,15 +71,16 @@ struct DatabaseTests {
 
     @Test(.requires(.root, .loop)) func immutableFilesFailWritesUntilTheyAreWritableAgain() async throws {
         let directory = try DatabaseDirectory()
-        let path = directory.path
+        let path = directory.path + "/disk"
+        // Not every file system has the attribute.
+        try await ChildProcess.check("sh", ["-ec", "mkfs.ext4 -q $0.img 16M; mkdir $0; mount -o loop $0.img $0", path])
+        defer { umount2(path, CInt(MNT_DETACH)) }
         let database = try await Database.open(path: path + "/test.db", schema: .local)
         func write() async throws { try await database.write { try Buckets($0).set("key", in: "bucket", to: [1]) } }
         try await write()
-        // Not every file system has this attribute.
-        if try await ChildProcess.run("chattr", ["-R", "+i", path]).status == 0 {
-            await #expect(throws: StorageError.self) { try await write() }
-            try await ChildProcess.check("chattr", ["-R", "-i", path])
-        }
+        try await ChildProcess.check("chattr", ["-R", "+i", path])
+        await #expect(throws: StorageError.self) { try await write() }
+        try await ChildProcess.check("chattr", ["-R", "-i", path])
         try await write()
         await database.close()
     }
