@@ -5,13 +5,14 @@ import StellarRPC
 /// Sends a deploy, and learns its outcome from another node if the connection is lost during the rolling update.
 ///
 /// The cluster finishes the update by itself. The request is never sent again, because that would repeat its migrations.
-struct DeployFollower {
+struct DeployFollower<Time: Clock<Duration>> {
     let client: ClusterClient
     let app: String
+    let clock: Time
     /// The pause between two queries.
-    var period = Duration.seconds(1)
+    private let period = Duration.seconds(1)
     /// How long the outcome may stay unknown before the connection's error is thrown. A daemon restarts within this time.
-    var patience = Duration.seconds(30)
+    private let patience = Duration.seconds(30)
 
     func run(
         _ request: ApplicationCreateRequest,
@@ -39,20 +40,20 @@ struct DeployFollower {
 
     /// Waits for the rolling update to end. Returns nil if its outcome stays unknown.
     private func wait(for version: AppRevision) async throws -> DeployResult? {
-        var deadline = ContinuousClock.now + patience
+        var deadline = clock.now.advanced(by: patience)
         while true {
             do {
                 let status = try await client.status(of: app)
                 if status.state == .updating {
-                    try await Task.sleep(for: period)
-                    deadline = .now + patience
+                    try await clock.sleep(for: period)
+                    deadline = clock.now.advanced(by: patience)
                     continue
                 }
                 let history = try await client.history(of: app)
                 if let result = try outcome(of: version, given: status, history: history) { return result }
             } catch  where error.mayBeNodeFailure {}
-            guard .now < deadline else { return nil }
-            try await Task.sleep(for: period)
+            guard clock.now < deadline else { return nil }
+            try await clock.sleep(for: period)
         }
     }
 

@@ -343,7 +343,8 @@ public struct Deployment: Sendable {
         let request = deployment.request
         var result =
             if client.connection.canMove {
-                try await DeployFollower(client: client, app: name).run(request, progress: progress)
+                try await DeployFollower(client: client, app: name, clock: ContinuousClock())
+                    .run(request, progress: progress)
             } else {
                 try await client.follow(progress) { try await $0.application.create(request, progress: $1) }
             }

@@ -1,6 +1,8 @@
 /// The format of error messages about failed replicas.
 package enum FailureText {
     /// Follows a service's name in the reason of a rollout that waits for a node.
+    ///
+    /// Do not reword it. An app's status has no field for this case, so clients of other versions look for the text.
     package static let noReachableReplica = "has no replica on a reachable node"
 
     /// The separator between the message and the last lines of the process's output.

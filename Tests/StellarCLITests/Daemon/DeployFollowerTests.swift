@@ -4,6 +4,7 @@ import StellarRPC
 import StellarRPCProtobuf
 import StellarTestKit
 import SwiftProtobuf
+import Synchronization
 import Testing
 
 @testable import StellarClient
@@ -80,7 +81,7 @@ struct DeployFollowerTests {
             let outcome: String
             do {
                 let result = try await ClusterClient.withClient(to: .address(address)) { client in
-                    let follower = DeployFollower(client: client, app: "shop", period: .zero, patience: .zero)
+                    let follower = DeployFollower(client: client, app: "shop", clock: SkippingClock())
                     return try await follower.run(ApplicationCreateRequest()) { _ in }
                 }
                 outcome = "version \(result.version)"
@@ -90,9 +91,21 @@ struct DeployFollowerTests {
                 outcome = error.message
             }
             #expect(outcome == ending.outcome)
-            #expect(daemon.calls(of: "CreateStream") == 1 && daemon.calls(of: "Get") == 3, "\(daemon.requests)")
+            // Two queries find the update running. An unknown outcome is then queried each second, for 30 seconds.
+            let queries = ending.outcome == "lost" ? 33 : 3
+            #expect(daemon.calls(of: "CreateStream") == 1 && daemon.calls(of: "Get") == queries, "\(daemon.requests)")
         }
     }
+}
+
+/// A clock that jumps to the end of each sleep, and otherwise stands still.
+private final class SkippingClock: Clock {
+    private let time = Mutex(ContinuousClock.now)
+
+    var now: ContinuousClock.Instant { time.withLock { $0 } }
+    var minimumResolution: Swift.Duration { .zero }
+
+    func sleep(until deadline: ContinuousClock.Instant, tolerance: Swift.Duration?) { time.withLock { $0 = deadline } }
 }
 
 extension ScriptedDaemon {

@@ -169,10 +169,11 @@ package actor ClusterConnection {
 }
 
 extension Error {
-    /// Whether this is an `RPCError` or `StellarError` that the failure of the connected node could have caused.
-    package var mayBeNodeFailure: Bool {
-        let rpcCode = (self as? RPCError).flatMap { StellarError.Code(rawValue: $0.code.rawValue) }
-        let code = rpcCode ?? (self as? StellarError)?.code
-        return code == .unavailable || code == .deadlineExceeded
+    /// The code of an `RPCError` or `StellarError`; nil for other errors.
+    package var rpcCode: RPCCode? {
+        (self as? RPCError)?.code ?? (self as? StellarError).map { RPCCode(rawValue: $0.code.rawValue) }
     }
+
+    /// Whether this is an `RPCError` or `StellarError` that the failure of the connected node could have caused.
+    package var mayBeNodeFailure: Bool { rpcCode == .unavailable || rpcCode == .deadlineExceeded }
 }

@@ -48,7 +48,7 @@ extension Verb {
             throw await replicaFailure(cause, after: reporter.model, creating: app)
         } catch let error as RPCError where reporter.model.hasFailed && !error.isShutdown {
             throw await replicaFailure(error, after: reporter.model, creating: app)
-        } catch  where (error as? RPCError)?.code == .unavailable || (error as? StellarError)?.code == .unavailable {
+        } catch  where error.rpcCode == .unavailable {
             var failure = Failure(error, endpoint: try? globals.endpoint())
             let name = app ?? reporter.model.rows.first.map { String($0.name.prefix { $0 != "." }) }
             // A failure without a code means that the connection was lost.

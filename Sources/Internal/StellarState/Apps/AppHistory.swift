@@ -201,7 +201,10 @@ package struct AppHistory {
         }
         if predecessor == hash { predecessor = revision(withHash: hash)?.predecessor }
         let changes = previous.map { next.changeSummary(since: $0, namingVariables: false) }
-        let detailedChanges = previous.map { next.changeSummary(since: $0) }
+        let hasSameVariables = next.app.services.allSatisfy {
+            $0.process.env == previous?.app.service(named: $0.name)?.process.env
+        }
+        let detailedChanges = hasSameVariables ? changes : previous.map { next.changeSummary(since: $0) }
         let entry = Revision(
             number: next.latestRevision,
             node: node,
