@@ -101,9 +101,15 @@ struct SecretCommandTests {
                     _ in
                 }
             }
+            func plan(empty: Set<String>) async throws {
+                _ = try await apps.commands.dryRun(.deploy(app(source: nil)), secrets: ["pw"], emptySecrets: empty)
+            }
             // An optional secret may be empty from the start.
             for _ in 1...2 { try await deploy([]) }
+            try await plan(empty: ["pw"])
             try await deploy([65])
+            try await plan(empty: [])
+            await #expect(throws: (any Error).self) { try await plan(empty: ["pw"]) }
             let error = await #expect(throws: AppError.self) { try await deploy([]) }
             #expect(error?.message.contains("demo.pw") == true)
             try expectEqual(value(on: apps), [65])

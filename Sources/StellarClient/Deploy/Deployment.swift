@@ -278,6 +278,7 @@ public struct Deployment: Sendable {
     private func check() async throws -> ApplicationPlanResponse {
         var plan = ApplicationPlanRequest()
         plan.create = request
+        plan.emptySecrets = plan.create.secrets.filter(\.value.isEmpty).keys.sorted()
         plan.create.secrets = plan.create.secrets.mapValues { _ in .init() }
         plan.beforeImport = isBeforeImport
         return try await client.query { try await $0.application.plan(plan) }
@@ -327,9 +328,20 @@ public struct Deployment: Sendable {
         if !content.isEmpty { try await client.call { try await content.upload(for: &spec.app, $0, progress: report) } }
         content = ProjectContent()
         guard let pending = seeds, !isBeforeImport else { return }
+        if pending.createsVolumes, case .skip = options.builds { try await checkImagesArePushed() }
         let nodes = pending.createsVolumes || options.expectedVersion != nil ? try await plannedNodes() : [:]
         try await client.call { try await pending.upload(for: spec.app, on: nodes, $0, progress: report) }
         seeds = nil
+    }
+
+    /// Keeps a deploy that lacks an image from leaving new volumes behind. A plan accepts images that are not pushed yet.
+    private func checkImagesArePushed() async throws {
+        let needed = spec.app.services.filter { $0.replicas > 0 }.compactMap { ImageReference($0.image) }
+            .filter { $0.domain == ImageReference.pushedDomain(of: name) && $0.digest == nil }.map(\.description)
+        guard !needed.isEmpty, let missing = Set(needed).subtracting(try await client.imageNames()).min() else {
+            return
+        }
+        throw StellarError(.notFound, "image \(missing) is not in the cluster; deploy with a build, or push it first")
     }
 
     /// Deploys the app as a rolling update, and waits until it is serving. Cancelling the task does not cancel the update.

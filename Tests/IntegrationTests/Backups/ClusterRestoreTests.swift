@@ -37,11 +37,16 @@ struct ClusterRestoreTests {
         }
         for _ in 0..<2 {
             var last = BackupEvent()
+            var imageDownloads = 0
             do {
                 try await APIClient.connected(to: StellarEndpoint(node.socket)) {
-                    try await $0.backups.restoreCluster(request) { last = $0 }
+                    try await $0.backups.restoreCluster(request) {
+                        if $0.step == "Restoring pushed images", $0.total == 0 { imageDownloads += 1 }
+                        last = $0
+                    }
                 }
             } catch { return "\(error)" }
+            #expect(imageDownloads <= 1)
             if let service = last.exposedServices.first { return "exposes \(service)" }
             guard last.needsRestart else {
                 return last.hasBackup ? last.notRunning.joined(separator: "\n") : "no result"

@@ -78,12 +78,14 @@ struct DockerMoveTests {
             """
             bridge=$(docker network inspect bridge -f '{{(index .IPAM.Config 0).Gateway}}')
             echo BRIDGE=$bridge >.env; docker-compose up -d; docker tag \(image) localhost:1/mine:1
+            tagged=\(image); tagged=${tagged%/*}/site:local; docker tag \(image) $tagged
             mkdir -p ../shop/media ../shop/data/sub; cd ../shop
             echo KEY=production >.env; printf real | tee conf token media/a data/sub/a >/dev/null
             cat >compose.yaml <<END
             services:
               proxy: {image: "\(image)", init: true, command: nc -ll -p 80 -e nc $bridge 8081, ports: ["80:80"]}
               db: {image: "\(image)", init: true, user: "0:0", command: sleep 9999, volumes: [./data/sub:/sub]}
+              tagged: {image: "$tagged", init: true, command: sleep 9999}
               web:
                 image: localhost:1/mine:1
                 init: true
@@ -136,6 +138,7 @@ struct DockerMoveTests {
         for path in ["media/a", "data/sub/a", "conf"] {
             try await expectEqual(node.request("http://shop.test/\(path)"), "real")
         }
+        try await expectValue(inCheckout("sctl deploy --pull tagged 2>&1")) { $0.contains("tagged keeps the image") }
         let question = try await inCheckout("cp -r . ../dev; cd ../dev; echo KEY=dev >.env; ! sctl deploy -p shop 2>&1")
         #expect(question.contains("these variables differ here: KEY"), "\(question)")
     }

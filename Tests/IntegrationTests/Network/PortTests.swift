@@ -164,6 +164,7 @@ struct PortTests {
             #expect(text.contains("Port 83 of lan.page becomes public on \(server.name)."), "\(text)")
             #expect(!text.contains("Port 82"), "\(text)")
         }
+        for typo in ["lam", "lan.pgae"] { try await home.refuses("port", typo, saying: "not found") }
         try await server.reads("\(home.address):82", "lan.page.0")
         try await home.reads("\(server.address):83", "lan.page.0")
         try await expectNil(home.read("\(server.address):82"))

@@ -117,6 +117,35 @@ struct DeployBuildTests {
         }
     }
 
+    @Test func aMissingImageIsFoundBeforeAVolumeIsCreated() async throws {
+        try await ScriptedDaemon.with { daemon in
+            [
+                daemon.unary(StellarMethods.Application.get) { (_: ApplicationGetRequest) -> ApplicationGetResponse in
+                    throw RPCError(.notFound, "no such app")
+                },
+                daemon.accepts(StellarMethods.Application.plan, ApplicationPlanRequest.self),
+                daemon.accepts(StellarMethods.Images.list, Google_Protobuf_Empty.self),
+                daemon.accepts(StellarMethods.Volumes.list, VolumeListRequest.self),
+                daemon.accepts(StellarMethods.Volumes.create, VolumeCreateRequest.self),
+            ]
+        } _: { address, daemon in
+            try await TemporaryDirectory.with { directory in
+                let file = "{name: shop, services: {web: {build: ., volumes: ['./uploads:/uploads']}}}"
+                try TemporaryDirectory.write(file.utf8, to: "\(directory)/compose.yaml")
+                let status = await Transcript().sctl(
+                    "-a",
+                    address,
+                    "deploy",
+                    "-f",
+                    "\(directory)/compose.yaml",
+                    "--no-build"
+                )
+                #expect(status == .notFound)
+                #expect(!daemon.requests.contains { $0.hasPrefix("Create") }, "\(daemon.requests)")
+            }
+        }
+    }
+
     /// The new port makes the preparation ask for a plan.
     @Test func aPlanListsTheBuildsAndIsNotRepeatedBeforeThem() async throws {
         let old = App(name: "shop", services: [Service(name: "web", image: "nginx")])

@@ -828,6 +828,12 @@ public nonisolated struct ApplicationPlanRequest: @unchecked Sendable {
     set {_uniqueStorage()._beforeImport = newValue}
   }
 
+  /// With create: the names of its secrets whose values are empty. A deploy refuses to empty a secret.
+  public var emptySecrets: [String] {
+    get {_storage._emptySecrets}
+    set {_uniqueStorage()._emptySecrets = newValue}
+  }
+
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
   public init() {}
@@ -2154,13 +2160,14 @@ nonisolated extension ApplicationStartRequest: SwiftProtobuf.Message, SwiftProto
 
 nonisolated extension ApplicationPlanRequest: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".PlanRequest"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}create\0\u{1}scale\0\u{1}delete\0\u{3}before_import\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}create\0\u{1}scale\0\u{1}delete\0\u{3}before_import\0\u{3}empty_secrets\0")
 
   fileprivate class _StorageClass {
     var _create: ApplicationCreateRequest? = nil
     var _scale: ApplicationScaleRequest? = nil
     var _delete: ApplicationDeleteRequest? = nil
     var _beforeImport: Bool = false
+    var _emptySecrets: [String] = []
 
       // This property is used as the initial default value for new instances of the type.
       // The type itself is protecting the reference to its storage via CoW semantics.
@@ -2175,6 +2182,7 @@ nonisolated extension ApplicationPlanRequest: SwiftProtobuf.Message, SwiftProtob
       _scale = source._scale
       _delete = source._delete
       _beforeImport = source._beforeImport
+      _emptySecrets = source._emptySecrets
     }
   }
 
@@ -2197,6 +2205,7 @@ nonisolated extension ApplicationPlanRequest: SwiftProtobuf.Message, SwiftProtob
         case 2: try { try decoder.decodeSingularMessageField(value: &_storage._scale) }()
         case 3: try { try decoder.decodeSingularMessageField(value: &_storage._delete) }()
         case 4: try { try decoder.decodeSingularBoolField(value: &_storage._beforeImport) }()
+        case 5: try { try decoder.decodeRepeatedStringField(value: &_storage._emptySecrets) }()
         default: break
         }
       }
@@ -2221,6 +2230,9 @@ nonisolated extension ApplicationPlanRequest: SwiftProtobuf.Message, SwiftProtob
       if _storage._beforeImport != false {
         try visitor.visitSingularBoolField(value: _storage._beforeImport, fieldNumber: 4)
       }
+      if !_storage._emptySecrets.isEmpty {
+        try visitor.visitRepeatedStringField(value: _storage._emptySecrets, fieldNumber: 5)
+      }
     }
     try unknownFields.traverse(visitor: &visitor)
   }
@@ -2234,6 +2246,7 @@ nonisolated extension ApplicationPlanRequest: SwiftProtobuf.Message, SwiftProtob
         if _storage._scale != rhs_storage._scale {return false}
         if _storage._delete != rhs_storage._delete {return false}
         if _storage._beforeImport != rhs_storage._beforeImport {return false}
+        if _storage._emptySecrets != rhs_storage._emptySecrets {return false}
         return true
       }
       if !storagesAreEqual {return false}

@@ -17,7 +17,11 @@ struct LocalBackupImages: BackupImages {
         try await keeper.protecting(images, body)
     }
 
-    func keep(_ image: ImageReference) async throws { try await keeper.keep(image) }
+    func keep(_ image: ImageReference) async throws {
+        // The keeper asks only the other nodes.
+        guard try await keeper.exchange.runtime.blobs(ofImage: image.description) == nil else { return }
+        try await keeper.keep(image)
+    }
 
     func save(_ wanted: [ImageReference], backup: String, in session: BackupSession) async throws -> [SavedImages] {
         try await keeper.protecting(wanted) {

@@ -57,10 +57,9 @@ struct DockerImages {
             }
         }
         for image in Set(kept.values.compactMap(\.pinned)).sorted() {
-            do { try await pull(image) } catch {
-                verb.console.note("The cluster cannot pull that image, so it is copied from Docker")
-                for (service, item) in kept where item.pinned == image { kept[service]?.pinned = nil }
-            }
+            if (try? await pull(image)) != nil, await !hasLocalTag(image, by: verb) { continue }
+            verb.console.note("The cluster cannot pull that image by its name, so it is copied from Docker")
+            for (service, item) in kept where item.pinned == image { kept[service]?.pinned = nil }
         }
         let platforms = try await verb.withClient { try await $0.images.platforms().platforms }
         let copies = kept.filter { $0.value.pinned == nil }.sorted { $0.key < $1.key }
@@ -81,6 +80,17 @@ struct DockerImages {
                 for user in users { _ = try await pusher.push(archive, as: user.value.nameOfCopy) }
             }
         }
+    }
+
+    /// Whether only Docker knows a pinned image's tag, as after `docker tag`. A later `--pull` would fail on that tag.
+    private func hasLocalTag(_ pinned: String, by verb: Deploy) async -> Bool {
+        guard let image = ImageReference(pinned), !app.services.contains(where: { ImageReference($0.image) == image })
+        else { return false }
+        var request = ImagesPushStart()
+        request.name = image.unpinned.description
+        request.app = app.name
+        let found = try? await verb.withClient { [request] in try await $0.images.lookUp(request) }
+        return found.map { !$0.inRegistry && !$0.pushed } ?? false
     }
 
     private static func refusal(_ problem: String, service: String) -> Failure {

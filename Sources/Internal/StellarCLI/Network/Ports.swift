@@ -1,5 +1,6 @@
 import ArgumentParser
 import StellarAPI
+import StellarClient
 import StellarCore
 
 struct Ports: Verb {
@@ -39,6 +40,7 @@ struct Ports: Verb {
         var ports = try await withClient { try await $0.network.ports() }
         if let name = try await resolver(project).filter(name, for: .read) {
             ports = ports.filter { "\($0.service).".hasPrefix("\(name).") && (port == nil || address(in: $0) != nil) }
+            if ports.isEmpty { try await checkExists(name) }
             if let port, ports.isEmpty {
                 throw Failure(
                     "\(name) does not publish port \(port); to reach it from here: sctl forward \(name) \(port)",
@@ -51,6 +53,12 @@ struct Ports: Verb {
         for port in ports where !port.problem.isEmpty {
             console.note("port \(port.port) is not open on the contacted node: \(port.problem)")
         }
+    }
+
+    private func checkExists(_ name: String) async throws {
+        let app = try await withCluster { try await $0.definition(of: ApplicationName.app(of: name)) }.app
+        guard let service = Selection(name)?.service, app.service(named: service) == nil else { return }
+        throw Failure("\(name) not found (see: sctl ps)", status: .notFound)
     }
 
     static func table(_ ports: [NetworkServicePort]) -> String {

@@ -43,7 +43,10 @@ struct VolumeNameArgument: ParsableArguments {
 
 /// The `--allow-empty-volumes` flag of the commands that deploy an app.
 struct EmptyVolumesOption: ParsableArguments {
-    @Flag(help: "Continue even if a replica would get a new, empty volume or subpath in place of its existing data.")
+    @Flag(
+        name: [.long, .customLong("switch-volumes")],
+        help: "Continue even if a replica would get an empty or different volume or subpath. No data is deleted."
+    )
     var allowEmptyVolumes = false
 }
 

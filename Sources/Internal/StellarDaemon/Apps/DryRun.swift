@@ -35,6 +35,7 @@ extension Orchestrator {
             AppCommand(request, apps: self),
             files: request.create.uploadedFiles(),
             secrets: request.create.secrets.keys.sorted(),
+            emptySecrets: Set(request.emptySecrets),
             pulls: request.create.imagePulls,
             allowsEmptyVolumes: request.create.allowEmptyVolumes,
             expectedVersion: request.create.requiredVersion,

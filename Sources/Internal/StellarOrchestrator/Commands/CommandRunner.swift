@@ -124,6 +124,7 @@ package struct CommandRunner: Sendable {
         _ command: AppCommand,
         files: [String: [UInt8]] = [:],
         secrets: [String] = [],
+        emptySecrets: Set<String> = [],
         pulls: ImagePulls = ImagePulls(),
         allowsEmptyVolumes: Bool = false,
         expectedVersion: Int? = nil,
@@ -137,7 +138,7 @@ package struct CommandRunner: Sendable {
             uploading: secrets,
             at: isBeforeImport ? .beforeImport : .dryRun
         )
-        let command = try SecretCommands(context: context).preview(command, uploading: secrets)
+        let command = try SecretCommands(context: context).preview(command, uploading: secrets, empty: emptySecrets)
         if let spec = command.newSpec {
             try AppFiles(app: spec.name, store: context.store).contents(of: spec, uploads: files)
         }

@@ -48,10 +48,16 @@ package struct SecretCommands: Sendable {
     }
 
     /// Pins the secrets for a dry run, which has only the names of the values that a deploy would upload.
-    func preview(_ command: AppCommand, uploading names: some Sequence<String>) throws -> AppCommand {
+    ///
+    /// - Parameter empty: the names of the values that are known to be empty.
+    func preview(
+        _ command: AppCommand,
+        uploading names: some Sequence<String>,
+        empty: Set<String> = []
+    ) throws -> AppCommand {
         var secrets = secrets(of: command.app)
         var input = SecretInput()
-        for name in names where secrets.versions[name] == nil { input.values[name] = [] }
+        for name in names where secrets.versions[name] == nil || empty.contains(name) { input.values[name] = [] }
         return try pin(command, in: &secrets, input: input)
     }
 
