@@ -121,10 +121,11 @@ struct RolloutTests {
             #expect(error?.message.contains("the rollout of demo is paused: demo.web.3 failed") == true)
             try expectEqual(versions(nodes), ["1"])
             #expect(count(nodes) == 3)
-            let refused = await #expect(throws: AppError.self) {
-                try await nodes["n1"].apps.scale("demo", to: 5) { _ in }
+            for replicas in [2, 5, 3] {
+                try await nodes["n1"].apps.scale("demo", to: replicas) { _ in }
+                try expectEqual(versions(nodes), ["1"])
+                #expect(count(nodes) == replicas)
             }
-            #expect(refused?.code == .failedPrecondition)
             // Fix the cause of the failure.
             for name in ["n1", "n2", "n3"] { try nodes[name].host.state.withLock { $0.badVariables = [] } }
             try await nodes["n3"].apps.rollout("demo", .resume) { _ in }

@@ -259,6 +259,49 @@ struct DataDeployRuleTests {
         }
     }
 
+    @Test func aHalfUpgradedAppCanBeTakenDown() async throws {
+        @Sendable func shop(_ version: Int, _ behaviour: Behaviour = .works) -> App {
+            var app = Self.service("app", version, behaviour, volume: true)
+            app.replicas = 2
+            app.volumes[0].scope = .replica
+            app.update.minHealthyTime = .seconds(5)
+            var agent = Self.service("agent", version)
+            agent.isGlobal = true
+            return Self.shop(app, agent)
+        }
+        try await Self.with(shop(1)) { test in
+            test.deploy(shop(2, .crashes), refusal: "is paused")
+            test.run(.stop("shop"))
+            test.run(AppCommand.delete("shop.agent"))
+            test.run(.start("shop"), refusal: "may have migrated")
+            test.wait(40)
+            test.expect(test.programs, [])
+            test.run(.deploy(shop(3), extent: DeployExtent(startsStopped: true)))
+            test.expect(test.programs, ["agent 3", "agent 3", "agent 3", "app 3", "app 3"])
+        }
+    }
+
+    @Test func aStoppedDeployDoesNotResumeWhenItsNodeIsBack() async throws {
+        try await Self.with(Self.shop(Self.service("app", 1, volume: true))) { test in
+            let home = test.cluster.hosts.firstIndex { !$0.running.isEmpty } ?? 0
+            let other = (home + 1) % 3
+            let second = Self.shop(Self.service("app", 2, volume: true))
+            test.cluster.powerOff(home)
+            test.wait(40)
+            test.run(on: other, refusal: "when the node is back") {
+                try await $0.commands.run(.deploy(second)) { _ in }
+            }
+            test.run(on: other) { try await $0.commands.run(.stop("shop")) { _ in } }
+            test.cluster.restart(home)
+            test.wait(40)
+            test.expect(test.programs, [])
+            test.run(.rollout("shop", .undo))
+            test.run(.start("shop"))
+            test.expect(test.programs, ["app 1"])
+            test.expect(test.started.contains("app 2"), false)
+        }
+    }
+
     @Test(arguments: [false, true]) func aMigrationInMountedCodeIsNotInterrupted(helperFails: Bool) async throws {
         @Sendable func app(_ version: Int, _ behaviour: Behaviour) -> Service {
             var service = Self.service("app", version, behaviour, volume: true)

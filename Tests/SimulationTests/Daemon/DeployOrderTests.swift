@@ -82,13 +82,43 @@ struct DeployOrderTests {
                 #expect(failure?.contains("exited with status 1") == true)
             }
             test.deploy(broken, refusal: "exited with status 1")
-            test.run(.scale("shop.web", replicas: 3), refusal: "is paused")
+            test.run(.scale("shop.web", replicas: 3))
+            test.run(.stop("shop"))
+            test.expect(test.programs, [])
+            test.run(.start("shop"))
+            test.run(.scale("shop.web", replicas: 2))
             test.run(.rollout("shop", .undo), refusal: "no earlier version")
             test.run(.rollout("shop", .resume), refusal: "exited with status 1")
             test.expect(test.started.count { $0 == "migrate 1" }, 3)
             test.deploy(fixed)
             test.expect(test.started.contains("web 1"), false)
             test.expect(test.programs, ["db 1", "web 2", "web 2", "worker 2"])
+        }
+    }
+
+    /// The paused deploy also removes the worker, which runs until the deploy has succeeded.
+    @Test(arguments: [false, true], ["start", "rollback", "up", "failed up"])
+    func aPausedDeployCanBeStopped(asJob: Bool, next: String) async throws {
+        let fixed = try Self.shop(3, asJob: asJob)
+        var broken = try Self.shop(2, migrationExits: 3, asJob: asJob)
+        broken.services.removeAll { $0.name == "worker" }
+        var pausing = broken
+        for index in pausing.services.indices { pausing.services[index].update.onFailure = .pause }
+        try await DatabaseCluster.with(Self.shop(1, asJob: asJob)) { [broken, pausing] test in
+            test.deploy(pausing, refusal: "is paused")
+            test.run(.stop("shop"))
+            test.run(.rollout("shop", .resume), refusal: "Start it first")
+            test.deploy(pausing, refusal: "Start it first")
+            let up = DeployExtent(startsStopped: true)
+            if next == "rollback" { test.run(.rollout("shop", .undo)) }
+            if next == "failed up" { test.run(.deploy(broken, extent: up), refusal: "was rolled back") }
+            test.wait(40)
+            test.expect(test.programs, [])
+            test.run(next == "up" ? AppCommand.deploy(fixed, extent: up) : .start("shop"))
+            let version = next == "up" ? 3 : 1
+            test.expect(test.programs, ["db 1", "web \(version)", "web \(version)", "worker \(version)"])
+            test.expect(test.started.contains("migrate 3"), next == "up")
+            test.expect(test.started.contains("web 2"), false)
         }
     }
 

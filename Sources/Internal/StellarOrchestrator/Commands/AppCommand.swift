@@ -308,10 +308,12 @@ package indirect enum AppCommand: Sendable, Hashable, Codable {
 
     private func resize(_ current: DesiredApp, with inputs: Inputs) throws -> DesiredApp {
         var next = current
+        let services = current.app.services + current.removedServices
         for (service, replicas) in try replicaCounts(in: current).sorted(by: { $0.key < $1.key }) {
             if case .scale = self { next.scaled.insert(service) }
-            if case .stop = self { next.stopped[service] = current.app.service(named: service)?.replicas }
+            if case .stop = self { next.stopped[service] = services.first { $0.name == service }?.replicas }
             if replicas > 0 { next.stopped[service] = nil }
+            next.keepStoppedCountForRollback(of: service)
             try next.scale(service, to: replicas, inputs.placement)
         }
         next.addImages(inputs.digests)
@@ -328,15 +330,19 @@ package indirect enum AppCommand: Sendable, Hashable, Codable {
                 "cannot \(isStop ? "stop" : "start") the single replica \(name); specify its service, or use sctl scale"
             )
         }
-        if current.rollout?.state != .paused { try current.checkNoRollout() }
-        if let service, current.app.service(named: service) == nil { throw AppError.notFound(name) }
+        guard current.rollout?.state != .running else {
+            throw AppError(
+                .failedPrecondition,
+                "a rollout of \(app) is in progress; wait for it to finish, or pause it first: sctl apps rollout pause \(app)"
+            )
+        }
         var counts: [String: Int] = [:]
-        let selected = current.app.services.filter { service == nil || service == $0.name }
-        for candidate in selected where !candidate.isGlobal {
+        let selected = (current.app.services + current.removedServices).filter { service == nil || service == $0.name }
+        if service != nil, selected.isEmpty { throw AppError.notFound(name) }
+        for candidate in selected where current.app.service(named: candidate.name)?.isGlobal != true {
             if isStop, candidate.replicas > 0 { counts[candidate.name] = 0 }
             if !isStop, candidate.replicas == 0 { counts[candidate.name] = current.stopped[candidate.name] }
         }
-        for service in counts.keys { try current.checkNotPaused(before: service) }
         if isStop, counts.isEmpty, let global = selected.first(where: \.isGlobal) {
             throw AppError(
                 .failedPrecondition,

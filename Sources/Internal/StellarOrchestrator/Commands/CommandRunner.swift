@@ -336,9 +336,7 @@ package struct CommandRunner: Sendable {
             // A deploy or restore answers for all of the app's replicas, and a scale or start only for the ones that it adds.
             let isWholeApp = hasSpec || record.command.endsRestore
             let ids = plan.steps.filter { isWholeApp ? $0.action != .remove : $0.action == .create }.map(\.slot.id)
-                .filter {
-                    desired.rollout?.isChanging($0.service) != true && record.command.extent.includes($0.service)
-                }
+                .filter { record.command.extent.includes($0.service) }
             let monitored = Set(ids.filter { desired.app.service(named: $0.service)?.job == nil })
             let report = RolloutMonitor.deferringReadiness(of: monitored, progress)
             let unreachable = try await dispatch(

@@ -52,20 +52,17 @@ extension DesiredApp {
                     + "to scale it, remove its \"mode\""
             )
         }
-        try checkNotPaused(before: service.name)
         return service.name
-    }
-
-    /// Refuses to change the replica count of a service that a paused rollout has not finished with.
-    func checkNotPaused(before service: String) throws {
-        guard let rollout, rollout.state == .paused else { return }
-        if rollout.isChanging(service) || rollout.stages[service] != nil { try checkNoRollout() }
     }
 
     /// Changes the replica count of one service, and leaves the other services alone.
     mutating func scale(_ service: String, to replicas: Int, _ input: PlacementInput) throws {
         setReplicas(of: service, to: replicas)
         app = try app.validated()
+        if let rollout, rollout.state == .paused {
+            if replicas == 0 { return stopWhilePaused(service) }
+            if rollout.isChanging(service) { return try scaleWhilePaused(service, to: replicas, input) }
+        }
         // If the service is being rolled out, do not place replicas here: the remaining batches will reach the new replica
         // count.
         guard rollout?.isChanging(service) != true else { return }
@@ -88,8 +85,10 @@ extension DesiredApp {
 
     /// The app without the selected replicas; nil if no service is left.
     func deleting(_ selection: Selection) throws -> DesiredApp? {
-        guard selection.service != nil else { return nil }
-        try checkNoRollout()
+        guard let service = selection.service else { return nil }
+        // A global service cannot be stopped, so `sctl down` removes it.
+        let removesGlobal = selection.replica == nil && app.service(named: service)?.isGlobal == true
+        if !removesGlobal || rollout?.state != .paused { try checkNoRollout() }
         var next = self
         let replicas = assignment.entries.map(\.slot).filter(selection.contains)
         let idle = Set(stopped(selection).map(\.name))
@@ -97,14 +96,15 @@ extension DesiredApp {
         for id in replicas { next.assignment[id] = nil }
         next.underplaced = underplaced?.filter { $0 != selection.service }
         next.app.services.removeAll { idle.contains($0.name) }
-        if selection.replica == nil,
-            let index = next.app.services.firstIndex(where: { $0.isGlobal && $0.name == selection.service })
-        {
+        if removesGlobal {
+            next.stopWhilePaused(service)
+            next.rollout?.release(replicas)
+            next.rollout?.stages[service] = nil
             // The rescheduler would give a global service new replicas.
-            next.app.services.remove(at: index)
+            next.app.services.removeAll { $0.name == service }
             if !next.services.isEmpty { next.app = try next.app.validated() }
         }
-        if selection.replica != nil, let service = selection.service {
+        if selection.replica != nil {
             // Lower the service's replica count to the number of replicas left. If none is left, keep the count: a count of
             // 0 would mean "stopped", while a service with a positive count and no replicas is treated as deleted.
             let count = next.assignment.entries.count { $0.slot.service == service }
@@ -119,7 +119,9 @@ extension DesiredApp {
         next.failedReplica = nil
         switch change {
         case .pause: next.rollout?.set(.paused, because: "")
-        case .resume: next.rollout?.set(.running, because: "")
+        case .resume:
+            try checkCanResume()
+            next.rollout?.set(.running, because: "")
         // Another rollback would remove the new version's replicas, which may be the only ones that work.
         case .undo where hasFailedRollback:
             throw AppError(.failedPrecondition, "\(app.name) is already rolling back. \(choicesWhilePaused)")

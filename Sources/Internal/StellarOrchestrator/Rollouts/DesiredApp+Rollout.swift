@@ -58,12 +58,7 @@ extension DesiredApp {
         for (slot, node) in before.assignment.entries where services.contains(slot.service) {
             // If the new spec drops a replica that has volumes, remove that replica right away. Left in the rollout, a batch
             // might remove a different replica instead, and each replica has its own data.
-            if assignment[slot] == nil,
-                app.service(named: slot.service)?.volumes.contains(where: { $0.source.isEmpty && !$0.isShareable })
-                    == true
-            {
-                continue
-            }
+            if assignment[slot] == nil, app.service(named: slot.service)?.hasExclusiveVolume == true { continue }
             started.assignment[slot] = node
             guard let former = before.service(of: slot), let service = after.app.service(named: slot.service) else {
                 continue
@@ -137,6 +132,7 @@ extension DesiredApp {
     package var finished: DesiredApp {
         var next = withoutRemovedServices
         next.rollout = nil
+        next.stopped = stopped.filter { app.service(named: $0.key) != nil }
         return next
     }
 
@@ -308,6 +304,7 @@ extension DesiredApp {
             target.stopped[service.name] =
                 scaled.contains(service.name) ? service.replicas : good.stopped?[service.name]
         }
+        for (name, count) in good.stopped ?? [:] where app.service(named: name) == nil { target.stopped[name] = count }
         target.rollout = nil
         target.rollbackReason = reason
         target.assignment = try target.place(good.app, input, keeping: assignment)
@@ -344,6 +341,11 @@ extension DesiredApp {
         if let failed { paused.rollout?.stages[failed]?.run = nil }
         return paused
     }
+}
+
+extension Service {
+    /// Whether each replica has a volume that the service's other replicas cannot use.
+    var hasExclusiveVolume: Bool { volumes.contains { $0.source.isEmpty && !$0.isShareable } }
 }
 
 extension RolloutBatch.Replicas {

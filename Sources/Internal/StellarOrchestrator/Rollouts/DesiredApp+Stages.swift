@@ -49,7 +49,8 @@ extension DesiredApp {
     func checkStepsCanRun(after previous: DesiredApp?) throws {
         let before = previous?.pinned
         for service in pinned.services where service.replicas == 0 && !service.deployRuns.isEmpty && !service.isGlobal {
-            guard before?.service(named: service.name)?.runHashes != service.runHashes else { continue }
+            let isPending = previous?.rollout?.stages[service.name]?.steps.isEmpty == false
+            guard isPending || before?.service(named: service.name)?.runHashes != service.runHashes else { continue }
             guard stopped[service.name] == nil else {
                 let step = service.job == nil ? "its pre_start steps" : "it"
                 throw AppError(

@@ -125,6 +125,10 @@ extension DesiredApp {
             scheduledSince[service] = Int64(choice.stamp.milliseconds / 1000)
         }
         setReplicas(of: service, to: count)
+        // A paused rollout still lists the old replicas of a stopped service.
+        for id in rollout?.slots ?? [] where id.service == service && assignment[id] == nil {
+            assignment[id] = choice.nodes[id.replica]
+        }
         // The remaining batches of a rollout reach the new count.
         guard count == 0 || rollout?.isChanging(service) != true else { return }
         let placed = placedReplicas(of: service)
