@@ -65,6 +65,8 @@ jobs:
         with:
           pattern: platform-*
           path: .build-platforms
+      - name: Check that scripts/generate/caddy-notices.sh has run for the pinned Caddy
+        run: test "$(sed '/^$/q' Packaging/caddy.notices)" = "$(grep -v '^#' Packaging/caddy.pins)"
       - name: Build for linux/amd64
         run: |
           git config --global --add safe.directory "$GITHUB_WORKSPACE"

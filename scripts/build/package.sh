@@ -49,7 +49,7 @@ licences() {
     fi
     checkouts=$(ls -d .build-release/checkouts .build/checkouts 2> /dev/null | head -n 1) || true
     [ -n "$checkouts" ] || { echo "package: the licences of the Swift packages are missing; run: swift package resolve" >&2; exit 1; }
-    for file in "$checkouts"/*/LICENSE*; do
+    for file in "$checkouts"/*/LICENSE* "$checkouts"/*/Sources/*/LICENSE*; do
         printf '\n%s: ' "$(basename "$(dirname "$file")")"
         if grep -q 'Apache License' "$file"; then echo 'Apache License 2.0'; else cat "$file"; fi
         cat "$(dirname "$file")"/NOTICE* 2> /dev/null || true
@@ -100,9 +100,10 @@ if [ -n "${STELLAR_CADDY_PINS:-}" ]; then
     install "$work/caddy/caddy" "$root/usr/bin/stellar-caddy"
     {
         cat "$work/caddy/LICENSE"
-        printf '\nCaddy includes the Go runtime and other Go modules. Their licences are at:\n\nhttps://go.dev/LICENSE\n'
+        printf '\nCaddy includes the Go runtime and other Go modules. Their licences, and links to their source code, are at:\n\nhttps://go.dev/LICENSE\n'
         # Go lists the modules in the binary, which may be for another CPU.
         LC_ALL=C sed -nE 's,^dep\t([^\t]+)\t(v[^\t]+)\th1:.*,https://pkg.go.dev/\1@\2?tab=licenses,p' "$work/caddy/caddy" | sort -u
+        [ ! -e Packaging/caddy.notices ] || cat Packaging/caddy.notices
     } | put "$share/doc/stellar/LICENSE-Caddy"
 fi
 install -D -t "$share/stellar" Packaging/node.sh

@@ -34,6 +34,7 @@ check "has a tarball with a checksum for the binary" \
     sh -c "tar -xzf $work/dist/stellar-*.tar.gz -C $work && cd $work/stellar-*/bin && sha256sum --check stellar.sha256"
 check "installs" inside 'dpkg --install /run/stellar.deb'
 check "has Caddy and its licence" inside 'stellar-caddy version; dpkg --listfiles stellar | grep LICENSE-Caddy'
+check "has the licence of SwiftNIO's HTTP parser" sh -c "grep -q 'Copyright.*Indutny' $work/stellar-*/share/doc/stellar/copyright"
 sed -E 's/ [0-9a-f]{8}/ 00000000/' $pins > "$work/wrong.pins"
 check "refuses a Caddy with another checksum" \
     refused 'does not match its checksum' env STELLAR_CADDY_PINS="$work/wrong.pins" scripts/build/package.sh "$bin" "$work/wrong"
