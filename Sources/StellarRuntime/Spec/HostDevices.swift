@@ -59,9 +59,8 @@ extension OCISpecification.Device {
         guard let facts = ProcFile.read("/sys/dev/\(type == "b" ? "block" : "char")/\(major):\(minor)/uevent") else {
             return type == "c"
         }
-        return facts.split(separator: "\n").contains(
-            "DEVNAME=\(path.pathParts.dropFirst().joined(separator: "/"))"[...]
-        )
+        let name = path.pathParts.dropFirst().joined(separator: "/")
+        return path.pathParts.first == "dev" && facts.split(separator: "\n").contains("DEVNAME=\(name)"[...])
     }
 
     /// Completes an entry of a CDI file from the node's device, whose numbers can change at each boot.

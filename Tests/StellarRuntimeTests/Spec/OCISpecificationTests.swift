@@ -202,7 +202,7 @@ struct OCISpecificationTests {
         #expect(specification.mounts.first { $0.destination == "/sys" }?.options.contains("rw") == true)
     }
 
-    @Test(arguments: ["/dev/null", "/dev/dri/null"]) func plantedDevicesAreRecognized(path: String) {
+    @Test(arguments: ["/dev/null", "/dev/dri/null", "/devices/null"]) func plantedDevicesAreRecognized(path: String) {
         let device = OCISpecification.Device(path: path, type: "c", major: 1, minor: 3, fileMode: 0, uid: 0, gid: 0)
         #expect(device.isAtKernelPath == (path == "/dev/null"))
     }
