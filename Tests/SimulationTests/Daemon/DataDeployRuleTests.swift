@@ -292,6 +292,7 @@ struct DataDeployRuleTests {
                 try await $0.commands.run(.deploy(second)) { _ in }
             }
             test.run(on: other) { try await $0.commands.run(.stop("shop")) { _ in } }
+            test.cluster.reconnect()
             test.cluster.restart(home)
             test.wait(40)
             test.expect(test.programs, [])
