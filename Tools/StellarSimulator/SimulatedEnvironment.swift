@@ -71,7 +71,12 @@ extension SimulatedEnvironment: OrchestratorEnvironment {
     func canConnect(to port: UInt16, at address: IPv4Address, within timeout: Duration) -> Bool {
         let hosts = cluster.hosts.filter { $0.attached.values.contains(address) }
         let running = hosts.flatMap(\.containers.values).filter(\.isRunning)
-        return port != 1 && !running.contains { $0.service.process.args.contains("closes-ports") }
+        let isStarting = hosts.contains { host in
+            host.starts.contains {
+                host.attached["\($0.id)"] == address && host.isStarting($0.id, prefix: "listens-in=")
+            }
+        }
+        return port != 1 && !isStarting && !running.contains { $0.service.process.args.contains("closes-ports") }
     }
 
     /// There is no firewall to update, so a node confirms by responding.

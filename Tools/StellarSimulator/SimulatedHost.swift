@@ -506,9 +506,9 @@ final class SimulatedHost: RuntimeBackend, NetworkBackend, FilesBackend, Process
         return fails ? .unhealthy("simulated failure") : .healthy
     }
 
-    /// A process with the argument `starts-in=SECONDS` fails its health checks for that long.
-    private func isStarting(_ id: ContainerID) -> Bool {
-        let prefix = "starts-in="
+    /// A process with the argument `starts-in=SECONDS` fails its health checks for that long. With `listens-in=SECONDS`, only
+    /// its ports stay closed.
+    func isStarting(_ id: ContainerID, prefix: String = "starts-in=") -> Bool {
         guard let argument = containers["\(id)"]?.service.process.args.first(where: { $0.hasPrefix(prefix) }),
             let seconds = UInt16(argument.dropFirst(prefix.count)), let start = self.starts.last(where: { $0.id == id })
         else { return false }

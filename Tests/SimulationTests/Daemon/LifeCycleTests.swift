@@ -107,6 +107,20 @@ struct LifeCycleTests {
         }
     }
 
+    @Test func aReadyReplicaGetsTimeToOpenItsPort() async throws {
+        func app(_ command: String) -> App {
+            var app = Self.shop(command)
+            app.services[0].ports = [PublishedPort(8011...8011, to: 80, on: .everywhere, transport: .tcp)]
+            return app
+        }
+        let (slow, tooSlow) = (app("queue 2 listens-in=90"), app("queue 3 listens-in=200"))
+        try await DatabaseCluster.with(app("queue 1")) { test in
+            test.deploy(slow)
+            test.deploy(tooSlow, refusal: "published port 8011 got no response")
+            test.expect(test.programs, ["queue 2"])
+        }
+    }
+
     @Test func inactiveServicesAreNeitherRemovedNorStartedAgain() async throws {
         try await DatabaseCluster.with(Self.shop("worker 1", "admin 1", "reset 1 exit 0 after 2", "gone 1")) { test in
             for version in 2...3 {

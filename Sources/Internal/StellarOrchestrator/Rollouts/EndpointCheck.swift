@@ -21,6 +21,8 @@ struct EndpointCheck {
             }
         }
 
+        var isPort: Bool { if case .port = self { true } else { false } }
+
         var containerPort: UInt16 {
             switch self {
             case .http(let endpoint): endpoint.port
@@ -36,6 +38,8 @@ struct EndpointCheck {
 
     /// The timeout for connections, and for requests to the revision that is already serving.
     private static let shortTimeout = Duration.seconds(3)
+    /// How long a ready replica may take to open its ports. RabbitMQ's usual health check passes before the broker starts.
+    private static let portStartLimit = Duration.seconds(120)
 
     /// How long an app may keep answering with a server error, or not at all. Some errors mean "try again" (RFC 9110, 15.6).
     static func grace(after status: Int?) -> Duration { .seconds((502...504).contains(status ?? 503) ? 30 : 3) }
@@ -100,9 +104,11 @@ struct EndpointCheck {
                 firstRequests[replica.id] = nil
                 continue
             }
-            guard context.clock.now - start >= Self.grace(after: status),
-                await context.nodes().availableIDs.contains(replica.node)
-            else {
+            // A changed port gets no extra time, because it is more likely to be mistyped.
+            let oldPorts = desired.rollout?.former.first?.app.service(named: service.name)?.portRoutes ?? []
+            let isStarting = passes[replica.id] == nil && oldPorts.contains(route)
+            let grace = isStarting ? Self.portStartLimit : Self.grace(after: status)
+            guard context.clock.now - start >= grace, await context.nodes().availableIDs.contains(replica.node) else {
                 return .wait([replica.id])
             }
             let problem =
@@ -120,7 +126,7 @@ struct EndpointCheck {
     ///
     /// An unchanged check is trusted, because an app may serve a page while it migrates.
     mutating func contradictsNewCheck(of replica: RolloutGate.Replica) async -> Bool {
-        let routes = replica.service.routes.filter { !replica.service.portRoutes.contains($0) }
+        let routes = replica.service.routes.filter { !$0.isPort }
         guard replica.isDownForNewCheck, let check = replica.service.healthCheck, !routes.isEmpty,
             let status = replica.currentStatus, status.mayStillStart, let address = status.replica?.address,
             await failures(of: routes, at: address, within: Self.shortTimeout).isEmpty
@@ -160,13 +166,14 @@ struct EndpointCheck {
             }
             var all: [Failure] = []
             for await case let failure? in group { all.append(failure) }
-            return all.sorted { $0.route.name < $1.route.name }
+            // URLs come first, because they get less time than ports.
+            return all.sorted { ($0.route.isPort ? 1 : 0, $0.route.name) < ($1.route.isPort ? 1 : 0, $1.route.name) }
         }
     }
 }
 
 extension Service {
-    fileprivate var portRoutes: [EndpointCheck.Route] { routes.filter { if case .port = $0 { true } else { false } } }
+    fileprivate var portRoutes: [EndpointCheck.Route] { routes.filter(\.isPort) }
 
     /// The first HTTP/1.1 endpoints and TCP ports. A health check of type `none` turns the requests off.
     fileprivate var routes: [EndpointCheck.Route] {
