@@ -60,8 +60,6 @@ survives_a_power_cut_after_a_pull() {
     serves
     replicas=$(web_replicas 2)
     for replica in $replicas; do
-        # After a quick boot, the first call can fail on a connection from before the power cut.
-        eventually sctl exec "$replica" -- true
         has "$(md5sum < root/srv/new | cut -c1-32)" sctl exec "$replica" -- md5sum /srv/new
     done
 }
