@@ -228,14 +228,14 @@ struct OCISpecificationTests {
 
         service.mounts[0].options = ["ro"]
         service.mounts += ["\(root)/usb2", "/dev/zero"].map { .init(source: $0, destination: $0) }
-        #expect(try ServiceDevices(service).rules.map(\.minor) == [5])
+        try expectEqual(ServiceDevices(service).rules.map(\.minor), [5])
     }
 
     @Test func devicesWithTheKernelsNameMayBeInWritableDirectories() throws {
         var service = Service(name: "modem", image: "img")
         service.devices = [.init(source: "/dev/null", destination: "/dev/modem")]
         service.mounts = [.init(source: "/dev", destination: "/host/dev")]
-        #expect(try ServiceDevices(service).rules.map(\.minor) == [3])
+        try expectEqual(ServiceDevices(service).rules.map(\.minor), [3])
     }
 
     @Test func cdiDevicesShareTheEditsOfTheirFile() throws {
