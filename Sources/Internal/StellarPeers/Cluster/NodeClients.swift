@@ -11,8 +11,8 @@ package actor NodeClients {
     static let idleLimit = Duration.seconds(60)
 
     /// A host that loses power never closes its connections, and calls such as volume copies and followed logs have no
-    /// timeout.
-    private static let keepalive = RPCKeepalive(interval: .seconds(10), timeout: .seconds(10))
+    /// timeout. Idle connections are checked too, or the first call after that host has booted would fail.
+    private static let keepalive = RPCKeepalive(interval: .seconds(10), timeout: .seconds(10), withoutCalls: true)
 
     private struct Entry {
         var client: RPCClient
