@@ -122,6 +122,24 @@ struct DeployOrderTests {
         }
     }
 
+    @Test(arguments: [false, true], ["up", "resume"])
+    func aMigrationThatAStopCancelledRunsAgain(asJob: Bool, next: String) async throws {
+        let second = try Self.shop(2, asJob: asJob)
+        try await DatabaseCluster.with(Self.shop(1, asJob: asJob)) { test in
+            test.cluster.command(seconds: 0) { try await $0.create(second) { _ in } }
+            _ = test.cluster.run(within: .seconds(60)) { test.started.contains("migrate 2") }
+            test.run(.rollout("shop", .pause))
+            test.run(.stop("shop"))
+            test.wait(20)
+            test.expect(test.programs, [])
+            if next == "resume" { test.run(.start("shop")) }
+            let up = AppCommand.deploy(second, extent: DeployExtent(startsStopped: true))
+            test.run(next == "up" ? up : .rollout("shop", .resume))
+            test.expect(test.started.count { $0 == "migrate 2" }, 2)
+            test.expect(test.programs, ["db 1", "web 2", "web 2", "worker 2"])
+        }
+    }
+
     @Test func aDependencyThatIsNotHealthyFailsTheDeployButDoesNotBlockRescheduling() async throws {
         let second = try Self.shop(2)
         try await DatabaseCluster.with(Self.shop(1)) { test in

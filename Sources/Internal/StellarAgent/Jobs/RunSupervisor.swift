@@ -37,7 +37,8 @@ struct RunSupervisor {
         do {
             while run.state == .running {
                 if let start = run.attemptStartedAt {
-                    try await finishAttempt(failure: try await attempt(startedAt: start))
+                    let failure = try await attempt(startedAt: start)
+                    try await finishAttempt(failure: failure)
                 } else {
                     try await waitToRetry()
                 }
@@ -50,13 +51,16 @@ struct RunSupervisor {
     /// Starts the current attempt unless it has started already, and waits for its end.
     ///
     /// - Returns: why the attempt failed; nil if it succeeded.
-    private func attempt(startedAt: Int64) async throws -> String? {
+    private mutating func attempt(startedAt: Int64) async throws -> String? {
         let limit = Duration.seconds(max(run.timeoutSeconds, 0))
         let elapsed = Duration.seconds(agent.clock.unixSeconds) - .seconds(startedAt)
         let deadline = agent.clock.now + min(limit - min(max(elapsed, .zero), limit), .seconds(30 * 86_400))
         var container = try await observe()
         if container == nil || container?.task?.status == .created {
-            guard let spec else { return "was cancelled, because the app changed" }
+            guard let spec else {
+                run.wasCancelled = true
+                return "was cancelled, because the app changed"
+            }
             do {
                 if container != nil { try await removeContainer() }
                 try await start(spec)
@@ -71,8 +75,9 @@ struct RunSupervisor {
                 return task.exitStatus == 0 ? nil : "exited \(agent.runner.describe(task.exitStatus, run.container))"
             }
             if isCancelled || agent.clock.now >= deadline {
+                if isCancelled { run.wasCancelled = true }
                 let reason =
-                    isCancelled
+                    run.wasCancelled == true
                     ? "was cancelled, because the service was stopped or deleted"
                     : "did not finish within its timeout of \(GoDuration.format(limit))"
                 try? await agent.runner.stop(run.container, grace: container?.grace ?? Service.defaultStopGracePeriod)
@@ -117,8 +122,10 @@ struct RunSupervisor {
         try await removeContainer()
         try await agent.clock.sleep(for: Self.backoff.delay(failures: run.attempt))
         if run.attempt > spec?.job?.retries ?? 0 {
+            run.wasCancelled = true
             finish(.failed)
         } else {
+            run.wasCancelled = nil
             run.attempt += 1
             run.attemptStartedAt = agent.clock.unixSeconds
         }

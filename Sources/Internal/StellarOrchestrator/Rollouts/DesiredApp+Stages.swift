@@ -204,7 +204,11 @@ struct StagePlanner {
                     stage.steps = Array(stage.steps.dropFirst())
                     stage.run = nil
                 } else if let run = answers.first(where: { $0.state == .failed }) {
-                    return .failed(service: name, reason: "\(step) \(run.reason)", output: run.output)
+                    // A stop cancelled the run of an earlier command, so this command requests a run of its own.
+                    guard run.wasCancelled == true, !request.id.hasPrefix("\(nonce) ") else {
+                        return .failed(service: name, reason: "\(step) \(run.reason)", output: run.output)
+                    }
+                    stage.run = nil
                 } else if !available.contains(request.node) {
                     messages[name] =
                         "waiting for node \(request.node), which was asked to run \(step) and is unreachable"

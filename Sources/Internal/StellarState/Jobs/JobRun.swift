@@ -39,6 +39,8 @@ package struct JobRun: StoredValue {
     package var finishedAt: Int64?
     /// Why the last attempt failed, such as `exited with status 1`; empty if it did not.
     package var reason = ""
+    /// True if the run was cut short because a command stopped or changed its service; otherwise nil.
+    package var wasCancelled: Bool?
     /// The last lines of output of the last finished attempt.
     package var output: [String] = []
 
