@@ -255,6 +255,25 @@ import Testing
         #expect(final.stopped == current.stopped)
     }
 
+    @Test(arguments: [
+        ("replaced", "i0"), ("rolling", "old"), ("migrating", "old"), ("absent", "old"), ("safe to downgrade", "old"),
+    ])
+    func aPausedDeployComesBackWithTheCodeThatRanOnTheData(progress: String, image: String) throws {
+        var desired = try shop(#""replicas": 1"#)
+        desired.app.services[0].update.onFailure = progress == "safe to downgrade" ? .rollback : .pause
+        var old = Rollout.OldRevision(app: desired.app, images: [:])
+        old.app.services[0].image = "docker.io/library/old:latest"
+        if progress == "rolling" { old.slots = Set(desired.assignment.entries.map(\.slot)) }
+        var rollout = Rollout(former: [old])
+        rollout.set(.paused, because: "the worker has failed")
+        if progress == "migrating" { rollout.stages["s0"] = .init(isNew: false, steps: [0]) }
+        if progress == "absent" { rollout.absentServices = ["s0"] }
+        desired.rollout = rollout
+        let restored = try #require(try restore(desired).definition).app.services[0]
+        #expect(restored.image.contains(image))
+        #expect(desired.isStuckOnMigratedData == (progress == "replaced"))
+    }
+
     @Test func aCopyThatLosesItsPrivilegesGetsAWarning() throws {
         let desired = try shop(#""mounts": [{"type": "bind", "source": "/etc/x", "destination": "/x"}]"#)
         let warnings = try restore(desired, as: "copy").warnings.joined()

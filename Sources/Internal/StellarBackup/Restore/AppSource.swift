@@ -118,8 +118,11 @@ struct AppSource: Sendable {
         return "\(app) from \(backup.title)" + (parts.isEmpty ? "" : ", with \(parts)")
     }
 
-    /// Warns that the app comes back in the middle of a failed deploy; nil if it does not.
-    var failedDeploy: String? {
+    /// Warns that the app comes back with a failed version, or without an unfinished one; nil if it does neither.
+    var unfinishedDeploy: String? {
+        if desired?.earlierRevisionToRestore != nil {
+            return "\(backup.title) was made during a deploy of \(app), so the app gets its previous version"
+        }
         guard let desired, desired.isStuckOnMigratedData else { return nil }
         return
             "\(backup.title) was made after a deploy of \(app) had failed, so the app may not work. \(desired.adviceToGoBack)"

@@ -162,7 +162,7 @@ private struct ClusterRestore {
         for source in sources {
             session.step("  \(source.summary)")
             source.warnings.forEach(session.warn)
-            [source.loss, source.failedDeploy].compactMap(\.self).forEach(session.warn)
+            [source.loss, source.unfinishedDeploy].compactMap(\.self).forEach(session.warn)
         }
         for path in backup.hostPaths.keys.map(\.description).sorted() {
             session.warn(

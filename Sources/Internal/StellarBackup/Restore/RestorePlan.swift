@@ -249,13 +249,7 @@ struct RestorePlan: Sendable {
 
     /// The settings of an app, without its rollout and its volume claims.
     private func copy(of old: DesiredApp, replacing current: DesiredApp?) -> DesiredApp {
-        var revision = Rollout.OldRevision(app: old.app, images: old.images)
-        // A version that was failing, or whose migrations had not run, does not fit the data, unless it has migrated that.
-        if let rollout = old.rollout, old.canRollBack, rollout.migrated == nil,
-            rollout.state == .paused || old.hasPendingSteps
-        {
-            revision = rollout.former[0]
-        }
+        let revision = old.earlierRevisionToRestore ?? Rollout.OldRevision(app: old.app, images: old.images)
         var desired = DesiredApp(
             app: revision.app.renamed(to: name),
             assignment: Assignment(),
@@ -383,6 +377,25 @@ struct RestorePlan: Sendable {
 }
 
 extension DesiredApp {
+    /// Whether the previous version may be unable to read the data, because the deploy has migrated it or has replaced all of a
+    /// service's old replicas.
+    var hasOutgrownPreviousVersion: Bool {
+        guard let rollout else { return false }
+        if rollout.migrated != nil { return true }
+        return !hasPendingSteps
+            && pinned.services.contains { service in
+                service.job == nil && service.update.onFailure != .rollback && hasNewCode(service)
+                    && !rollout.isChanging(service.name) && !rollout.absentServices.contains(service.name)
+            }
+    }
+
+    /// The previous version, if a deploy is paused or has yet to run its migrations, and the data still fits that version.
+    var earlierRevisionToRestore: Rollout.OldRevision? {
+        guard let rollout, canRollBack, !hasOutgrownPreviousVersion, rollout.state == .paused || hasPendingSteps
+        else { return nil }
+        return rollout.former[0]
+    }
+
     /// The services whose jobs or `pre_start` steps have yet to succeed in the app's first deploy.
     var servicesAwaitingFirstSteps: Set<String> {
         guard let rollout, rollout.isFirstDeploy else { return [] }

@@ -308,7 +308,7 @@ extension DesiredApp {
     /// Whether a deploy has failed, and the previous version may no longer work with the data.
     var isStuckOnMigratedData: Bool {
         guard let rollout, rollout.state == .paused, !rollout.reason.isEmpty else { return false }
-        return rollout.migrated != nil || hasFailedRollback
+        return hasOutgrownPreviousVersion || hasFailedRollback
     }
 
     /// Tells the user how to get the state before the last deploy.
