@@ -99,6 +99,18 @@ struct HistoryTests {
         }
     }
 
+    @Test func aRestoredAppKeepsItsRollbackTarget() async throws {
+        try await FakeNodes.with { nodes in
+            let node = try nodes["n1"]
+            for version in 1...2 { try await node.apps.create(app(version)) { _ in } }
+            var restored = try node.reconciler.cache.current.desired("demo")
+            let history = AppHistory(of: "demo", in: node.store)
+            try await node.store.write(history.record(&restored, replacing: nil, node: "n1", time: 0))
+            try await node.apps.rollback("demo", to: "") { _ in }
+            try expectEqual(environment(nodes), ["VERSION=1"])
+        }
+    }
+
     @Test func whyNamesALostRemoval() async throws {
         try await FakeNodes.with { nodes in
             let node = try nodes["n1"]

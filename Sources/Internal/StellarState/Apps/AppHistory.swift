@@ -199,7 +199,8 @@ package struct AppHistory {
             writes = mark(previous, failure: reason)
             predecessor = rollout.former.first.map { Revision.id(of: $0.app, $0.images) }
         }
-        if predecessor == hash { predecessor = revision(withHash: hash)?.predecessor }
+        // A cluster restore brings back the history before the app.
+        if previous == nil || predecessor == hash { predecessor = revision(withHash: hash)?.predecessor }
         let changes = previous.map { next.changeSummary(since: $0, namingVariables: false) }
         let hasSameVariables = next.app.services.allSatisfy {
             $0.process.env == previous?.app.service(named: $0.name)?.process.env
