@@ -62,7 +62,10 @@ struct ComposeLifeCycleTests {
 
             // Neither the migration nor the unnamed services run again.
             try await node.sctl("up", "-d", "-f", file(3), "--no-deps", "--force-recreate", "shell")
-            for _ in 1...2 { try await node.sctl("-f", file(3), "down", "--yes") }
+            for _ in 1...2 {
+                let down = try await node.run("-f", file(3), "down", "--yes")
+                #expect(down.status == 0 && down.errors.contains("To start it: sctl start shop"), "\(down)")
+            }
             let other = try await node.run("up", "-d", "-f", file(3), "-f", node.file("dev.yaml", "services: {}"))
             #expect(other.status == 7 && other.errors.contains("was deployed with"), "\(other)")
             try await node.sctl("compose", "-f", file(4), "up", "--wait", "clock")

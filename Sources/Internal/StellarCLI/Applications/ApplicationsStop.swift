@@ -72,7 +72,9 @@ struct ApplicationsStop: AppVerb {
             }
         }
         report(name, "stopped")
-        console.note("\(name) is down, and its data is kept. To start it: sctl up -d")
+        // A plain `sctl up` would address the directory's default project, which may be production.
+        let start = services.contains(where: \.isGlobal) ? "deploy it again" : "sctl start \(name)"
+        console.note("\(name) is down, and its data is kept. To start it: \(start)")
     }
 }
 
