@@ -10,12 +10,12 @@ package struct NeverHappened: Error, CustomStringConvertible {
     }
 }
 
-private let longestPause = Duration.seconds(1)
+private let longestPause = Duration.seconds(2)
 
 /// Polls until `body` returns a value. Use it only for external state that cannot be awaited.
 ///
-/// The pause grows to a tenth of the elapsed time, or to the duration of the last attempt. Most checks start a process,
-/// and waiting tests must not starve the others of CPU.
+/// The pause grows to a tenth of the elapsed time, or to four times the duration of the last attempt. Most checks start a
+/// process, and waiting tests must not starve the others of CPU.
 ///
 /// - Parameters:
 ///   - interval: the shortest pause.
@@ -44,7 +44,7 @@ package func eventually<Value>(
             last = "\(error)"
         }
         guard clock.now < deadline else { throw NeverHappened(what: what, limit: limit, last: last) }
-        let pause: Duration = max((clock.now - start) / 10, clock.now - attempt)
+        let pause: Duration = max((clock.now - start) / 10, (clock.now - attempt) * 4)
         try await clock.sleep(for: max(interval, min(pause, longestPause)))
     }
 }

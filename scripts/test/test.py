@@ -36,11 +36,11 @@ from test_runner import EVENTS, Job, Runner
 
 INTEGRATION = "IntegrationTests"
 SIMULATIONS = "SimulationTests"
-# Starting the test binary takes longer than most unit suites, so several share a process. The suites of these targets are
-# slow, or change their namespaces.
+# Starting the test binary takes longer than most unit suites, so several share a process.
 BATCH_SIZE = 8
-UNBATCHED = {INTEGRATION, SIMULATIONS, "GossipPeerTests", "StellarHostTests", "StellarNetTests", "StellarRuntimeTests",
-             "StellarVolumesTests"}
+# The batch sizes of the targets with slower suites, in the order in which they start. Short suites fill the end of the run.
+SLOW_TARGETS = {INTEGRATION: 1, SIMULATIONS: 1, "GossipPeerTests": 1, "StellarRuntimeTests": 4, "StellarNetTests": 4,
+                "StellarHostTests": 4, "StellarVolumesTests": 4}
 SLOW_TAGS = {"full", "soak", "soakInParts", "needsAxe", "needsWordPress"}
 # CI stops a run after 90 minutes, so end it in time to report.
 FULL_MINUTES = 88
@@ -136,16 +136,16 @@ class Build:
     def suites(self, is_wanted, label="", **environment):
         """One job for each suite or batch of suites, with those of its tests for which `is_wanted(name, tags)` is true."""
         suites = {}
-        # The longest kinds start first, so that short suites fill the end of the run.
+
         def order(name):
-            return not name.startswith(INTEGRATION), not name.startswith(SIMULATIONS), not self.tags[name] & SLOW_TAGS
+            return [not name.startswith(target) for target in SLOW_TARGETS], not self.tags[name] & SLOW_TAGS
 
         for name in sorted(self.tags, key=order):
             if is_wanted(name, self.tags[name]):
                 suites.setdefault(name.split("/")[0], []).append(name)
         jobs = []
         for target, group in itertools.groupby(suites, key=lambda suite: suite.split(".")[0]):
-            while batch := list(itertools.islice(group, 1 if target in UNBATCHED else BATCH_SIZE)):
+            while batch := list(itertools.islice(group, SLOW_TARGETS.get(target, BATCH_SIZE))):
                 name = batch[0] + (f" and {len(batch) - 1} more" if batch[1:] else "") + label
                 jobs.append(self.job(name, [test for suite in batch for test in suites[suite]], **environment))
         return jobs
