@@ -360,10 +360,7 @@ struct VolumeSafetyTests {
     @Test func aDeployDoesNotSwitchToAnotherExistingVolume() async throws {
         try await DatabaseCluster.with { test in
             test.run { _ = try await $0.volumes.create("shop.leftover", on: "n0") }
-            test.deploy(
-                DatabaseCluster.shop { $0.volumes[0].name = "leftover" },
-                refusal: "may not find that data. If you intend this, add --switch-volumes"
-            )
+            test.deploy(DatabaseCluster.shop { $0.volumes[0].name = "leftover" }, refusal: "may not find that data")
         }
     }
 

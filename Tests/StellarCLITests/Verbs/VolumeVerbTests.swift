@@ -257,8 +257,7 @@ struct VolumeVerbTests {
             let transcript = Transcript(input: #"{"name": "shop", "services": [{"name": "db", "image": "db"}]}"#)
             _ = await transcript.sctl("-a", address, "apps", "create", "-f", "-", "--dry-run", "--allow-empty-volumes")
             _ = await transcript.sctl("-a", address, "apps", "rollback", "shop", "--allow-empty-volumes")
-            _ = await transcript.sctl("-a", address, "apps", "rollback", "shop", "--switch-volumes")
-            #expect(daemon.requests.count { $0.contains("allow_empty_volumes: true") } == 3, "\(daemon.requests)")
+            #expect(daemon.requests.count { $0.contains("allow_empty_volumes: true") } == 2, "\(daemon.requests)")
         }
     }
 }

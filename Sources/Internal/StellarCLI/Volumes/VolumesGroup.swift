@@ -43,10 +43,7 @@ struct VolumeNameArgument: ParsableArguments {
 
 /// The `--allow-empty-volumes` flag of the commands that deploy an app.
 struct EmptyVolumesOption: ParsableArguments {
-    @Flag(
-        name: [.long, .customLong("switch-volumes")],
-        help: "Continue even if a replica would get an empty or different volume or subpath. No data is deleted."
-    )
+    @Flag(help: "Continue even if a replica would get an empty or different volume or subpath. No data is deleted.")
     var allowEmptyVolumes = false
 }
 

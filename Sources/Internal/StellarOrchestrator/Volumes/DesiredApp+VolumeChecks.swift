@@ -114,7 +114,7 @@ extension DesiredApp {
             throw AppError(
                 .failedPrecondition,
                 "\(app.name).\(service.name) has its data in volume \"\(old.name)\" at \(old.destination), but \(change). "
-                    + "If you intend this, add \(new == nil ? "--allow-empty-volumes" : "--switch-volumes")"
+                    + "If you intend this, add --allow-empty-volumes"
                     + (old.source.isEmpty ? "" : ". \(old.downloadAdvice(in: app.name))")
             )
         }
